@@ -251,7 +251,8 @@ impl DescribedAuthorizerConfig {
                 self.settings.allow_everyone_if_no_acl_found = value.eq_ignore_ascii_case("true");
             }
             (ALLOW_EVERYONE, None) => {
-                let text = "The cluster does not report allow.everyone.if.no.acl.found: if it is true, a resource without any ACL is open to everyone";
+                let text = "The cluster does not report allow.everyone.if.no.acl.found: if it is \
+                            true, a resource without any ACL is open to everyone";
                 self.unreported.push(text.to_owned());
             }
             _ => {}

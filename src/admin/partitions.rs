@@ -217,7 +217,8 @@ pub(super) fn elect_leaders(
         };
         if !transport.wait_before_retry(FENCING_POLL_INTERVAL) {
             return Err(AdminError::new(format!(
-                "{name}: its leader {leader} does not answer, but the controller has not fenced it, so it elects no other"
+                "{name}: its leader {leader} does not answer, but the controller has not fenced \
+                 it, so it elects no other"
             )));
         }
     };

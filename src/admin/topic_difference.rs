@@ -35,7 +35,8 @@ impl TopicDifference {
         match self {
             TopicDifference::Partitions { found, wanted } if wanted < found => {
                 format!(
-                    "partitions cannot be removed; `kafkarium topics delete {topic}` deletes it with its records"
+                    "partitions cannot be removed; `kafkarium topics delete {topic}` deletes it \
+                     with its records"
                 )
             }
             TopicDifference::Partitions { wanted, .. } => {

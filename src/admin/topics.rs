@@ -415,7 +415,8 @@ pub(super) fn create(
     let min_isr = created_min_isr(&response);
     if let Some(min_isr) = min_isr.filter(|min_isr| replicas > 1 && *min_isr >= replicas) {
         output.push_str(&format!(
-            " With min.insync.replicas={min_isr}, it refuses writes with acks=all while one of its brokers is down."
+            " With min.insync.replicas={min_isr}, it refuses writes with acks=all while one of \
+             its brokers is down."
         ));
     }
 

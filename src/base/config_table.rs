@@ -100,7 +100,8 @@ const fn define_assignment_interval_config(
     default: &'static str,
     synonyms: &'static [BrokerConfigFallback],
 ) -> ConfigDef {
-    let doc = "How long Kafka gathers changes before it assigns; without effect here: kafkarium assigns at once.";
+    let doc = "How long Kafka gathers changes before it assigns; without effect here: kafkarium \
+               assigns at once.";
     ConfigDef { validator: AtLeast(0), ..define_group_config(name, default, synonyms, doc) }
         .without_effect()
 }

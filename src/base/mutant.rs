@@ -132,14 +132,16 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::TruncateToHighWatermark,
         "truncate-to-high-watermark",
-        "a new follower truncates its log to its own high watermark, which can be below acknowledged records",
+        "a new follower truncates its log to its own high watermark, which can be below \
+         acknowledged records",
         "KIP-101, KAFKA-1211",
         &["LeaderCandidateCompleteness"],
     ),
     define_mutant(
         Mutant::NoEpochComparison,
         "no-epoch-comparison",
-        "a follower truncates to the start of the leader's next epoch, without checking whether it has that epoch itself",
+        "a follower truncates to the start of the leader's next epoch, without checking whether \
+         it has that epoch itself",
         "KIP-279, KAFKA-6361",
         &["LogMatching", "StrongIsr", "EpochCacheMatchesLog"],
     ),
@@ -188,7 +190,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::StaleBrokerEpochJoinsIsr,
         "stale-broker-epoch-joins-isr",
-        "a follower that restarted without its last records joins the ISR with its earlier position",
+        "a follower that restarted without its last records joins the ISR with its earlier \
+         position",
         "KIP-903",
         &["StrongIsr", "LeaderCandidateCompleteness"],
     ),
@@ -202,7 +205,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::JoinBelowEpochStart,
         "join-below-epoch-start",
-        "a follower joins the ISR at the new leader's stale high watermark, before it has reached the epoch's start",
+        "a follower joins the ISR at the new leader's stale high watermark, before it has reached \
+         the epoch's start",
         "KAFKA-7128 (Partition.isFollowerInSync)",
         &["StrongIsr", "LeaderCandidateCompleteness"],
     ),
@@ -258,14 +262,16 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::FencedBeforeItHasLeft,
         "fenced-before-it-has-left",
-        "a broker with many partitions is fenced when the first of them have changed, while it is still in the ISRs of the others",
+        "a broker with many partitions is fenced when the first of them have changed, while it is \
+         still in the ISRs of the others",
         "KIP-631 (ReplicationControlManager.handleBrokerFenced)",
         &["ValidIsrAndElr"],
     ),
     define_mutant(
         Mutant::LeaderOutsideIsr,
         "leader-outside-isr",
-        "without a live member of ISR or ELR any replica becomes the leader, although unclean elections are off",
+        "without a live member of ISR or ELR any replica becomes the leader, although unclean \
+         elections are off",
         "KIP-106, KAFKA-1211",
         &["LeaderCompleteness"],
     ),
@@ -307,21 +313,24 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::FetchSessionLostUpdate,
         "fetch-session-lost-update",
-        "records that arrive while no request of the follower waits are never returned in its session",
+        "records that arrive while no request of the follower waits are never returned in its \
+         session",
         "KIP-227, KAFKA-8950",
         &["Liveness"],
     ),
     define_mutant(
         Mutant::SequenceNotCheckedAfterFailover,
         "sequence-not-checked-after-failover",
-        "a new leader accepts a producer's first batch without a check, so a repeated batch is stored twice",
+        "a new leader accepts a producer's first batch without a check, so a repeated batch is \
+         stored twice",
         "KIP-98, librdkafka#4953",
         &["IdempotentAppend"],
     ),
     define_mutant(
         Mutant::ProducersNotRebuilt,
         "producers-not-rebuilt",
-        "after a truncation a log still counts removed batches as written, and acknowledges their repetition",
+        "after a truncation a log still counts removed batches as written, and acknowledges their \
+         repetition",
         "KAFKA-7190 (ProducerStateManager.truncateAndReload)",
         &["ReplayEqualsLive"],
     ),
@@ -419,7 +428,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::CompactionKeysCollide,
         "compaction-keys-collide",
-        "compaction treats two keys with the same short hash as one, and removes the last record of one",
+        "compaction treats two keys with the same short hash as one, and removes the last record \
+         of one",
         "LogCleaner (SkimpyOffsetMap)",
         &["CompactionKeepsLast"],
     ),
@@ -433,7 +443,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::MarkersCompacted,
         "markers-compacted",
-        "compaction treats a producer's markers as records of one key and keeps the last, so committed offsets are lost",
+        "compaction treats a producer's markers as records of one key and keeps the last, so \
+         committed offsets are lost",
         "redpanda#5163",
         &["ReplayEqualsLive", "CommittedOffsetNeverRegresses", "ExactlyOnce"],
     ),
@@ -482,7 +493,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::StagedOffsetWins,
         "staged-offset-wins",
-        "an offset in a transaction replaces a later commit without one; after the coordinator has loaded again it does not",
+        "an offset in a transaction replaces a later commit without one; after the coordinator \
+         has loaded again it does not",
         "redpanda#31483 (OffsetMetadataManager)",
         &["ReplayEqualsLive"],
     ),
@@ -538,7 +550,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::OwnStartNotTold,
         "own-start-not-told",
-        "a follower does not report a log start offset that retention has raised, and the leader waits for it to delete records that are gone",
+        "a follower does not report a log start offset that retention has raised, and the leader \
+         waits for it to delete records that are gone",
         "KIP-107 (Partition.lowWatermarkIfLeader)",
         &["Liveness"],
     ),
@@ -552,7 +565,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::DamagedLeaderFirst,
         "damaged-leader-first",
-        "the last leader is elected again although it has lost records, and the followers truncate their logs",
+        "the last leader is elected again although it has lost records, and the followers \
+         truncate their logs",
         "KIP-966 (last known leader)",
         &["LeaderCandidateCompleteness", "LeaderCompleteness"],
     ),
@@ -566,7 +580,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::NoteRemovedTooEarly,
         "note-removed-too-early",
-        "a note about lost data is removed when the broker starts instead of after the repair, so the next start counts a half-finished repair as complete",
+        "a note about lost data is removed when the broker starts instead of after the repair, so \
+         the next start counts a half-finished repair as complete",
         "protocol-aware recovery (FAST '18)",
         &["LeaderCandidateCompleteness", "LeaderCompleteness"],
     ),
@@ -580,7 +595,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::LossNotCompared,
         "loss-not-compared",
-        "a voter that has lost records votes again after a long time without a leader, and compares candidates only with its remaining records",
+        "a voter that has lost records votes again after a long time without a leader, and \
+         compares candidates only with its remaining records",
         "protocol-aware recovery (FAST '18)",
         &["MetadataLeaderCompleteness", "MetadataPrefix", "ElectionSafety"],
     ),
@@ -594,7 +610,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::ShareStateAnsweredAtOnce,
         "share-state-answered-at-once",
-        "a share coordinator responds when only it has the state of a share partition, so an election loses acknowledgements",
+        "a share coordinator responds when only it has the state of a share partition, so an \
+         election loses acknowledgements",
         "KIP-932 (ShareCoordinatorShard)",
         &["AcceptedOnce"],
     ),
@@ -608,7 +625,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::MovedTooEarly,
         "moved-too-early",
-        "a replica's log in another directory takes the place of the current one before it has caught up",
+        "a replica's log in another directory takes the place of the current one before it has \
+         caught up",
         "KIP-113 (Partition.maybeReplaceCurrentWithFutureReplica)",
         &[
             "LeaderCandidateCompleteness",
@@ -621,7 +639,8 @@ pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::StoppedBrokerNotCounted,
         "stopped-broker-not-counted",
-        "a broker gets no replicas after its controlled shutdown, so a topic that needs all brokers cannot be created",
+        "a broker gets no replicas after its controlled shutdown, so a topic that needs all \
+         brokers cannot be created",
         "`BrokerHeartbeatManager.touch`",
         &["UserActionsSucceed"],
     ),

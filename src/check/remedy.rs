@@ -19,8 +19,9 @@ pub(crate) enum CommitTiming {
 /// For a service that commits as it closes its consumer after an error.
 fn remedy_for_close(library: Option<ClientLibrary>) -> String {
     use ClientLibrary::{Aiokafka, FranzGo, Java, KafkaJs, KafkaPython, Librdkafka, Sarama};
-    let general = "Do not commit on the way out after an error: with automatic commits, close() commits every record that was \
-                   read. Commit only records whose output is acknowledged.";
+    let general = "Do not commit on the way out after an error: with automatic commits, close() \
+                   commits every record that was read. Commit only records whose output is \
+                   acknowledged.";
     let Some(library) = library else { return general.to_owned() };
     let specific = match library {
         Librdkafka | Java => "set enable.auto.commit=false",
@@ -38,12 +39,14 @@ fn general_remedy(cause: Cause) -> &'static str {
     match cause {
         Cause::WeakAcks => "Wait for all in-sync replicas: acks=all.",
         Cause::IgnoredError => {
-            "Read the result of each send. Retry it, write a dead letter, or exit before the commit."
+            "Read the result of each send. Retry it, write a dead letter, or exit before the \
+             commit."
         }
         Cause::CommitBeforeOutput => "Commit after the output is acknowledged.",
         Cause::ShutdownWithoutFlush => "Flush the producer before the consumer commits and closes.",
         Cause::SkippedInput => {
-            "Continue from the last offset whose output is stored, and from the earliest one without any."
+            "Continue from the last offset whose output is stored, and from the earliest one \
+             without any."
         }
         Cause::ReusedSequence => {
             "Give each record a key, so that its retry goes to the same partition."
@@ -67,7 +70,8 @@ fn general_remedy(cause: Cause) -> &'static str {
             "Store the ids of processed inputs, unless the readers of the output ignore duplicates."
         }
         Cause::UnreadPartition => {
-            "Subscribe to the topic, and read a partition without a committed offset from its start."
+            "Subscribe to the topic, and read a partition without a committed offset from its \
+             start."
         }
         Cause::BlockedByRecord => "Write such a record to a topic for dead letters, and continue.",
     }
@@ -112,8 +116,8 @@ fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> 
             "return the error of SendMessage before MarkMessage, or read Errors()"
         }
         (Cause::IgnoredError, KafkaJs) => {
-            "await send(), and let its error leave the handler. Give each send() the records of one partition: \
-             its retry omits those whose new leader has answered for others"
+            "await send(), and let its error leave the handler. Give each send() the records of \
+             one partition: its retry omits those whose new leader has answered for others"
         }
         (Cause::CommitBeforeOutput, Librdkafka) => {
             "set enable.auto.commit=false, and call flush() before commit()"
@@ -169,7 +173,8 @@ fn library_remedy_for_duplicates(cause: Cause, library: ClientLibrary) -> Option
         }
         (Cause::NoIdempotence | Cause::Reordered, FranzGo) => "remove kgo.DisableIdempotentWrite()",
         (Cause::NoIdempotence | Cause::Reordered, Sarama) => {
-            "set Producer.Idempotent = true, Producer.RequiredAcks = sarama.WaitForAll and Net.MaxOpenRequests = 1"
+            "set Producer.Idempotent = true, Producer.RequiredAcks = sarama.WaitForAll and \
+             Net.MaxOpenRequests = 1"
         }
         (Cause::NoIdempotence | Cause::Reordered, KafkaJs) => {
             "use kafka.producer({ idempotent: true }), and give each record a key"
@@ -229,8 +234,9 @@ fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static s
     Some(match (framework, cause) {
         (Spring, WeakAcks) => "set spring.kafka.producer.acks=all",
         (Spring, IgnoredError) => {
-            "call join() on the future of send(), and declare a DefaultErrorHandler with unlimited attempts or a \
-             DeadLetterPublishingRecoverer: the default one logs a record after ten attempts, and commits it"
+            "call join() on the future of send(), and declare a DefaultErrorHandler with unlimited \
+             attempts or a DeadLetterPublishingRecoverer: the default one logs a record after ten \
+             attempts, and commits it"
         }
         (Spring, CommitBeforeOutput | ShutdownWithoutFlush) => {
             "call join() on the future of send() in the listener"
@@ -248,7 +254,8 @@ fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static s
             "set acks=all and enable.idempotence=true for the outgoing channel"
         }
         (Quarkus, Stuck | BlockedByRecord | IgnoredError) => {
-            "set mp.messaging.incoming.CHANNEL.failure-strategy=dead-letter-queue: the default stops the channel"
+            "set mp.messaging.incoming.CHANNEL.failure-strategy=dead-letter-queue: the default \
+             stops the channel"
         }
         (Quarkus, CommitBeforeOutput | ShutdownWithoutFlush) => {
             "return the output from an @Outgoing method, or wait for the result of Emitter.send()"
@@ -260,7 +267,8 @@ fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static s
             "await lastValueFrom(client.emit(…)) in the handler"
         }
         (NestJs, NoIdempotence | Reordered) => {
-            "set producer: { idempotent: true } in the options of the client, and give each record a key"
+            "set producer: { idempotent: true } in the options of the client, and give each record \
+             a key"
         }
         (NestJs, SkippedInput | UnreadPartition) => "set subscribe: { fromBeginning: true }",
         (Quix, NoIdempotence | Reordered) => {
@@ -274,16 +282,19 @@ fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static s
             "use KafkaBroker(enable_idempotence=True), and exit after an error of publish()"
         }
         (FastStream, Stuck) => {
-            "exit after an error of publish(): an idempotent producer of aiokafka does not recover from one"
+            "exit after an error of publish(): an idempotent producer of aiokafka does not recover \
+             from one"
         }
         (FastStream, IgnoredError | CommitBeforeOutput | ShutdownWithoutFlush) => {
-            "give the subscriber ack_policy=AckPolicy.NACK_ON_ERROR, and await broker.publish() in the handler"
+            "give the subscriber ack_policy=AckPolicy.NACK_ON_ERROR, and await broker.publish() in \
+             the handler"
         }
         (FastStream, SkippedInput | UnreadPartition) => {
             "give the subscriber auto_offset_reset=\"earliest\""
         }
         (Faust, IgnoredError | CommitBeforeOutput | ShutdownWithoutFlush) => {
-            "await the future that send() returns, and repeat the send until it succeeds: an agent that raises skips its event"
+            "await the future that send() returns, and repeat the send until it succeeds: an agent \
+             that raises skips its event"
         }
         _ => return None,
     })
@@ -315,11 +326,12 @@ pub(crate) fn remedy(
             return remedy_for_close(library);
         }
         Cause::CommitBeforeOutput if timing == CommitTiming::AfterWait => {
-            "Commit after the output is acknowledged. A wait with a timeout, such as flush(10), also ends without that: read \
-             its result, and wait again or exit."
+            "Commit after the output is acknowledged. A wait with a timeout, such as flush(10), \
+             also ends without that: read its result, and wait again or exit."
         }
         Cause::IgnoredError if timing == CommitTiming::BeforeExit => {
-            "Read the result of each send, and commit nothing after a failure, also not automatically in close()."
+            "Read the result of each send, and commit nothing after a failure, also not \
+             automatically in close()."
         }
         _ => general_remedy(cause),
     };
@@ -334,7 +346,8 @@ pub(crate) fn remedy(
     let may_have_outbox = matches!(cause, Cause::CommitBeforeOutput | Cause::ShutdownWithoutFlush);
     advice
         + if may_have_outbox {
-            " With an outbox, keep the commit, and mark a row as sent only after its acknowledgement."
+            " With an outbox, keep the commit, and mark a row as sent only after its \
+             acknowledgement."
         } else {
             ""
         }

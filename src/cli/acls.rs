@@ -81,7 +81,8 @@ impl AclsArgs {
             return Ok(());
         }
         let question = format!(
-            "Clients that need these ACLs are refused without them:\n{matching}\nType yes to remove them: "
+            "Clients that need these ACLs are refused without them:\n{matching}\nType yes to \
+             remove them: "
         );
         if input::confirm(&question)? {
             Ok(())

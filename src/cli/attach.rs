@@ -232,7 +232,8 @@ impl AttachArgs {
         let refusal = match self.output {
             _ if !may_change => "--node-command stops real servers, so it needs --operate",
             OutputFormat::Json => {
-                "--node-command needs a console, which asks before the first fault: leave out --output json"
+                "--node-command needs a console, which asks before the first fault: leave out \
+                 --output json"
             }
             OutputFormat::Text => {
                 return node_faults::choose_node_command(self.node_command.as_ref(), cluster);

@@ -121,7 +121,8 @@ impl ConnectionArgs {
         let is_explicit = target.contains(':');
         if !is_explicit && let Some(path) = command_config {
             let reason = format!(
-                "{target} is a name in clusters.toml, which says how that cluster is reached: with {} write HOST:PORT",
+                "{target} is a name in clusters.toml, which says how that cluster is reached: \
+                 with {} write HOST:PORT",
                 path.display()
             );
             return Err(CliError::usage(reason));
@@ -251,7 +252,8 @@ impl ConnectionArgs {
         settings.warnings().iter().for_each(|note| output::print_notice(note));
         if config.skips_certificate_check() {
             output::print_notice(
-                "insecure: the cluster's certificate is not checked, so others on the network can read and change the traffic",
+                "insecure: the cluster's certificate is not checked, so others on the network can \
+                 read and change the traffic",
             );
         }
         Ok(self.resolved.get_or_init(|| ResolvedConnectionOptions {
@@ -398,7 +400,9 @@ impl ConnectionArgs {
                     return Err(self.explain_names(failure, &[UsedName::Topic(topic)]));
                 }
                 error => {
-                    return Err(CliError::failed(format!("{topic}: {error}")).with_code(Some(error)));
+                    return Err(
+                        CliError::failed(format!("{topic}: {error}")).with_code(Some(error))
+                    );
                 }
             }
         }
@@ -450,7 +454,8 @@ fn await_reassignment(
             Some(ReassignmentOutcome::Failed(reason)) => return Err(CliError::failed(reason)),
             None if reassigner.has_other_moves() => {
                 output::print_notice(
-                    "others move partitions still: `reassign list` removes throttles once they have ended",
+                    "others move partitions still: `reassign list` removes throttles once they \
+                     have ended",
                 );
                 return Ok(());
             }

@@ -243,7 +243,8 @@ impl ConsumeArgs {
             let sentence = match event {
                 GroupMemberClientEvent::Joined { generation, partitions } => {
                     format!(
-                        "{group}: generation {generation}, {partitions} partitions of {} are assigned",
+                        "{group}: generation {generation}, {partitions} partitions of {} are \
+                         assigned",
                         self.wanted.topic
                     )
                 }

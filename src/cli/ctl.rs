@@ -140,8 +140,8 @@ impl CtlArgs {
         };
         sockets.into_iter().find(has_broker).ok_or_else(|| {
             let reason = format!(
-                "{servers} is not a broker of your kafkarium: `kafkarium status -b {servers}` shows that cluster, and \
-                 `kafkarium ctl {}` runs the command on yours",
+                "{servers} is not a broker of your kafkarium: `kafkarium status -b {servers}` \
+                 shows that cluster, and `kafkarium ctl {}` runs the command on yours",
                 self.command.clone().redacted()
             );
             CliError::new(ExitStatus::Unreachable, reason)

@@ -123,7 +123,8 @@ impl DataDirCommandArgs {
 
         let folder = folder.display();
         Err(CliError::usage(format!(
-            "{folder} has the data of {others}, so nothing is deleted: `kafkarium data reset --data {folder}` without --compose deletes all of it"
+            "{folder} has the data of {others}, so nothing is deleted: `kafkarium data reset \
+             --data {folder}` without --compose deletes all of it"
         )))
     }
 
@@ -154,7 +155,8 @@ impl DataDirCommandArgs {
                 if matches!(self.verb, DataDirSubcommand::Reset { .. }) =>
             {
                 Err(CliError::usage(format!(
-                    "all compose projects share {}, which an earlier version wrote: `kafkarium data reset` without --compose deletes the data of all",
+                    "all compose projects share {}, which an earlier version wrote: `kafkarium \
+                     data reset` without --compose deletes the data of all",
                     folder.display()
                 )))
             }

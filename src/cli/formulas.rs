@@ -36,7 +36,8 @@ impl CsvFormulaEscaper {
     pub(crate) fn print_escaped_count(&self) {
         if self.escaped > 0 {
             output::print_notice(&format!(
-                "{} got a leading ', so that a spreadsheet runs no formula; --exact-cells prints cells unchanged.",
+                "{} got a leading ', so that a spreadsheet runs no formula; --exact-cells prints \
+                 cells unchanged.",
                 format_counted_noun(self.escaped, "cell")
             ));
         }

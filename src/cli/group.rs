@@ -51,7 +51,8 @@ impl Subcommand for GroupSubcommand {
             .value_parser(value_parser!(PathBuf))
             .conflicts_with_all(["topic", "partition", "to"])
             .help(
-                "Reset the group to the offsets in a file with lines of topic,partition,offset; - reads standard input",
+                "Reset the group to the offsets in a file with lines of topic,partition,offset; - \
+                 reads standard input",
             );
         let all = Arg::new(ALL_TOPICS)
             .long("all-topics")
@@ -66,9 +67,17 @@ impl Subcommand for GroupSubcommand {
             .hide(true);
         let name = Arg::new("name").value_name("GROUP").required(true).help("The group");
         let export = Command::new("export")
-            .about("Print a group's committed offsets, for `reset --from-file` and for kafka-consumer-groups")
+            .about(
+                "Print a group's committed offsets, for `reset --from-file` and for \
+                 kafka-consumer-groups",
+            )
             .arg(name)
-            .arg(Arg::new(EXACT_CELLS).long("exact-cells").action(ArgAction::SetTrue).help(EXACT_CELLS_HELP));
+            .arg(
+                Arg::new(EXACT_CELLS)
+                    .long("exact-cells")
+                    .action(ArgAction::SetTrue)
+                    .help(EXACT_CELLS_HELP),
+            );
         let topic =
             |topic: Arg| topic.required(false).required_unless_present_any([FILE, ALL_TOPICS]);
         let to = |to: Arg| to.required(false).required_unless_present(FILE);

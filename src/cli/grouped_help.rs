@@ -46,9 +46,10 @@ pub(crate) const SECTIONS: &[ManualSection] = &[
 /// The notes below the groups of the program's commands.
 const NOTES: [&str; 3] = [
     "The commands of `ctl` also work without that word: `kafkarium kill 2`, `kafkarium heal`.",
-    "`attach`, `status` and the commands for records and operations work on any Kafka cluster: name it with -b HOST:PORT. \
-     Without it they use localhost:9092, or else your running cluster.",
-    "The source code has the manual in docs/, and kits for tests in Python, JavaScript, Java and Go in kits/.",
+    "`attach`, `status` and the commands for records and operations work on any Kafka cluster: \
+     name it with -b HOST:PORT. Without it they use localhost:9092, or else your running cluster.",
+    "The source code has the manual in docs/, and kits for tests in Python, JavaScript, Java and \
+     Go in kits/.",
 ];
 
 /// The program's help, in groups.
@@ -114,7 +115,8 @@ fn with_grouped_help(command: Command, sections: &[ManualSection], note: &str) -
     }
     let list = list.trim_end();
     command.help_template(format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}\n{note}\n{header}Options:{header:#}\n{{options}}{{after-help}}"
+        "{{about-with-newline}}\n{{usage-heading}} \
+         {{usage}}\n\n{list}\n{note}\n{header}Options:{header:#}\n{{options}}{{after-help}}"
     ))
 }
 

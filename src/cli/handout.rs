@@ -27,20 +27,24 @@ use std::sync::Arc;
 const PICTURE_SIZE: (u16, u16) = (100, 18);
 
 const STYLE: &str = "\
-body { font: 11pt/1.4 system-ui, sans-serif; color: #111; max-width: 46em; margin: 2em auto; padding: 0 1em }
+body { font: 11pt/1.4 system-ui, sans-serif; color: #111; max-width: 46em; margin: 2em auto; \
+                     padding: 0 1em }
 section + section { break-before: page }
 h1, h2, h3 { break-after: avoid; line-height: 1.2 }
 h2 { font-size: 13pt; margin-bottom: 0.3em }
 p { margin: 0.45em 0 }
 p, li { white-space: pre-wrap; overflow-wrap: break-word }
-pre, code { font-family: ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace; font-size: 9pt }
-pre { margin: 0; padding: 0.1em 0.8em; border-left: 3px solid #bbb; white-space: pre-wrap; break-inside: avoid }
+pre, code { font-family: ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace; font-size: \
+                     9pt }
+pre { margin: 0; padding: 0.1em 0.8em; border-left: 3px solid #bbb; white-space: pre-wrap; \
+                     break-inside: avoid }
 figure { margin: 0.6em 0; break-inside: avoid; break-before: avoid }
 svg { width: 100%; height: auto; border: 1px solid #ccc }
 ul, ol { margin: 0; padding-left: 1.8em }
 .continued { list-style: none }
 blockquote { display: flow-root; margin: 0; padding-left: 0.8em; border-left: 3px solid #ddd }
-.code { margin: 0.45em 0; padding: 0.4em 0.8em; border: 0; background: #f3f3f3; overflow-wrap: anywhere }
+.code { margin: 0.45em 0; padding: 0.4em 0.8em; border: 0; background: #f3f3f3; overflow-wrap: \
+                     anywhere }
 table { margin: 0.6em 0; border-collapse: collapse }
 th, td { padding: 0.15em 0.6em; border: 1px solid #ccc; vertical-align: top }
 .question { border: 1px solid #888; padding: 0.2em 0.8em; margin: 0.8em 0; break-inside: avoid }
@@ -93,7 +97,8 @@ impl HandoutArgs {
             ));
         }
         output::print_text(&format!(
-            "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>{title}</title>\n<style>\n{STYLE}\n</style>\n{}\n</html>",
+            "<!doctype html>\n<html lang=\"en\">\n<meta \
+             charset=\"utf-8\">\n<title>{title}</title>\n<style>\n{STYLE}\n</style>\n{}\n</html>",
             handout.body.join("\n")
         ))
     }

@@ -101,7 +101,10 @@ fn parse_socket_address(text: &str, default_port: u16) -> Result<SocketAddr, Str
         .or_else(|| host(text).map(|host| SocketAddr::new(host, default_port)))
         .or_else(both);
     found.ok_or_else(|| {
-        format!("write an address of this machine, as 127.0.0.1:{default_port}, or only a port; what is no address has to stand before the option")
+        format!(
+            "write an address of this machine, as 127.0.0.1:{default_port}, or only a port; what \
+             is no address has to stand before the option"
+        )
     })
 }
 
@@ -123,7 +126,8 @@ fn short_token_warning(token: &Secret) -> Option<String> {
     let length = token.reveal().chars().count();
     let message = || {
         format!(
-            "The HTTP token has {}, and a client that guesses it controls the cluster: use {TOKEN_LENGTH_MIN} or more, as `openssl rand -hex 16` prints",
+            "The HTTP token has {}, and a client that guesses it controls the cluster: use \
+             {TOKEN_LENGTH_MIN} or more, as `openssl rand -hex 16` prints",
             format_counted_noun(length, "character")
         )
     };

@@ -29,7 +29,8 @@ use std::time::Duration;
 /// The cluster time that passes after each line.
 const LINE_TIME: Duration = Duration::from_secs(1);
 const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(100);
-const INSTRUCTIONS: &str = "Type a command such as `status`, `broker metrics` or `run 10s`, an answer, `hint`, `check` or `restart`.";
+const INSTRUCTIONS: &str = "Type a command such as `status`, `broker metrics` or `run 10s`, an \
+                            answer, `hint`, `check` or `restart`.";
 
 /// An incident with this seed, or with a new one. A lesson stays as it is.
 ///
@@ -203,9 +204,9 @@ pub(crate) fn announce(incident: &Lesson, cluster: &LiveCluster) {
         if kafkarium_lessons::is_builtin(incident) { &incident.name } else { &incident.file };
     let seed = incident.seed;
     output::print_notice(&format!(
-        "\n{}\n\n{}\nThe class attaches with `kafkarium attach -b {}`.\n\
-         `kafkarium handout {name} --seed {seed}` has the hints and the solution.\n\
-         For a console that checks the repair, use `kafkarium up --incident {name} --seed {seed}` instead.",
+        "\n{}\n\n{}\nThe class attaches with `kafkarium attach -b {}`.\n`kafkarium handout {name} \
+         --seed {seed}` has the hints and the solution.\nFor a console that checks the repair, \
+         use `kafkarium up --incident {name} --seed {seed}` instead.",
         incident.title,
         symptom.collect::<Vec<_>>().join("\n"),
         cluster.bootstrap_servers(),

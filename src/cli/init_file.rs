@@ -142,7 +142,8 @@ impl InitFile {
             };
             if let Some(doubt) = doubt {
                 output::print_notice(&format!(
-                    "kafkarium: warning: {location} is skipped, because {doubt}: if it is new, run it by hand"
+                    "kafkarium: warning: {location} is skipped, because {doubt}: if it is new, \
+                     run it by hand"
                 ));
                 continue;
             }

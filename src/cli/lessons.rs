@@ -94,8 +94,9 @@ fn format_lessons() -> String {
     text.push_str("Incidents, from easy to hard. You find the hidden cause, and repair it:\n");
     let rows = incidents().iter().map(|incident| (incident.name.as_str(), incident.title.clone()));
     text + &format_definition_list(rows, width, 0)
-        + "\n`kafkarium play NAME` plays one. `kafkarium lessons --terms` explains Kafka's terms.\n\
-           `kafkarium lessons --course 45m`, or `3h`, prints a course, and `kafkarium handout` its handout."
+        + "\n`kafkarium play NAME` plays one. `kafkarium lessons --terms` explains Kafka's \
+           terms.\n`kafkarium lessons --course 45m`, or `3h`, prints a course, and `kafkarium \
+           handout` its handout."
 }
 
 fn format_glossary() -> String {

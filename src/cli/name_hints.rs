@@ -101,7 +101,8 @@ pub(super) fn explain(
         let is_share = row["type"].as_str()?.eq_ignore_ascii_case("share");
         (is_share && matches!(used, UsedName::ConsumerGroup(_))).then(|| {
             format!(
-                "\n{name} is a share group, not a consumer group: `kafkarium group describe {}` shows it, and consume joins it with --protocol share",
+                "\n{name} is a share group, not a consumer group: `kafkarium group describe {}` \
+                 shows it, and consume joins it with --protocol share",
                 quote_word(name)
             )
         })

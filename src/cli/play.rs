@@ -166,7 +166,8 @@ impl PlayLessonArgs {
         let mut lessons = lessons.into_iter().peekable();
         while let Some(lesson) = lessons.next() {
             if lesson.incident.is_some() && (self.update || self.live || self.http.is_enabled()) {
-                let reason = "an incident takes none of --update, --live and --http: `kafkarium up --incident NAME` runs it on real brokers";
+                let reason = "an incident takes none of --update, --live and --http: `kafkarium \
+                              up --incident NAME` runs it on real brokers";
                 return Err(CliError::usage(reason));
             }
             match (self.update, self.console.is_line_mode()) {
@@ -289,7 +290,8 @@ impl PlayLessonArgs {
             ),
             (
                 self.cluster.explicit_servers().is_some() && !self.attached,
-                "--bootstrap-server needs --attached: without it, a lesson has a cluster of its own",
+                "--bootstrap-server needs --attached: without it, a lesson has a cluster of its \
+                 own",
             ),
         ];
         refusals
@@ -305,7 +307,8 @@ impl PlayLessonArgs {
             || self.attached
             || (self.console.is_line_mode() && !self.live);
         if self.http.is_enabled() && is_over_at_once {
-            let reason = "--http answers while a lesson is read: in the console of a simulated cluster, or with --live";
+            let reason = "--http answers while a lesson is read: in the console of a simulated \
+                          cluster, or with --live";
             return Err(CliError::usage(reason));
         }
         if self.registry.is_enabled() && (!self.live || is_over_at_once) {

@@ -145,7 +145,8 @@ impl<'a> AttachedLessonCluster<'a> {
 
         let took = started_at.elapsed().as_secs_f64();
         output::print_text(&format!(
-            "lessons on that cluster: {passed} passed, {failed} failed, {skipped} skipped, {took:.1} s"
+            "lessons on that cluster: {passed} passed, {failed} failed, {skipped} skipped, \
+             {took:.1} s"
         ))?;
         if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
     }

@@ -69,22 +69,27 @@ enum CompressionArg {
 
 /// The text below the options in `--help`.
 const LONG_HELP: &str = "\
-Input is UTF-8, or UTF-16 with a byte-order mark. Lines end with LF or CRLF. An empty line is an empty value in text; JSON and CSV skip it.
+Input is UTF-8, or UTF-16 with a byte-order mark. Lines end with LF or CRLF. An empty line is an \
+                         empty value in text; JSON and CSV skip it.
 
-CSV needs a header line. Cells are separated by commas, semicolons or tabs. These columns are parts of the record, in upper or lower case:
+CSV needs a header line. Cells are separated by commas, semicolons or tabs. These columns are \
+                         parts of the record, in upper or lower case:
 
 - key: the record's key; an empty cell means no key
 - value: the record's value; an empty cell is an empty value
 - headers: NAME=VALUE, separated by commas, or a JSON object
 - partition: the partition's number
-- timestamp: milliseconds since 1970, or a time such as 2026-01-31T12:00:00Z, in UTC unless it has an offset
+- timestamp: milliseconds since 1970, or a time such as 2026-01-31T12:00:00Z, in UTC unless it has \
+                         an offset
 
-All other columns become fields of a JSON object, which is the value. Numbers and booleans stay as they are, empty cells become null, and the rest \
-becomes text. With a schema, the type of a field decides. Spaces around a cell are ignored unless they are in quotes. Errors are reported with line \
-and column.
+All other columns become fields of a JSON object, which is the value. Numbers and booleans stay as \
+                         they are, empty cells become null, and the rest becomes text. With a \
+                         schema, the type of a field decides. Spaces around a cell are ignored \
+                         unless they are in quotes. Errors are reported with line and column.
 
-With semicolons or tabs, a column has decimal commas if its cells show that, as in sql: beside 12,5 the cell 1.200 is 1200. A number that can be read \
-in two ways is refused, and --decimal-sign decides it.";
+With semicolons or tabs, a column has decimal commas if its cells show that, as in sql: beside \
+                         12,5 the cell 1.200 is 1200. A number that can be read in two ways is \
+                         refused, and --decimal-sign decides it.";
 
 /// The options that generate records instead of reading them.
 const GENERATOR_OPTIONS: [&str; 4] = ["value", "tombstone", "size", "count"];
@@ -269,8 +274,9 @@ impl ProduceArgs {
             };
             let cache = self.schemas.build_schema_cache(&self.cluster)?.ok_or_else(|| {
                 CliError::usage(
-                    "the schema registry is missing: use --schema-registry, or schema.registry.url in the cluster's entry; \
-                     without a registry use --schema-file",
+                    "the schema registry is missing: use --schema-registry, or \
+                     schema.registry.url in the cluster's entry; without a registry use \
+                     --schema-file",
                 )
             })?;
             cache.fetch_serializer(subject).map(Some).map_err(CliError::failed)
@@ -584,7 +590,8 @@ impl ProduceArgs {
                 let message = || match reason {
                     DeliveryError::Rejected(ErrorCode::MessageTooLarge) => {
                         format!(
-                            "{at}{reason}: a record of {size} bytes, and the topic's max.message.bytes is less"
+                            "{at}{reason}: a record of {size} bytes, and the topic's \
+                             max.message.bytes is less"
                         )
                     }
                     _ => format!("{at}{reason}"),
@@ -734,8 +741,9 @@ fn read_lines(input: impl Read, parser: &InputRecordParser, send: &RecordChannel
             if early == 1 {
                 let at = next.timestamp_ms;
                 output::print_notice(&format!(
-                    "Line {number}: the timestamp {at} is in the first months of 1970, so retention deletes the record. If it is in seconds, \
-                     write {at}000: a timestamp has milliseconds"
+                    "Line {number}: the timestamp {at} is in the first months of 1970, so \
+                     retention deletes the record. If it is in seconds, write {at}000: a \
+                     timestamp has milliseconds"
                 ));
             }
         }

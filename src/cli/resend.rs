@@ -33,10 +33,12 @@ const ATTEMPTS_MAX: u32 = 10;
 
 /// The text below the options in `--help`.
 const LONG_HELP: &str = "\
-Kafka Connect, Debezium, Kafka Streams, Spring Kafka, Spring Cloud Stream and Quarkus write the original topic and partition into headers. Records without \
-such headers are not sent, and are reported.
+Kafka Connect, Debezium, Kafka Streams, Spring Kafka, Spring Cloud Stream and Quarkus write the \
+                         original topic and partition into headers. Records without such headers \
+                         are not sent, and are reported.
 
-The command commits the sent records for a consumer group, so the next call sends only the others. You can widen the condition from call to call.";
+The command commits the sent records for a consumer group, so the next call sends only the others. \
+                         You can widen the condition from call to call.";
 
 /// Arguments of `resend`.
 #[derive(Debug, Args)]

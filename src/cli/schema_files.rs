@@ -78,10 +78,9 @@ fn parse_schema_file(text: &str) -> Result<SchemaFileArg, String> {
         None => (file, None),
     };
     if path.is_empty() || topics.strip_suffix('*').unwrap_or(topics).contains('*') {
-        return Err(
-            "write it as order.avsc, orders=shop.proto:Order or 'orders-*=shop.proto:Order'"
-                .to_owned(),
-        );
+        return Err("write it as order.avsc, orders=shop.proto:Order or \
+                    'orders-*=shop.proto:Order'"
+            .to_owned());
     }
     // A shell does not expand it after an equals sign.
     let in_home = path.strip_prefix("~/").and_then(|rest| Some(std::env::home_dir()?.join(rest)));

@@ -211,8 +211,8 @@ impl SimArgs {
     fn repro_commands(&self, seed: u64) -> String {
         let flags = self.world.to_flags();
         format!(
-            "run it again: kafkarium sim --seed {seed} --seeds 1{flags}\n\
-             look at it:   kafkarium replay {seed}{flags} --at violation\n"
+            "run it again: kafkarium sim --seed {seed} --seeds 1{flags}\nlook at it:   kafkarium \
+             replay {seed}{flags} --at violation\n"
         )
     }
 }
@@ -312,8 +312,8 @@ impl SimSummary {
             count => format!("{count} seeds failed: {:?}", self.failed),
         };
         format!(
-            "{}{done} seeds in {seconds:.1} s, {per_minute:.0} a minute, {per_second:.0} virtual seconds a second, \
-             {acked} batches acknowledged, hash {hash:016x}\n{verdict}",
+            "{}{done} seeds in {seconds:.1} s, {per_minute:.0} a minute, {per_second:.0} virtual \
+             seconds a second, {acked} batches acknowledged, hash {hash:016x}\n{verdict}",
             format_event_counts(&self.counts)
         )
     }

@@ -142,7 +142,8 @@ impl SchemasArgs {
                     registry.register_files(subject, &files).map_err(CliError::failed)?;
                 for import in &files.removed_imports {
                     output::print_notice(&format!(
-                        "The import {import} is not found, so the schema has no custom options: --proto-path names its folder."
+                        "The import {import} is not found, so the schema has no custom options: \
+                         --proto-path names its folder."
                     ));
                 }
                 let (version, imports) = versions.split_last().expect("the schema itself is one");

@@ -98,7 +98,8 @@ pub(super) fn conflict_of_forms(
             &of_cluster,
         );
     let text = format!(
-        "{of_cluster} runs a client inside the cluster, which has no {of_process}: leave out one of the two"
+        "{of_cluster} runs a client inside the cluster, which has no {of_process}: leave out one \
+         of the two"
     );
     is_conflict.then(|| clap::Error::raw(ErrorKind::ArgumentConflict, text))
 }

@@ -74,7 +74,8 @@ fn read_password(file: Option<&PathBuf>) -> Result<Secret, CliError> {
             })?
         }
         None if std::io::stdin().is_terminal() => {
-            let how = "the password is read from standard input or --password-file: `pass show app | kafkarium users add app`";
+            let how = "the password is read from standard input or --password-file: `pass show \
+                       app | kafkarium users add app`";
             return Err(CliError::usage(how));
         }
         None => read_whole_utf8(std::io::stdin(), FileSizeLimit::SETTINGS)

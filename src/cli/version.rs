@@ -19,8 +19,8 @@ pub(crate) fn long_version() -> String {
         ""
     };
     format!(
-        "{}\nengine: the rules of {ENGINE_LEVEL}, {} APIs\n\
-         messages: Apache Kafka {PROTOCOL_VERSION} (kafka-protocol {KAFKA_PROTOCOL})\nstorage: redb {REDB}{build}",
+        "{}\nengine: the rules of {ENGINE_LEVEL}, {} APIs\nmessages: Apache Kafka \
+         {PROTOCOL_VERSION} (kafka-protocol {KAFKA_PROTOCOL})\nstorage: redb {REDB}{build}",
         env!("CARGO_PKG_VERSION"),
         kafkarium_protocol::api::ApiKey::ALL.len(),
     )

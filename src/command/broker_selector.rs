@@ -178,10 +178,9 @@ impl FromStr for BrokerSelector {
             ["rack" | "outside", ..] => {
                 Err("name one rack: write rack a, or outside rack a".to_owned())
             }
-            [] => Err(
-                "the broker is missing: write 2, leader of orders-0, controller, rack a or killed"
-                    .to_owned(),
-            ),
+            [] => Err("the broker is missing: write 2, leader of orders-0, controller, rack a or \
+                       killed"
+                .to_owned()),
             ["controller"] => Ok(BrokerSelector::Controller),
             ["controllers"] => Ok(BrokerSelector::Controllers),
             ["killed" | "stopped"] => Ok(BrokerSelector::Killed),
@@ -205,10 +204,9 @@ impl FromStr for BrokerSelector {
             ["replica", ..] => Err("write replica 1 of orders-0".to_owned()),
             ["leader", "of", partition] => partition.parse().map(BrokerSelector::LeaderOf),
             ["coordinator", "of", group] => Ok(BrokerSelector::CoordinatorOf((*group).to_owned())),
-            ["coordinator", ..] => {
-                Err("the group or transactional id is missing: write coordinator of GROUP"
-                    .to_owned())
-            }
+            ["coordinator", ..] => Err("the group or transactional id is missing: write \
+                                        coordinator of GROUP"
+                .to_owned()),
             [role @ ("leader" | "follower" | "followers"), ..] => {
                 Err(format!("the partition is missing: write {role} of orders-0"))
             }
@@ -217,7 +215,8 @@ impl FromStr for BrokerSelector {
                 for id in ids.iter().flat_map(|word| word.split(',')).filter(|id| !id.is_empty()) {
                     let id = parse_broker_id(id).map_err(|_| {
                         format!(
-                            "`{id}` is not a broker: write 2, 1 3, leader of orders-0, controller, rack a or killed"
+                            "`{id}` is not a broker: write 2, 1 3, leader of orders-0, \
+                             controller, rack a or killed"
                         )
                     })?;
                     if !brokers.contains(&id) {
@@ -225,9 +224,9 @@ impl FromStr for BrokerSelector {
                     }
                 }
                 if brokers.is_empty() {
-                    return Err(
-                        "the broker is missing: write 2, leader of orders-0, controller, rack a or killed".to_owned()
-                    );
+                    return Err("the broker is missing: write 2, leader of orders-0, controller, \
+                                rack a or killed"
+                        .to_owned());
                 }
                 Ok(BrokerSelector::Ids(brokers))
             }

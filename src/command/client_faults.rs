@@ -90,9 +90,10 @@ pub struct FailRequestsArgs {
 pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "fail",
-        "The error leaves the state that it stands for in Kafka: records are written before REQUEST_TIMED_OUT and \
-         NOT_ENOUGH_REPLICAS_AFTER_APPEND, a member is removed with UNKNOWN_MEMBER_ID, its group rebalances with REBALANCE_IN_PROGRESS, and a \
-         transaction is aborted with PRODUCER_FENCED. docs/testing.md lists all such errors.",
+        "The error leaves the state that it stands for in Kafka: records are written before \
+         REQUEST_TIMED_OUT and NOT_ENOUGH_REPLICAS_AFTER_APPEND, a member is removed with \
+         UNKNOWN_MEMBER_ID, its group rebalances with REBALANCE_IN_PROGRESS, and a transaction is \
+         aborted with PRODUCER_FENCED. docs/testing.md lists all such errors.",
         &[
             "fail Produce NOT_ENOUGH_REPLICAS --topic orders --count 3",
             "fail OffsetCommit COORDINATOR_NOT_AVAILABLE --client billing --for 10s",
@@ -103,25 +104,29 @@ pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
     define_help(
         "disconnect",
-        "Requests in flight get no response, although a broker may execute them. The client connects again.",
+        "Requests in flight get no response, although a broker may execute them. The client \
+         connects again.",
         &["disconnect billing", "disconnect 'producer-*' --broker 2"],
         &["requests", "link cut"],
     ),
     define_help(
         "rebalance",
-        "Members of a classic group join again at their next heartbeat. Other groups get a new epoch, and their members keep their partitions.",
+        "Members of a classic group join again at their next heartbeat. Other groups get a new \
+         epoch, and their members keep their partitions.",
         &["rebalance billing"],
         &["evict"],
     ),
     define_help(
         "evict",
-        "The group rebalances as after a session timeout. A member that still runs loses its partitions, and joins again.",
+        "The group rebalances as after a session timeout. A member that still runs loses its \
+         partitions, and joins again.",
         &["evict billing", "evict billing 'worker-2*'"],
         &["rebalance", "group describe"],
     ),
     define_help(
         "requests",
-        "Changes nothing. It counts since the cluster's start, for 10,000 client ids. `wait requests billing Produce > 5` waits for a count.",
+        "Changes nothing. It counts since the cluster's start, for 10,000 client ids. `wait \
+         requests billing Produce > 5` waits for a count.",
         &["requests", "requests billing"],
         &["fail", "wait"],
     ),

@@ -99,7 +99,8 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ),
     (
         "reprocessed billing > 0",
-        "the records that this program's own consumers of the group have processed again; real brokers count them after a `produce --rate`",
+        "the records that this program's own consumers of the group have processed again; real \
+         brokers count them after a `produce --rate`",
     ),
     ("members billing = 2", "the members of a consumer group"),
     ("state billing = stable", "the state of a consumer group: stable, rebalancing or empty"),
@@ -112,7 +113,8 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("acquired queue > 0", "the records that members of a share group have acquired"),
     (
         "acknowledged queue = 12",
-        "the records that a share group has acknowledged, since the leader of their partition leads",
+        "the records that a share group has acknowledged, since the leader of their partition \
+         leads",
     ),
     ("archived queue = 1", "the records that a share group has archived, since then"),
     (
@@ -135,7 +137,8 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("duplicated = 0", "those of them that can be read more than once"),
     (
         "reordered = 0",
-        "those of them that were read out of order, as after a retry with `produce --max-in-flight`",
+        "those of them that were read out of order, as after a retry with `produce \
+         --max-in-flight`",
     ),
     ("lost = 0", "acknowledged records of all producers that are lost"),
     ("lost-acks-1 > 0", "lost records of this program's own producers with `acks=1`"),

@@ -60,20 +60,23 @@ impl_multiword_arg!(
     BrokerSelector,
     "who",
     "BROKER",
-    "2, 1 3, leader of orders-0, follower of orders-0, followers of orders-0, replica 1 of orders-0, controller, controllers, \
-     coordinator of GROUP or of a transactional id, rack a, outside rack a, nodes, killed or suspended"
+    "2, 1 3, leader of orders-0, follower of orders-0, followers of orders-0, replica 1 of \
+     orders-0, controller, controllers, coordinator of GROUP or of a transactional id, rack a, \
+     outside rack a, nodes, killed or suspended"
 );
 impl_multiword_arg!(
     LinkSelector,
     "link",
     "LINK",
-    "1 2 (both ways), 1 to 2 (one way), 1 2,3 (several), 1 clients, leader of orders-0 or rack a (to all others), rack a rack b"
+    "1 2 (both ways), 1 to 2 (one way), 1 2,3 (several), 1 clients, leader of orders-0 or rack a \
+     (to all others), rack a rack b"
 );
 impl_multiword_arg!(
     ClusterPredicate,
     "predicate",
     "CONDITION",
-    "leader orders-0 = 2, isr orders-0 = 1,2,3, lost = 0, controller != none; in a shell with quotes: 'lag billing < 10'"
+    "leader orders-0 = 2, isr orders-0 = 1,2,3, lost = 0, controller != none; in a shell with \
+     quotes: 'lag billing < 10'"
 );
 impl_multiword_arg!(
     ApiMessageSelector,
@@ -85,7 +88,8 @@ impl_multiword_arg!(
     ConfigResourceArg,
     "entity",
     "ENTITY",
-    "topic orders, group billing, broker 2, broker leader of orders-0, brokers (the default for all brokers), or client-metrics kafkarium"
+    "topic orders, group billing, broker 2, broker leader of orders-0, brokers (the default for \
+     all brokers), or client-metrics kafkarium"
 );
 impl_multiword_arg!(
     AclResource,
@@ -171,7 +175,8 @@ impl FromStr for ConfigResourceArg {
             },
             ["brokers"] => Ok(ConfigResourceArg::Brokers),
             _ => Err(format!(
-                "`{text}` has no settings: write topic orders, group billing, broker 2, brokers or client-metrics NAME"
+                "`{text}` has no settings: write topic orders, group billing, broker 2, brokers \
+                 or client-metrics NAME"
             )),
         }
     }

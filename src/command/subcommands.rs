@@ -797,7 +797,8 @@ impl ConsumeOptions {
             None => Ok(()),
             Some((_, option, "")) => Err(format!("{option} has no effect in a share group")),
             Some((_, option, setting)) => Err(format!(
-                "{option} has no effect in a share group: use `config alter group {group} --set {setting}`"
+                "{option} has no effect in a share group: use `config alter group {group} --set \
+                 {setting}`"
             )),
         }
     }

@@ -117,7 +117,10 @@ impl FromStr for TimeArg {
 
         let parsed = parse_epoch_ms(time).or_else(|| parse_ago(time)).or_else(|| parse_date(time));
         parsed.or_else(|| parse_time_of_day(time).map(TimeArg::TimeOfDay)).ok_or_else(|| {
-            format!("`{text}` is not a time: write 10m ago, 12:04:31, 01-31 12:00 or 2026-01-31T12:00:00Z")
+            format!(
+                "`{text}` is not a time: write 10m ago, 12:04:31, 01-31 12:00 or \
+                 2026-01-31T12:00:00Z"
+            )
         })
     }
 }

@@ -228,7 +228,8 @@ impl FromStr for LinkSelector {
         let words: Vec<&str> = spaced.split_whitespace().collect();
         let invalid = || {
             format!(
-                "`{text}` is not a link: write 1 2 (both ways), 1 to 2 (one way), 1 clients, 1 controllers or rack a"
+                "`{text}` is not a link: write 1 2 (both ways), 1 to 2 (one way), 1 clients, 1 \
+                 controllers or rack a"
             )
         };
         let (from, from_selector, rest) = match (split_named_side(&words), words.as_slice()) {
@@ -638,7 +639,10 @@ impl FromStr for ConsumeStartPosition {
             return Ok(ConsumeStartPosition::Offset(offset));
         }
         text.parse().map(ConsumeStartPosition::Time).map_err(|_| {
-            format!("`{text}` is not a start position: write earliest, latest, 120, -10, 5m or 2026-01-31T12:00:00Z")
+            format!(
+                "`{text}` is not a start position: write earliest, latest, 120, -10, 5m or \
+                 2026-01-31T12:00:00Z"
+            )
         })
     }
 }
@@ -673,7 +677,8 @@ impl FromStr for ResetPosition {
         };
         position.or_else(|| text.parse().ok().map(ResetPosition::Log)).ok_or_else(|| {
             format!(
-                "`{text}` is not a start position: write earliest, latest, 120, +1, -10, 5m or 2026-01-31T12:00:00Z"
+                "`{text}` is not a start position: write earliest, latest, 120, +1, -10, 5m or \
+                 2026-01-31T12:00:00Z"
             )
         })
     }
@@ -724,7 +729,10 @@ impl FromStr for ApiNameArg {
             .find(|name| name.eq_ignore_ascii_case(text))
             .map(ApiNameArg)
             .ok_or_else(|| {
-                format!("`{text}` is not an API that brokers send here: Produce, Fetch, AlterPartition, Vote, …")
+                format!(
+                    "`{text}` is not an API that brokers send here: Produce, Fetch, \
+                     AlterPartition, Vote, …"
+                )
             })
     }
 }

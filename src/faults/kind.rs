@@ -141,7 +141,8 @@ impl FaultKind {
             Self::DiskFull => "a write fails, and a broker that cannot write ends.",
             Self::DiskFailing => "a broker that cannot read or write its log ends.",
             Self::ClockSkew => {
-                "it stamps records and judges their age by that; sessions and elections do not go by it."
+                "it stamps records and judges their age by that; sessions and elections do not go \
+                 by it."
             }
             Self::CertExpired => "new TLS connections to the broker fail; open ones continue.",
             Self::UserLocked => "new logins of the user fail; open connections continue.",

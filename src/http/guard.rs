@@ -75,7 +75,8 @@ impl HttpAccessGuard {
                 }
             }
             None if !is_loopback(host_without_port(host)) => {
-                let reason = "without --http-token the server accepts only requests to localhost or a loopback address";
+                let reason = "without --http-token the server accepts only requests to localhost \
+                              or a loopback address";
                 return Err(HttpError(StatusCode::FORBIDDEN, reason.to_owned()));
             }
             None => {}

@@ -331,7 +331,8 @@ pub static METRICS: &[PrometheusMetric] = &[
     define_gauge(
         "kafka_consumergroup_lag_seconds",
         OFFSET_LABELS,
-        "The lag of a group in seconds: the age of the next record; known from the second scrape on",
+        "The lag of a group in seconds: the age of the next record; known from the second scrape \
+         on",
         |seen, out| {
             for group in &seen.report.groups {
                 for one in &group.offsets {
@@ -382,7 +383,8 @@ pub static METRICS: &[PrometheusMetric] = &[
     define_gauge(
         "kafka_server_replicamanager_underminisrpartitioncount",
         BROKER_LABELS,
-        "Partitions that a broker leads and that refuse writes with acks=all: fewer in sync than min.insync.replicas",
+        "Partitions that a broker leads and that refuse writes with acks=all: fewer in sync than \
+         min.insync.replicas",
         |seen, out| {
             write_counts_by_leader(seen, out, |one| Some(one.isr.len() < one.min_isr? as usize))
         },
@@ -474,7 +476,8 @@ pub static METRICS: &[PrometheusMetric] = &[
     define_gauge(
         "kafka_network_requestmetrics_totaltimems",
         &["broker", "quantile", "request"],
-        "Response times in milliseconds, of the last five to ten minutes; a Fetch request waits for records",
+        "Response times in milliseconds, of the last five to ten minutes; a Fetch request waits \
+         for records",
         |seen, out| {
             write_api_latencies(seen, out, |out, broker, api, took| {
                 for (quantile, ms) in &took.quantiles {

@@ -23,7 +23,8 @@ pub(super) struct OpenApiAuthModifier;
 impl Modify for OpenApiAuthModifier {
     fn modify(&self, document: &mut OpenApi) {
         let token = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(
-            "The token of `--http-token`. Without a token, only programs on the same machine get responses.",
+            "The token of `--http-token`. Without a token, only programs on the same machine get \
+             responses.",
         ));
         let (name, response) = Refused::response();
         let components = document.components.get_or_insert_default();

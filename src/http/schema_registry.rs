@@ -171,7 +171,8 @@ fn parse_version(text: &str) -> HandlerResult<Option<i32>> {
             _ => Err(registry_error(
                 42202,
                 format!(
-                    "The specified version '{text}' is not a valid version id: write a number from 1 on, or latest"
+                    "The specified version '{text}' is not a valid version id: write a number \
+                     from 1 on, or latest"
                 ),
             )),
         },

@@ -265,8 +265,8 @@ fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str
         count => format!("dedicated-controllers: {count}\n"),
     };
     format!(
-        "---\ntitle: {title}\nteaches: how a cluster reacts to {lines}\nneeds: {brokers}\n{controllers}seed: {seed}\n{live}---\n\
-         A cluster of {brokers} starts.\n"
+        "---\ntitle: {title}\nteaches: how a cluster reacts to {lines}\nneeds: \
+         {brokers}\n{controllers}seed: {seed}\n{live}---\nA cluster of {brokers} starts.\n"
     )
 }
 

@@ -59,7 +59,8 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "broker epoch",
         "wiped-disk",
-        "A number that a broker gets each time it starts, so that requests from its previous run are rejected.",
+        "A number that a broker gets each time it starts, so that requests from its previous run \
+         are rejected.",
     ),
     define_term(
         "candidate",
@@ -74,7 +75,8 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "committed",
         "follow-one-record",
-        "Every in-sync replica has the record, and enough replicas are in sync: consumers can read it.",
+        "Every in-sync replica has the record, and enough replicas are in sync: consumers can \
+         read it.",
     ),
     define_term(
         "committed offset",
@@ -105,7 +107,8 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "cooperative",
         "ways-to-share",
-        "A way to rebalance in which members keep the partitions that do not move to another member.",
+        "A way to rebalance in which members keep the partitions that do not move to another \
+         member.",
     ),
     define_term(
         "dead letter topic",
@@ -120,7 +123,8 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "eligible leader replica, ELR",
         "all-replicas-down",
-        "A replica that is not in sync now, but is known to have every committed record: it may lead.",
+        "A replica that is not in sync now, but is known to have every committed record: it may \
+         lead.",
     ),
     define_term(
         "failover",
@@ -173,7 +177,8 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "last stable offset, LSO",
         "open-transaction",
-        "Consumers with read_committed read up to here: what follows may belong to an open transaction.",
+        "Consumers with read_committed read up to here: what follows may belong to an open \
+         transaction.",
     ),
     define_term(
         "leader",
@@ -219,7 +224,8 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "preferred leader",
         "leaders-pile-up",
-        "The first broker in a partition's replica list. A preferred leader election moves leadership back to it.",
+        "The first broker in a partition's replica list. A preferred leader election moves \
+         leadership back to it.",
     ),
     define_term("producer", "what-kafka-is-for", "A program that writes records."),
     define_term(
@@ -230,12 +236,14 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "quota",
         "noisy-neighbour",
-        "How much a client may write, read or request per second on each broker before that broker throttles it.",
+        "How much a client may write, read or request per second on each broker before that \
+         broker throttles it.",
     ),
     define_term(
         "rack",
         "power-cut",
-        "A group of brokers that can fail together, such as a zone. New partitions get replicas in different racks.",
+        "A group of brokers that can fail together, such as a zone. New partitions get replicas \
+         in different racks.",
     ),
     define_term("reassignment", "add-a-broker", "Moving a partition's replicas to other brokers."),
     define_term(
@@ -258,7 +266,8 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "schema registry",
         "renamed-on-friday",
-        "A server that stores schemas, and rejects a new version that fails its compatibility check.",
+        "A server that stores schemas, and rejects a new version that fails its compatibility \
+         check.",
     ),
     define_term(
         "segment",
@@ -278,7 +287,8 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "share group",
         "queue-or-log",
-        "Consumers that share records: each goes to one of them, and is redelivered if it is not acknowledged.",
+        "Consumers that share records: each goes to one of them, and is redelivered if it is not \
+         acknowledged.",
     ),
     define_term(
         "static member",

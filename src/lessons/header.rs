@@ -66,8 +66,9 @@ pub(crate) fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), S
         }
         other => {
             return Err(format!(
-                "`{other}` is not a field of the header: title, teaches, level, needs, dedicated-controllers, \
-                 racks, timing, set, at-most, seed, vary, checks, live, secure"
+                "`{other}` is not a field of the header: title, teaches, level, needs, \
+                 dedicated-controllers, racks, timing, set, at-most, seed, vary, checks, live, \
+                 secure"
             ));
         }
     }

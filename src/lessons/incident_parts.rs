@@ -169,7 +169,8 @@ pub(crate) fn list_evidence_subjects(
         .any(|kind| kind.len() > SUBJECTS_MAX)
     {
         return error(format!(
-            "an incident with evidence has at most {SUBJECTS_MAX} partitions, groups and clients each"
+            "an incident with evidence has at most {SUBJECTS_MAX} partitions, groups and clients \
+             each"
         ));
     }
     if !evidence.subjects.iter().any(|subject| subject.is_right) {

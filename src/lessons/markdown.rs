@@ -425,7 +425,8 @@ impl MarkdownReader {
                 self.containers.iter().filter(|container| **container == ParagraphContainer::Quote);
             if !begins_quote || quotes.count() > 1 {
                 return Err(format!(
-                    "`[!{marker}]` begins a quote of its own: write `> [!{marker}]` after an empty line"
+                    "`[!{marker}]` begins a quote of its own: write `> [!{marker}]` after an \
+                     empty line"
                 ));
             }
             *text = rest;
@@ -478,8 +479,8 @@ fn check_code_tag(tag: &str) -> Result<(), String> {
 fn check_comment(comment: &str) -> Result<(), String> {
     let Some(word) = leading_command_tag(comment) else { return Ok(()) };
     Err(format!(
-        "a comment that begins with `{word}` does not run: hidden commands follow the line `<!-- {COMMAND_BLOCK_TAG}`, \
-         outside of quotes and HTML"
+        "a comment that begins with `{word}` does not run: hidden commands follow the line `<!-- \
+         {COMMAND_BLOCK_TAG}`, outside of quotes and HTML"
     ))
 }
 

@@ -504,7 +504,9 @@ fn parse_screenshot(arguments: &str) -> Result<LessonScreenshot, String> {
             caption: unquoted.unwrap_or(caption).to_owned(),
         });
     }
-    Err("name a file without a folder, with .svg, .txt or .ans: `play --screenshots DIR` names the folder".to_owned())
+    Err("name a file without a folder, with .svg, .txt or .ans: `play --screenshots DIR` names \
+         the folder"
+        .to_owned())
 }
 
 /// Parses a line of a block.

@@ -34,8 +34,9 @@ impl ClusterIdentity {
     pub(crate) fn verify(&self, response: &Response) -> Result<(), String> {
         match (cluster_id(response), &*self.lock()) {
             (Some(found), Some((expected, server))) if found != expected => Err(format!(
-                "it is a broker of another cluster ({found}) than the bootstrap server {server} ({expected}), which \
-                 advertises this address: check advertised.listeners, or the tunnel"
+                "it is a broker of another cluster ({found}) than the bootstrap server {server} \
+                 ({expected}), which advertises this address: check advertised.listeners, or the \
+                 tunnel"
             )),
             _ => Ok(()),
         }

@@ -13,7 +13,8 @@ impl ConnectionConfig {
         let server = self.kafka_tool_options();
         let options = resource.kafka_acls_options();
         format!(
-            "kafka-acls.sh --bootstrap-server {server} --add --allow-principal {principal} --operation {operation} {options}"
+            "kafka-acls.sh --bootstrap-server {server} --add --allow-principal {principal} \
+             --operation {operation} {options}"
         )
     }
 

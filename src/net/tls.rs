@@ -54,8 +54,8 @@ impl TlsIdentity {
         let certificate = certificate.ok_or("the key store's certificate is damaged")?;
         let key = provider.key_provider.load_private_key(self.key).map_err(|_| {
             format!(
-                "the key store's key is not that of its certificate, or of a type that is not supported, such as P-521 or DSA: \
-                 use a key of {SUPPORTED_KEYS}"
+                "the key store's key is not that of its certificate, or of a type that is not \
+                 supported, such as P-521 or DSA: use a key of {SUPPORTED_KEYS}"
             )
         })?;
         if key.public_key().is_some_and(|public| public.as_ref() != certificate.public_key().raw) {
@@ -235,8 +235,8 @@ pub(crate) fn system_root_certificates() -> Result<Vec<CertificateDer<'static>>,
     }
     let reason = found.errors.first().map(|error| format!(" ({error})")).unwrap_or_default();
     Err(format!(
-        "this system has no list of trusted authorities{reason}: install its package `ca-certificates`, or name the cluster's own \
-         authority with ssl.ca.location"
+        "this system has no list of trusted authorities{reason}: install its package \
+         `ca-certificates`, or name the cluster's own authority with ssl.ca.location"
     ))
 }
 
@@ -371,22 +371,28 @@ pub(crate) fn underlying_tls_error(error: &io::Error) -> Option<&Error> {
 pub(crate) fn explain_tls_error(error: &Error, host: &str) -> Option<String> {
     Some(match error {
         // `BadSignature` means a new authority with the name of an old one.
-        Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-            "its certificate is signed by an authority that is not trusted here: name that authority's certificate with \
-             ssl.ca.location or ssl.truststore.location"
-                .to_owned()
-        }
-        Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }) if presented.is_empty() => {
+        Error::InvalidCertificate(
+            CertificateError::UnknownIssuer | CertificateError::BadSignature,
+        ) => "its certificate is signed by an authority that is not trusted here: name that \
+              authority's certificate with ssl.ca.location or ssl.truststore.location"
+            .to_owned(),
+        Error::InvalidCertificate(CertificateError::NotValidForNameContext {
+            presented, ..
+        }) if presented.is_empty() => {
             format!(
-                "its certificate is not for {host}: it has no subjectAltName, and its common name counts only if it is the \
-                 DNS name of the host; ssl.endpoint.identification.algorithm= checks the authority alone"
+                "its certificate is not for {host}: it has no subjectAltName, and its common name \
+                 counts only if it is the DNS name of the host; \
+                 ssl.endpoint.identification.algorithm= checks the authority alone"
             )
         }
         Error::InvalidCertificate(
-            error @ (CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. }),
+            error @ (CertificateError::NotValidForName
+            | CertificateError::NotValidForNameContext { .. }),
         ) => {
             let has = match error {
-                CertificateError::NotValidForNameContext { presented, .. } if !presented.is_empty() => {
+                CertificateError::NotValidForNameContext { presented, .. }
+                    if !presented.is_empty() =>
+                {
                     // Each is in quotes, after its type.
                     let names = presented.iter().map(|name| name.split('"').nth(1).unwrap_or(name));
                     format!(", but for {}", names.collect::<Vec<_>>().join(", "))
@@ -395,20 +401,24 @@ pub(crate) fn explain_tls_error(error: &Error, host: &str) -> Option<String> {
             };
             format!("its certificate is not for {host}{has}")
         }
-        Error::InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
-            "its certificate has expired".to_owned()
-        }
-        Error::InvalidCertificate(CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. }) => {
-            "its certificate is not valid yet: one of the clocks may be wrong".to_owned()
-        }
+        Error::InvalidCertificate(
+            CertificateError::Expired | CertificateError::ExpiredContext { .. },
+        ) => "its certificate has expired".to_owned(),
+        Error::InvalidCertificate(
+            CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. },
+        ) => "its certificate is not valid yet: one of the clocks may be wrong".to_owned(),
         Error::InvalidCertificate(error) => return x509::explain_unsupported_certificate(error),
         Error::InvalidMessage(_) => "it does not speak TLS there".to_owned(),
         Error::AlertReceived(alert) => match alert {
-            AlertDescription::CertificateRequired => "it requires a client certificate: ssl.keystore.location".to_owned(),
-            alert if CERTIFICATE_ALERTS.contains(alert) => format!("it rejects the client certificate ({alert:?})"),
+            AlertDescription::CertificateRequired => {
+                "it requires a client certificate: ssl.keystore.location".to_owned()
+            }
+            alert if CERTIFICATE_ALERTS.contains(alert) => {
+                format!("it rejects the client certificate ({alert:?})")
+            }
             AlertDescription::HandshakeFailure => format!(
-                "it has no version of TLS and cipher suite in common with us ({alert:?}), or a key that is not supported, such \
-                 as P-521: it needs one of {SUPPORTED_KEYS}"
+                "it has no version of TLS and cipher suite in common with us ({alert:?}), or a \
+                 key that is not supported, such as P-521: it needs one of {SUPPORTED_KEYS}"
             ),
             AlertDescription::ProtocolVersion => {
                 format!("it has no version of TLS and cipher suite in common with us ({alert:?})")

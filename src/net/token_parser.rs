@@ -101,8 +101,8 @@ impl FetchedOAuthToken {
             return Ok(self);
         }
         let account = self.account.as_deref().or(account).ok_or(
-            "Google's Kafka needs the account of the token: set sasl.username to the account, or let the command be \
-             `gcloud config config-helper --format=json`",
+            "Google's Kafka needs the account of the token: set sasl.username to the account, or \
+             let the command be `gcloud config config-helper --format=json`",
         )?;
         let issued = unix_now();
         let ends = issued + self.lifetime.unwrap_or(GOOGLE_TOKEN_LIFETIME);

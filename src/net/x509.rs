@@ -208,8 +208,9 @@ pub fn explain_unsupported_certificate(error: &CertificateError) -> Option<Strin
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
             Some(format!(
-                "its certificate has a key or a signature that is not supported, such as P-521 or SHA-1: it and its CA need keys \
-             of {SUPPORTED_KEYS}, and signatures with SHA-256 or SHA-384"
+                "its certificate has a key or a signature that is not supported, such as P-521 or \
+                 SHA-1: it and its CA need keys of {SUPPORTED_KEYS}, and signatures with SHA-256 \
+                 or SHA-384"
             ))
         }
         // `rustls` has no variant for this error of `webpki`.

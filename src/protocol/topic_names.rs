@@ -19,7 +19,8 @@ pub fn validate_name(name: &str) -> Result<(), String> {
         }
         _ if !name.bytes().all(is_legal) => {
             format!(
-                "'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
+                "'{name}' contains one or more characters other than ASCII alphanumerics, '.', \
+                 '_' and '-'"
             )
         }
         _ => return Ok(()),

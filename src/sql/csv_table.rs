@@ -123,7 +123,8 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
         let nameless = titles.iter().filter(|title| title.is_empty()).count();
         if !cell.is_empty() && titles[position.column].is_empty() && 2 * nameless > titles.len() {
             return Err(format!(
-                "`{cell}` has no column name: the first line has to name the columns, without a title before it"
+                "`{cell}` has no column name: the first line has to name the columns, without a \
+                 title before it"
             ));
         }
         stats[position.column].observe(cell);

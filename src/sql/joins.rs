@@ -22,7 +22,8 @@ const PLAIN_COLUMNS: [&str; 3] = ["key", "partition, offset", "timestamp"];
 const FIELDS_MAX: usize = 30;
 /// The prefix of an index's name, before its number.
 const INDEX_PREFIX: &str = "kafkarium_join_";
-const COLUMNS: &str = "partition integer, offset integer, timestamp integer, key text, value text, headers text, topic text";
+const COLUMNS: &str = "partition integer, offset integer, timestamp integer, key text, value \
+                       text, headers text, topic text";
 
 /// The topic that a step reads from the cluster without a key: `SCAN p VIRTUAL TABLE INDEX 0:p= payments`.
 fn scanned_topic(step: &QueryPlanStep) -> Option<&str> {

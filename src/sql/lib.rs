@@ -210,10 +210,9 @@ impl SqlContext {
     /// Queues an inserted record for writing.
     fn enqueue_insert(&self, mut record: ProducerRecord) -> Result<(), String> {
         if self.config.is_read_only {
-            return Err(
-                "the cluster is read-only: its entry in clusters.toml has read-only = true"
-                    .to_owned(),
-            );
+            return Err("the cluster is read-only: its entry in clusters.toml has read-only = \
+                        true"
+                .to_owned());
         }
         let partitions = i32::try_from(self.offset_bounds(&record.topic).len()).unwrap_or(i32::MAX);
         let mut state = lock_unpoisoned(&self.state);
@@ -296,7 +295,8 @@ impl From<rusqlite::Error> for QueryError {
         let message = sqlite_error_message(&error);
         QueryError::Query(if message.contains("malformed JSON") {
             format!(
-                "{message}: not every value is JSON. Add `where json_valid(value)`, or write value->>'FIELD', which gives null for others"
+                "{message}: not every value is JSON. Add `where json_valid(value)`, or write \
+                 value->>'FIELD', which gives null for others"
             )
         } else {
             message

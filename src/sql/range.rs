@@ -121,8 +121,8 @@ impl TopicScanRange {
                     Ok(number) => float_comparison_range(operator, number),
                     Err(_) if column == 't' => {
                         return Err(format!(
-                            "timestamp is in milliseconds since 1970, and '{text}' is not a number: \
-                             write ago('5 min') or unixepoch('2026-01-31 12:00') * 1000"
+                            "timestamp is in milliseconds since 1970, and '{text}' is not a \
+                             number: write ago('5 min') or unixepoch('2026-01-31 12:00') * 1000"
                         ));
                     }
                     Err(_) => return Ok(()),

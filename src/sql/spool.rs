@@ -46,7 +46,8 @@ impl SqlJoinTopicCache {
         // Without a name it is a private temporary file.
         let db = Connection::open("").map_err(temp_file_error)?;
         let make = "pragma journal_mode = off; pragma synchronous = off;
-            create table record (key text, partition, offset, timestamp, raw_key, raw_value, headers, key_id, value_id); begin";
+            create table record (key text, partition, offset, timestamp, raw_key, raw_value, \
+                    headers, key_id, value_id); begin";
         db.execute_batch(make).map_err(temp_file_error)?;
         let insert = "insert into record values (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)";
         while let Some((partition, records)) = reader.next_records()? {
@@ -99,7 +100,8 @@ impl SqlJoinTopicCache {
         let columns =
             "rowid, partition, offset, timestamp, raw_key, raw_value, headers, key_id, value_id";
         let sql = format!(
-            "select {columns} from record where {condition} rowid > ?1 order by rowid limit {PAGE_ROWS}"
+            "select {columns} from record where {condition} rowid > ?1 order by rowid limit \
+             {PAGE_ROWS}"
         );
         let mut statement = self.db.prepare_cached(&sql)?;
         let mut rows = statement.query(params![position.row, position.key])?;

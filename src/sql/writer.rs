@@ -114,7 +114,8 @@ pub(super) fn assign_partition(
         record.partition.filter(|partition| !(0..partitions).contains(partition))
     {
         return Err(format!(
-            "{} has {partitions} partitions, and no {partition}: leave the column partition out, and the key decides",
+            "{} has {partitions} partitions, and no {partition}: leave the column partition out, \
+             and the key decides",
             record.topic
         ));
     }

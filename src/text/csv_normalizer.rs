@@ -106,7 +106,8 @@ impl<R: BufRead> CsvNormalizer<R> {
             (CsvParseState::Quote | CsvParseState::Closed, _) => {
                 let line = self.line;
                 return Err(format!(
-                    "line {line}: text after a closing quote: a quote inside of quotes is written twice"
+                    "line {line}: text after a closing quote: a quote inside of quotes is written \
+                     twice"
                 ));
             }
             _ => {

@@ -265,9 +265,11 @@ fn no_data_text(
             ));
         }
         Screen::Faults if !view.host.can.faults => {
-            return Some(( "No faults here: another operator runs this cluster.".to_owned(),
+            return Some((
+                "No faults here: another operator runs this cluster.".to_owned(),
                 vec![
-                    "Kafka has no request that kills, suspends or cuts off a broker. With --operate and --node-command, the console does that on its machine."
+                    "Kafka has no request that kills, suspends or cuts off a broker. With \
+                     --operate and --node-command, the console does that on its machine."
                         .to_owned(),
                     "kafkarium hosts a cluster on which you can try all of this.".to_owned(),
                 ],
@@ -298,7 +300,8 @@ pub(crate) fn draw_no_data_page(
         let commands = match view.host.attached {
             Some(_) => ":broker metrics and :broker list show the measurements of the brokers.",
             None => {
-                "An operator's commands work: :broker metrics, :start 2, :disk heal 2, :link heal 1 2."
+                "An operator's commands work: :broker metrics, :start 2, :disk heal 2, :link heal \
+                 1 2."
             }
         };
         (

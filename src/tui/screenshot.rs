@@ -222,9 +222,10 @@ fn svg_parts(buffer: &Buffer, theme: &Theme) -> (String, Vec<[String; 2]>) {
     let high = rows * CELL_SIZE.1 + 16;
     let canvas = color_to_hex(canvas_color(theme), true);
     let start = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {wide} {high}\" width=\"{wide}\" height=\"{high}\" \
-         font-family=\"ui-monospace,SFMono-Regular,Menlo,Consolas,'DejaVu Sans Mono',monospace\" font-size=\"15\">\n\
-         <rect width=\"{wide}\" height=\"{high}\" rx=\"8\" fill=\"{canvas}\"/>\n"
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {wide} {high}\" width=\"{wide}\" \
+         height=\"{high}\" font-family=\"ui-monospace,SFMono-Regular,Menlo,Consolas,'DejaVu Sans \
+         Mono',monospace\" font-size=\"15\">\n<rect width=\"{wide}\" height=\"{high}\" rx=\"8\" \
+         fill=\"{canvas}\"/>\n"
     );
     let mut rows = Vec::new();
     for (row, y) in
@@ -310,8 +311,8 @@ fn write_text(out: &mut String, text: &str, x: u32, y: u32, color: &str, modifie
     let escaped = escape_xml(shown);
     let _ = writeln!(
         out,
-        "<text x=\"{x}\" y=\"{}\" textLength=\"{wide}\" lengthAdjust=\"spacingAndGlyphs\" xml:space=\"preserve\" \
-         fill=\"{color}\"{weight}{line}>{escaped}</text>",
+        "<text x=\"{x}\" y=\"{}\" textLength=\"{wide}\" lengthAdjust=\"spacingAndGlyphs\" \
+         xml:space=\"preserve\" fill=\"{color}\"{weight}{line}>{escaped}</text>",
         y + 14
     );
 }

@@ -108,7 +108,8 @@ const TLS_HANDSHAKE: ClientErrorMeaning = ClientErrorMeaning {
     cause: DiagnosisCause::TlsHandshakeFailed,
     severity: ClientErrorSeverity::Final,
     reason: "The client cannot connect.",
-    advice: "Open connections continue. Check the broker's certificate, and the client's truststore and security.protocol.",
+    advice: "Open connections continue. Check the broker's certificate, and the client's \
+             truststore and security.protocol.",
 };
 
 const OTHER_ERROR: ClientErrorMeaning = ClientErrorMeaning {
@@ -156,7 +157,8 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
             cause: DiagnosisCause::RequestsFail,
             severity: ClientErrorSeverity::Retriable,
             reason: "The in-sync replicas do not confirm the write in time.",
-            advice: "The records may be in the log: only an idempotent producer retries without duplicates.",
+            advice: "The records may be in the log: only an idempotent producer retries without \
+                     duplicates.",
         },
     ),
     (

@@ -383,11 +383,11 @@ impl FromStr for LessonFocus {
             "scene" => parse_scene_focus(object),
             "wire" => Ok(LessonFocus::Wire(object.to_owned())),
             "group" if !object.is_empty() => Ok(LessonFocus::Group(object.into())),
-            "partition" => partition().ok_or_else(|| "focus on which partition? `focus partition orders-0`".to_owned()),
-            _ => {
-                Err("focus takes cluster, scene orders, partition orders-0, group app, quorum, pipelines, or wire with words"
-                    .to_owned())
-            }
+            "partition" => partition()
+                .ok_or_else(|| "focus on which partition? `focus partition orders-0`".to_owned()),
+            _ => Err("focus takes cluster, scene orders, partition orders-0, group app, quorum, \
+                      pipelines, or wire with words"
+                .to_owned()),
         }
     }
 }

@@ -192,7 +192,8 @@ impl fmt::Display for PipelineBottleneck {
         let PipelineBottleneck { application, topic, waits, takes_per_s, offered_per_s, .. } = self;
         write!(
             f,
-            "{application} is the bottleneck: it takes {takes_per_s} records/s of {offered_per_s} from {topic}, and {waits} wait."
+            "{application} is the bottleneck: it takes {takes_per_s} records/s of {offered_per_s} \
+             from {topic}, and {waits} wait."
         )
     }
 }

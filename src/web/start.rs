@@ -8,8 +8,9 @@ use kafkarium_sim::interactive::{InteractiveSim, RunLink};
 use kafkarium_view::{BrokerState, ClusterView, ViewTimeMode};
 
 /// The controllers are dedicated, so the loss of two brokers shows `min.insync.replicas`, and not a lost quorum.
-const LINK: &str = "seed=7&dedicated-controllers=3&do=0+topic+create+orders+--assignment+2:3:1\
-    &do=0+produce+orders+--rate+3/s+--name+shop&do=2+consume+orders+--group+billing+--name+billing&screen=start";
+const LINK: &str = "seed=7&dedicated-controllers=3&do=0+topic+create+orders+--assignment+2:3:1&\
+                    do=0+produce+orders+--rate+3/s+--name+shop&\
+                    do=2+consume+orders+--group+billing+--name+billing&screen=start";
 /// How many times slower than real time a failover runs.
 const SLOWDOWN: u32 = 8;
 /// A failover that takes longer cannot end by itself, and continues in real time. In virtual milliseconds.

@@ -117,7 +117,8 @@ pub fn append_new_topic_note(reply: Reply, command: &ProduceOrStopCommand) -> Re
             let note = match records.rate {
                 None => format_auto_created(topic),
                 Some(_) => format!(
-                    "There is no topic {topic} yet: the first record creates it, if auto.create.topics.enable is on."
+                    "There is no topic {topic} yet: the first record creates it, if \
+                     auto.create.topics.enable is on."
                 ),
             };
             Reply::Done { text: format!("{text}. {note}"), data }
@@ -162,7 +163,8 @@ pub fn execute_produce(
                 produce.records.acks == Acks::All && !produce.records.no_idempotence;
             if is_idempotent && produce.records.max_in_flight > Some(1) {
                 return Reply::failed(
-                    "--max-in-flight needs --no-idempotence or --acks 1: our idempotent producer sends one request at a time",
+                    "--max-in-flight needs --no-idempotence or --acks 1: our idempotent producer \
+                     sends one request at a time",
                 );
             }
 
@@ -198,7 +200,8 @@ pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeComm
         }
         ConsumeCommand::Records(consume) if consume.follow && consume.max.is_none() => {
             return Reply::failed(
-                "--follow needs --max here: only `kafkarium consume` and the console's tail follow without end",
+                "--follow needs --max here: only `kafkarium consume` and the console's tail \
+                 follow without end",
             );
         }
         ConsumeCommand::Records(consume) => return clients.consume_until_done(consume),

@@ -257,7 +257,8 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         let kind = &group.protocol_type;
         let state = &group.state;
         let text = format!(
-            "{name}: {state} · a {kind} group, of which no more is known here · coordinator {coordinator}"
+            "{name}: {state} · a {kind} group, of which no more is known here · coordinator \
+             {coordinator}"
         );
         let data = json!({ "group": name, "state": state, "protocol_type": kind, "coordinator": coordinator });
         return Ok(Reply::success_with_data(text, data));

@@ -232,7 +232,8 @@ pub fn fetch_stale_throttles_note(transport: &mut dyn Transport) -> Option<Strin
         topics => format_counted_noun(topics.len(), "topic"),
     };
     Some(format!(
-        "an earlier move has left its throttles, on {what}, and nothing moves: `reassign list` removes them"
+        "an earlier move has left its throttles, on {what}, and nothing moves: `reassign list` \
+         removes them"
     ))
 }
 

@@ -138,16 +138,16 @@ fn clean_up_idle_throttles(
 ) -> Reply {
     let text = match () {
         () if stale.is_empty() => "no reassignment in progress".to_owned(),
-        () if !transport.allows_cleanup() => {
-            "no reassignment in progress; throttles of earlier reassignments are still set"
-                .to_owned()
-        }
+        () if !transport.allows_cleanup() => "no reassignment in progress; throttles of earlier \
+                                              reassignments are still set"
+            .to_owned(),
         () => match throttle::remove(stale, transport) {
             Ok(()) => "no reassignment in progress; throttles of earlier reassignments are removed"
                 .to_owned(),
             Err(error) => {
                 format!(
-                    "no reassignment in progress; throttles of earlier reassignments cannot be removed: {}",
+                    "no reassignment in progress; throttles of earlier reassignments cannot be \
+                     removed: {}",
                     error.reason
                 )
             }

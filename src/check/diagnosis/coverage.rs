@@ -77,7 +77,8 @@ fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<(bool, &'st
                 evidence.has_input
                     || interruptions().next().is_some()
                     || dropped_records(traffic, times_ms.clone()).is_empty(),
-                "it neither sent the refused records again nor exited, so it may not have noticed the error: --send shows what it accepts",
+                "it neither sent the refused records again nor exited, so it may not have noticed \
+                 the error: --send shows what it accepts",
             ),
         ],
         Scenario::KillAfterCommit => vec![
@@ -92,7 +93,8 @@ fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<(bool, &'st
             (
                 time_of(Interruption::Killed)
                     .is_some_and(|kill_ms| could_commit(evidence, record.start_ms, kill_ms)),
-                "no commit came before the kill: let the service commit at least every 5 s for the check",
+                "no commit came before the kill: let the service commit at least every 5 s for \
+                 the check",
             ),
         ],
         Scenario::Sigterm => {

@@ -12,7 +12,8 @@ use std::ops::Range;
 impl Diagnosis<'_> {
     fn no_idempotence(&self, write: &WriteAttempt) -> Explanation {
         let detail = format!(
-            "Broker {} wrote them, and {} got no acknowledgement. Its producer is not idempotent, so its retry wrote them again.",
+            "Broker {} wrote them, and {} got no acknowledgement. Its producer is not idempotent, \
+             so its retry wrote them again.",
             write.broker, self.evidence.service
         );
         Explanation { cause: Cause::NoIdempotence, at_ms: write.at_ms, detail }
@@ -58,20 +59,23 @@ impl Diagnosis<'_> {
                 (
                     Cause::OffsetsOutsideTransaction,
                     format!(
-                        "{service} committed their transaction, and was interrupted before its separate commit of the offsets."
+                        "{service} committed their transaction, and was interrupted before its \
+                         separate commit of the offsets."
                     ),
                 )
             }
             (Some(_), Some(write)) if write.is_transactional && is_zombie => (
                 Cause::UnfencedZombie,
                 format!(
-                    "An instance of {service} committed its transaction after another one had taken over its partitions."
+                    "An instance of {service} committed its transaction after another one had \
+                     taken over its partitions."
                 ),
             ),
             (Some(_), _) => (
                 Cause::NoTransaction,
                 format!(
-                    "{service} was interrupted between their outputs and its commit, so it processed them again."
+                    "{service} was interrupted between their outputs and its commit, so it \
+                     processed them again."
                 ),
             ),
             (None, Some(write))
@@ -82,14 +86,16 @@ impl Diagnosis<'_> {
             _ if has_rejoined && self.scenario_at(at_ms) == Scenario::SecondInstance => (
                 Cause::NoCommitOnRevocation,
                 format!(
-                    "{service} had not committed them when a rebalance revoked their partitions, so they were read again."
+                    "{service} had not committed them when a rebalance revoked their partitions, \
+                     so they were read again."
                 ),
             ),
             // A commit fails without a coordinator, and a client that restarts its consumer makes none.
             _ if has_rejoined => (
                 Cause::NoTransaction,
                 format!(
-                    "{service} lost its partitions between their outputs and its commit, so it processed them again."
+                    "{service} lost its partitions between their outputs and its commit, so it \
+                     processed them again."
                 ),
             ),
             // The response was lost with its connection.
@@ -219,7 +225,8 @@ impl Diagnosis<'_> {
                 && (index + 1..records.len()).any(has_overtaken)
             {
                 let detail = format!(
-                    "Their Produce failed with {error}. The producer of {} is not idempotent, so later records overtook its retry.",
+                    "Their Produce failed with {error}. The producer of {} is not idempotent, so \
+                     later records overtook its retry.",
                     evidence.service
                 );
                 self.add(

@@ -128,10 +128,12 @@ impl<'a> Diagnosis<'a> {
         let broker = write.broker;
         let detail = match write.acks {
             0 => format!(
-                "{service} writes with acks=0, so it does not learn that broker {broker} lost them."
+                "{service} writes with acks=0, so it does not learn that broker {broker} lost \
+                 them."
             ),
             _ => format!(
-                "{service} writes with acks=1. Broker {broker} acknowledged them, and went down before a follower had them."
+                "{service} writes with acks=1. Broker {broker} acknowledged them, and went down \
+                 before a follower had them."
             ),
         };
         Explanation { cause: Cause::WeakAcks, at_ms: write.at_ms, detail }
@@ -171,8 +173,8 @@ impl<'a> Diagnosis<'a> {
         }
         if let Some(write) = last.filter(|write| self.has_reused_sequence(index, write)) {
             let detail = format!(
-                "After a lost response, the idempotent producer of {service} gave them the sequence numbers of other \
-                 records, so broker {} took them for a retry.",
+                "After a lost response, the idempotent producer of {service} gave them the \
+                 sequence numbers of other records, so broker {} took them for a retry.",
                 write.broker
             );
             return Some(Explanation { cause: Cause::ReusedSequence, at_ms: write.at_ms, detail });
@@ -234,7 +236,8 @@ impl<'a> Diagnosis<'a> {
                     _ => (Cause::IgnoredError, failed_ms, ""),
                 };
                 let detail = format!(
-                    "Their Produce failed with {error}. {service} committed offset {} of {partition}{when}, and ended with {status}.",
+                    "Their Produce failed with {error}. {service} committed offset {} of \
+                     {partition}{when}, and ended with {status}.",
                     commit.offset
                 );
                 Explanation { cause, at_ms, detail }
@@ -249,7 +252,8 @@ impl<'a> Diagnosis<'a> {
                     .any(|(at_ms, how)| *how == Interruption::Terminated && *at_ms <= commit.at_ms)
                 {
                     let detail = format!(
-                        "After SIGTERM, {service} {committed}, and ended before their outputs were acknowledged."
+                        "After SIGTERM, {service} {committed}, and ended before their outputs \
+                         were acknowledged."
                     );
                     return Explanation {
                         cause: Cause::ShutdownWithoutFlush,
@@ -396,7 +400,8 @@ impl<'a> Diagnosis<'a> {
             _ => (
                 Cause::Stuck,
                 format!(
-                    "The cluster is healthy. {service} has made no progress for {seconds} s, and {state}. {after}"
+                    "The cluster is healthy. {service} has made no progress for {seconds} s, and \
+                     {state}. {after}"
                 ),
             ),
         };

@@ -45,7 +45,8 @@ pub(super) fn run_without_faults(run: &mut CheckRun) -> StepResult {
         Err(error) => return Ok(Err(describe_failure(run, Some(error)))),
     };
     if !known.is_exact() && run.options.guarantee == Guarantee::ExactlyOnce {
-        let reason = "the number of outputs varies for one value, so a duplicate would not show: use --expect at-least-once";
+        let reason = "the number of outputs varies for one value, so a duplicate would not show: \
+                      use --expect at-least-once";
         return Ok(Err(reason.to_owned()));
     }
     if let Some(reason) = describe_missing_work(run, &known) {
@@ -74,8 +75,8 @@ fn describe_missing_work(run: &CheckRun, known: &Specification) -> Option<String
     let is_confirmed = !named.is_empty() && named.iter().all(is_for_failures);
     (known.checked.iter().all(is_for_failures) && !is_confirmed).then(|| {
         format!(
-            "every input goes to {}, so the service's work has not run: give it a valid input with --value. \
-             If that topic holds no dead letters, name it with --writes",
+            "every input goes to {}, so the service's work has not run: give it a valid input \
+             with --value. If that topic holds no dead letters, name it with --writes",
             list(&known.checked)
         )
     })
@@ -296,7 +297,8 @@ fn describe_start(run: &CheckRun) -> String {
         }
         _ if traffic.connections.is_empty() && run.interruptions.is_empty() => {
             format!(
-                "no client connected within {seconds} s. If the service starts slowly, raise --stuck-after; otherwise {ADDRESS}"
+                "no client connected within {seconds} s. If the service starts slowly, raise \
+                 --stuck-after; otherwise {ADDRESS}"
             )
         }
         _ if traffic.connections.is_empty() => format!("no client connected: {ADDRESS}"),
@@ -309,7 +311,8 @@ fn describe_start(run: &CheckRun) -> String {
         }
         InputSource::Topics(named) if named.is_empty() => {
             format!(
-                "it connects, and neither reads nor writes within {seconds} s: name its topics with --reads, or its input with --send"
+                "it connects, and neither reads nor writes within {seconds} s: name its topics \
+                 with --reads, or its input with --send"
             )
         }
         InputSource::Topics(_) if traffic.fetched.is_empty() => {
@@ -345,12 +348,14 @@ fn describe_outputs(run: &CheckRun, error: LearningError) -> String {
             format!("it reads only {} of the {count} partitions of {inputs}", count - unfetched)
         }
         (LearningError::Irregular { without_output }, _) => format!(
-            "{reads}, and {without_output} of {all} records have no output, although others with the same value have one. \
-             An aggregation or a sample is not checked; for a filter, give --input values that decide it"
+            "{reads}, and {without_output} of {all} records have no output, although others with \
+             the same value have one. An aggregation or a sample is not checked; for a filter, \
+             give --input values that decide it"
         ),
         (LearningError::NoOutputs, Some((_, found))) => format!(
-            "its outputs name no input: expected a key such as {}, found {found}. An aggregation is not checked; otherwise \
-             put {{key}} into a field that the service copies, with --value or --match",
+            "its outputs name no input: expected a key such as {}, found {found}. An aggregation \
+             is not checked; otherwise put {{key}} into a field that the service copies, with \
+             --value or --match",
             run.ledger.records[0].key
         ),
         _ if has_database => {
@@ -358,7 +363,8 @@ fn describe_outputs(run: &CheckRun, error: LearningError) -> String {
         }
         _ if written.is_empty() => {
             format!(
-                "{reads}, and writes nothing: --value sets its input, --writes creates its topic, --init fills its tables, and --finished reads a database"
+                "{reads}, and writes nothing: --value sets its input, --writes creates its topic, \
+                 --init fills its tables, and --finished reads a database"
             )
         }
         _ if written.iter().any(is_checked) => {

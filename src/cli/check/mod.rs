@@ -48,7 +48,8 @@ const BROKER_SETTINGS: [(&str, &str); 3] = [
 ];
 
 const LONG_HELP: &str = "\
-The service gets these values as variables, and in place of the placeholders in its arguments, in --send and in --finished:
+The service gets these values as variables, and in place of the placeholders in its arguments, in \
+                         --send and in --finished:
 
 - KAFKA_BOOTSTRAP_SERVERS, {bootstrap}: the brokers
 - SCHEMA_REGISTRY_URL, {registry}: the schema registry

@@ -107,7 +107,8 @@ fn format_summary(report: &CheckReport) -> String {
     let verdict = match report.verdict {
         Verdict::Failed if failures.clone().any(|finding| finding.cause.is_loss()) => {
             format!(
-                "FAILED: {service}{client} loses records, so it does not give {guarantee} delivery."
+                "FAILED: {service}{client} loses records, so it does not give {guarantee} \
+                 delivery."
             )
         }
         Verdict::Failed if failures.all(|finding| finding.cause.is_stall()) => {
@@ -117,7 +118,8 @@ fn format_summary(report: &CheckReport) -> String {
         }
         Verdict::Passed => {
             format!(
-                "Passed: {service}{client} gives {guarantee} delivery in the {passed} scenarios that passed."
+                "Passed: {service}{client} gives {guarantee} delivery in the {passed} scenarios \
+                 that passed."
             )
         }
         Verdict::Failed => format!("FAILED: {service}{client} does not give {guarantee} delivery."),
@@ -125,7 +127,10 @@ fn format_summary(report: &CheckReport) -> String {
     };
     let held = report.held_for_ms.filter(|_| report.verdict == Verdict::Passed).map(|held_ms| {
         let held_s = held_ms / 1_000;
-        format!("\nOutput was held back for {held_s} s (--hold-for). A commit after a longer timeout\nwould not show.")
+        format!(
+            "\nOutput was held back for {held_s} s (--hold-for). A commit after a longer \
+             timeout\nwould not show."
+        )
     });
     let verdict = verdict + &held.unwrap_or_default();
     let counts = format!("Scenarios: {passed} passed, {failed} failed, {unchecked} not checked.");
@@ -147,7 +152,8 @@ fn format_summary(report: &CheckReport) -> String {
         )
     };
     format!(
-        "{counts}\nA service counts as stuck after {stuck_s} s without progress (--stuck-after).\n{verdict}{gaps}"
+        "{counts}\nA service counts as stuck after {stuck_s} s without progress \
+         (--stuck-after).\n{verdict}{gaps}"
     )
 }
 

@@ -36,21 +36,25 @@ impl TopicCopyLock {
         plan: &CrossClusterCopyPlan,
         to: &ConnectionArgs,
     ) -> Result<TopicCopyLock, CliError> {
-        let topic_lock =
-            GroupBackedTopicLock::acquire(to.connection_config()?, &plan.group_id, &plan.target_partitions()).map_err(
-                |error| {
-                    CliError::failed(match error {
-                        TopicLockAcquireError::HeldByOthers => {
-                            let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
-                            format!(
-                                "another process runs the same copy on {}: run this command again after it has ended",
-                                topics.join(", ")
-                            )
-                        }
-                        TopicLockAcquireError::Other(reason) => reason,
-                    })
-                },
-            )?;
+        let topic_lock = GroupBackedTopicLock::acquire(
+            to.connection_config()?,
+            &plan.group_id,
+            &plan.target_partitions(),
+        )
+        .map_err(|error| {
+            CliError::failed(match error {
+                TopicLockAcquireError::HeldByOthers => {
+                    let topics: Vec<&str> =
+                        plan.topics.iter().map(|topic| topic.to.as_str()).collect();
+                    format!(
+                        "another process runs the same copy on {}: run this command again after \
+                         it has ended",
+                        topics.join(", ")
+                    )
+                }
+                TopicLockAcquireError::Other(reason) => reason,
+            })
+        })?;
         TopicCopyLock::fence_previous_copy(topic_lock, plan, to)
     }
 
@@ -107,7 +111,8 @@ pub(crate) fn fetch_stored_progress(
         if started_at.elapsed() > NOTICE_DELAY && !std::mem::replace(&mut is_reported, true) {
             let seconds = TRANSACTION_TIMEOUT_MS / 1_000;
             output::print_notice(&format!(
-                "An earlier copy has left a transaction open: the cluster ends it within {seconds} s."
+                "An earlier copy has left a transaction open: the cluster ends it within \
+                 {seconds} s."
             ));
         }
         std::thread::sleep(RETRY_INTERVAL);

@@ -49,8 +49,10 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
 /// The text below the options in `--help`.
 const LONG_HELP: &str = "\
-The copy writes in transactions that also commit its progress. After an interruption, run the same command again: it resumes, and writes no record \
-twice. Keys, headers, timestamps and partitions stay the same, offsets do not. Records of aborted transactions are not copied.";
+The copy writes in transactions that also commit its progress. After an interruption, run the same \
+                         command again: it resumes, and writes no record twice. Keys, headers, \
+                         timestamps and partitions stay the same, offsets do not. Records of \
+                         aborted transactions are not copied.";
 
 /// Arguments of `copy`.
 #[derive(Debug, Args)]
@@ -141,7 +143,8 @@ impl CopyArgs {
         self.run_once()?;
         while self.changes.take_restart_request() {
             output::print_notice(
-                "The original has other topics or partitions than before: the copy continues with them.",
+                "The original has other topics or partitions than before: the copy continues with \
+                 them.",
             );
             self.run_once()?;
         }

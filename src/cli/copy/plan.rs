@@ -97,8 +97,8 @@ impl CrossClusterCopyPlan {
                 let needs = topic.leaders.len();
                 if !copy.changes.has_written_to(&to) {
                     return Err(CliError::failed(format!(
-                        "{to} has {has} partitions there, and {name} has {needs}: --rename it, \
-                         or give it more with `topics alter {to} --partitions {needs}`"
+                        "{to} has {has} partitions there, and {name} has {needs}: --rename it, or \
+                         give it more with `topics alter {to} --partitions {needs}`"
                     )));
                 }
             }
@@ -207,7 +207,8 @@ impl CrossClusterCopyPlan {
         }
         let names = found.join(", ");
         Err(CliError::failed(format!(
-            "{names}: the target has other records. --append adds to them, --rename gives the copy another name"
+            "{names}: the target has other records. --append adds to them, --rename gives the \
+             copy another name"
         )))
     }
 }
@@ -250,7 +251,8 @@ fn resolve_target_names(
             .unwrap_or_else(|| name.clone());
         if is_same_cluster && to == *name {
             return Err(CliError::usage(format!(
-                "source and target are the same cluster: give the copy another name with --rename {name}=NAME"
+                "source and target are the same cluster: give the copy another name with --rename \
+                 {name}=NAME"
             )));
         }
         if let Some(other) = taken.insert(to.clone(), name) {

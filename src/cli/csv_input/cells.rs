@@ -126,7 +126,8 @@ impl CellConverter {
         self.has_comma_number |= is_dependent && Decimal::parse(cell).is_none();
         match self.used_sign {
             Some(used) if used != self.observed_sign() => Err(format!(
-                "`{cell}` does not fit the decimal sign of the lines that are written: {DECIMAL_SIGN_HINT}"
+                "`{cell}` does not fit the decimal sign of the lines that are written: \
+                 {DECIMAL_SIGN_HINT}"
             )),
             used => Ok(is_dependent && used.is_none()),
         }
@@ -184,11 +185,13 @@ impl CellConverter {
             (ObservedSign::Comma, _) => Ok(Some(with_comma)),
             (ObservedSign::Point, with_point) if !suggests_comma => Ok(with_point),
             (_, Some(_)) => Err(format!(
-                "`{cell}` is {with_comma} with a decimal comma, and a fraction with a decimal point: {DECIMAL_SIGN_HINT}"
+                "`{cell}` is {with_comma} with a decimal comma, and a fraction with a decimal \
+                 point: {DECIMAL_SIGN_HINT}"
             )),
             (_, None) if self.takes_text() => Ok(None),
             (_, None) => Err(format!(
-                "`{cell}` is {with_comma} with a decimal comma, which its column does not confirm: {DECIMAL_SIGN_HINT}"
+                "`{cell}` is {with_comma} with a decimal comma, which its column does not \
+                 confirm: {DECIMAL_SIGN_HINT}"
             )),
         }
     }

@@ -171,7 +171,8 @@ fn parse_header(row: &ByteRecord, is_object: bool) -> Result<Vec<CsvColumnRole>,
         (columns.iter().position(|column| *column == CsvColumnRole::Value), &fields[..])
     {
         let reason = format!(
-            "`value` is all of a record's value, and `{first}` would have no place beside it: with --object both are fields of the value"
+            "`value` is all of a record's value, and `{first}` would have no place beside it: \
+             with --object both are fields of the value"
         );
         return Err(format_column_error(index, reason));
     }
@@ -366,7 +367,8 @@ impl<'a> CsvRecordBuilder<'a> {
         {
             self.is_point_reported = true;
             output::print_notice(&format!(
-                "Line {line}: {} is read with a decimal point. If the point separates thousands, use --decimal-sign comma",
+                "Line {line}: {} is read with a decimal point. If the point separates thousands, \
+                 use --decimal-sign comma",
                 String::from_utf8_lossy(cell)
             ));
         }

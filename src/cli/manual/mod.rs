@@ -151,7 +151,8 @@ fn render_main_page() -> Result<Vec<u8>, CliError> {
 fn language_section() -> String {
     let mut text = String::from(".SH \"COMMAND LANGUAGE\"\n");
     text.push_str(
-        "These commands work after \\fBkafkarium ctl\\fR and at the console's prompt; those about the console only there.\n",
+        "These commands work after \\fBkafkarium ctl\\fR and at the console's prompt; those about \
+         the console only there.\n",
     );
     for doc in command_docs() {
         let _ = write!(

@@ -15,16 +15,20 @@ use std::fmt::Write as _;
 /// The top of the page.
 const HEAD: &str = "# Commands
 
-`kafkarium` alone is `kafkarium up`. Bold rows are commands, and the rows below them are their options. `--help` lists the
-options of `sim` and `replay` ([Simulator](simulator.md)), and of `completions` and `man`. Many options of Kafka's scripts and
-of kcat work too, as in `kafkarium topics --list --bootstrap-server HOST:PORT` and `kafkarium -C -t orders -o beginning`.
+`kafkarium` alone is `kafkarium up`. Bold rows are commands, and the rows below them are their \
+                    options. `--help` lists the
+options of `sim` and `replay` ([Simulator](simulator.md)), and of `completions` and `man`. Many \
+                    options of Kafka's scripts and
+of kcat work too, as in `kafkarium topics --list --bootstrap-server HOST:PORT` and `kafkarium -C \
+                    -t orders -o beginning`.
 ";
 
 /// The ways to name brokers.
 const BROKER_FORMS: &str = "
 ### Naming brokers
 
-Wherever a command takes `BROKER`, you can name brokers by their ids or by their role. A role is looked up when the command runs.
+Wherever a command takes `BROKER`, you can name brokers by their ids or by their role. A role is \
+                            looked up when the command runs.
 
 | you write | it means |
 |---|---|
@@ -32,20 +36,23 @@ Wherever a command takes `BROKER`, you can name brokers by their ids or by their
 | `leader of orders-0` | the leader of a partition |
 | `follower of orders-0` | one follower that runs, in sync if there is one |
 | `followers of orders-0` | every replica but the leader |
-| `replica 1 of orders-0` | the first broker in the list of replicas, which a failover does not change |
+| `replica 1 of orders-0` | the first broker in the list of replicas, which a failover does not \
+                            change |
 | `controller`, `controllers` | the active controller, or every voter of the quorum |
 | `coordinator of billing` | the coordinator of a group or of a transactional id |
 | `rack a`, `outside rack a` | the nodes in a rack, or all others |
 | `nodes` | every broker and every dedicated controller |
 | `killed`, `stopped` | every broker that does not run, however it went down |
-| `suspended` | every suspended broker. `resume leader of orders-0` works too, until the partition has a new leader |
+| `suspended` | every suspended broker. `resume leader of orders-0` works too, until the partition \
+                            has a new leader |
 ";
 
 /// The top of the section with the options that several commands have.
 const SHARED_INTRO: &str = "
 ## Shared options
 
-In every command `--set KEY=VALUE` is a setting with Kafka's name, `--dry-run` a preview, `--within` a timeout, `-t` the topic
+In every command `--set KEY=VALUE` is a setting with Kafka's name, `--dry-run` a preview, \
+                            `--within` a timeout, `-t` the topic
 and `-n` a count. `-f` follows new records, and `-o json` prints one JSON object per line.
 
 | group | option | meaning |
@@ -113,10 +120,14 @@ const LANGUAGE_TABLES: [(&str, &[&str]); 8] = [
 const LANGUAGE_INTRO: &str = "
 ## The command language
 
-These commands control a cluster. They work in a shell (`kafkarium kill 2`), at the console's `:` prompt, in [plain
-mode](console.md#plain-mode), in [lessons](lessons.md), over [HTTP](http.md) and in the [test kits](testing.md). A line that is also a
-command of the program needs `ctl` first: `kafkarium produce stop` writes to the topic `stop`. Without an argument in brackets,
-`produce stop`, `spread` and similar commands apply to everything. `kafkarium ctl COMMAND --help` describes every option.
+These commands control a cluster. They work in a shell (`kafkarium kill 2`), at the console's `:` \
+                              prompt, in [plain
+mode](console.md#plain-mode), in [lessons](lessons.md), over [HTTP](http.md) and in the [test \
+                              kits](testing.md). A line that is also a
+command of the program needs `ctl` first: `kafkarium produce stop` writes to the topic `stop`. \
+                              Without an argument in brackets,
+`produce stop`, `spread` and similar commands apply to everything. `kafkarium ctl COMMAND --help` \
+                              describes every option.
 ";
 
 /// The head of a table of commands.
@@ -172,7 +183,10 @@ pub(crate) fn render_page(grammar: &Command) -> String {
 
 /// The table of the limits of the command language.
 fn write_limits(text: &mut String) {
-    text.push_str("\n### Limits\n\nA command refuses a larger value at once.\n\n| quantity | at most | arguments |\n|---|---:|---|\n");
+    text.push_str(
+        "\n### Limits\n\nA command refuses a larger value at once.\n\n| quantity | at most | \
+         arguments |\n|---|---:|---|\n",
+    );
     for limit in LIMITS {
         let arguments: Vec<String> =
             limit.arguments.iter().map(|argument| format!("`{argument}`")).collect();
@@ -188,11 +202,13 @@ fn write_limits(text: &mut String) {
     }
 
     let notes = format!(
-        "The data of `produce` is its number of records times their size, with {RECORD_OVERHEAD_BYTES} bytes more for each. The \
-         program's own `produce` and `consume` have no limit of data. At the limit of its reply `consume` fails, and with `--group` \
-         returns the records so far. The limit of simulated time applies to `wait`, `chaos` and `rewind --to` too. A full simulated \
-         cluster stops its loads, and its `speed` is 0.01 to 1000. Brokers check settings, and create at most 10,000 partitions at once. \
-         A message that is in flight keeps its delay after `heal`, and later ones wait behind it."
+        "The data of `produce` is its number of records times their size, with \
+         {RECORD_OVERHEAD_BYTES} bytes more for each. The program's own `produce` and `consume` \
+         have no limit of data. At the limit of its reply `consume` fails, and with `--group` \
+         returns the records so far. The limit of simulated time applies to `wait`, `chaos` and \
+         `rewind --to` too. A full simulated cluster stops its loads, and its `speed` is 0.01 to \
+         1000. Brokers check settings, and create at most 10,000 partitions at once. A message \
+         that is in flight keeps its delay after `heal`, and later ones wait behind it."
     );
     append_paragraph(text, &notes);
 }
@@ -435,8 +451,9 @@ fn own_options(command: &Command, doc: Option<&CommandDoc>) -> Vec<OptionDocRow>
 fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Command) {
     text.push_str(LANGUAGE_INTRO);
     let operations = format!(
-        "In a shell, {} work on any Kafka cluster, with `-o` and the [shared options](#shared-options) Connection. `topics`, \
-         `groups` and `brokers` alone list. Rows that begin with `kafkarium` work only in a shell.",
+        "In a shell, {} work on any Kafka cluster, with `-o` and the [shared \
+         options](#shared-options) Connection. `topics`, `groups` and `brokers` alone list. Rows \
+         that begin with `kafkarium` work only in a shell.",
         format_code_list(&LANGUAGE_COMMANDS.map(str::to_owned))
     );
     append_paragraph(text, &operations);
@@ -466,7 +483,10 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
         }
     }
     text.push_str(BROKER_FORMS);
-    text.push_str("\n### Conditions\n\nFor `wait`, `expect` and `run until`. In a shell, put `<` and `>` in quotes.\n");
+    text.push_str(
+        "\n### Conditions\n\nFor `wait`, `expect` and `run until`. In a shell, put `<` and `>` in \
+         quotes.\n",
+    );
     text.push_str("\n| condition | what it compares |\n|---|---|\n");
     CONDITIONS.iter().for_each(|(example, meaning)| {
         append_fmt(text, format_args!("| `{example}` | {} |\n", escape_cell(meaning)))

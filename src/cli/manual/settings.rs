@@ -40,9 +40,10 @@ pub(super) fn group_settings_table() -> String {
 /// The configurations of brokers, and when each may change.
 pub(super) fn broker_settings_table() -> String {
     let list = format!(
-        "Kafka's {} other settings are shown with their defaults (`kafka-configs --describe --all`). Except those for \
-         [listeners of your own](security.md#listeners-of-your-own), they have no effect here: a start \
-         [lists or refuses them](moving-in.md#what-a-start-reports).",
+        "Kafka's {} other settings are shown with their defaults (`kafka-configs --describe \
+         --all`). Except those for [listeners of your own](security.md#listeners-of-your-own), \
+         they have no effect here: a start [lists or refuses \
+         them](moving-in.md#what-a-start-reports).",
         IGNORED_CONFIGS.len()
     );
     format!(
@@ -76,7 +77,8 @@ pub(super) fn api_versions_table() -> String {
 fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
     let column = if is_broker_table { "can change" } else { "brokers' default" };
     let mut text = format!(
-        "| setting | values | default | `kafka` | {column} | what it does |\n|---|---|---|---|---|---|\n"
+        "| setting | values | default | `kafka` | {column} | what it does \
+         |\n|---|---|---|---|---|---|\n"
     );
     let is_effective =
         |def: &ConfigDef| !has_no_effect(def) && !is_cluster_assigned(def) && !is_synonym(def);

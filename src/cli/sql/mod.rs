@@ -40,13 +40,19 @@ use std::time::Instant;
 
 /// The text below the options in `--help`.
 const LONG_HELP: &str = "\
-The SQL is SQLite's. A topic is a table with the columns partition, offset, timestamp (milliseconds since 1970), key, value, headers and topic. Put names \
-with dots or dashes in double quotes, and text in single quotes. value->>'city' is a field of a JSON value, and ago('5 min') is a time. A CSV file \
-('cities.csv') is a table too, and so are kafkarium_topics, kafkarium_partitions, kafkarium_groups, kafkarium_settings and kafkarium_facts.
+The SQL is SQLite's. A topic is a table with the columns partition, offset, timestamp \
+                         (milliseconds since 1970), key, value, headers and topic. Put names with \
+                         dots or dashes in double quotes, and text in single quotes. \
+                         value->>'city' is a field of a JSON value, and ago('5 min') is a time. A \
+                         CSV file ('cities.csv') is a table too, and so are kafkarium_topics, \
+                         kafkarium_partitions, kafkarium_groups, kafkarium_settings and \
+                         kafkarium_facts.
 
   kafkarium sql \"select value->>'city' city, count(*) from orders group by 1 order by 2 desc\"
-  kafkarium sql \"insert into big_orders (key, value) select key, value from orders where value->>'total' > 100\"
-  kafkarium sql --db orders.db \"create table orders_today as select * from orders where timestamp > ago('24h')\"";
+  kafkarium sql \"insert into big_orders (key, value) select key, value from orders where \
+                         value->>'total' > 100\"
+  kafkarium sql --db orders.db \"create table orders_today as select * from orders where timestamp \
+                         > ago('24h')\"";
 
 /// How results are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
@@ -222,8 +228,8 @@ impl SqlArgs {
 /// The events of a cluster, from the kafkarium on this machine that runs it.
 fn fetch_events(cluster_id: Option<&str>) -> Result<Vec<Value>, String> {
     let socket = cluster_id.and_then(data_dir::socket_by_cluster_id).ok_or(
-        "kafkarium_facts: only a cluster that kafkarium hosts reports its history; \
-         the console of `kafkarium attach` has what it sees (`S`)",
+        "kafkarium_facts: only a cluster that kafkarium hosts reports its history; the console of \
+         `kafkarium attach` has what it sees (`S`)",
     )?;
     let response = ControlSocketClient::connect(&socket).and_then(|mut host| host.fetch_events());
     response
@@ -237,7 +243,8 @@ fn print_query_warnings(monitor: &SqlQueryProgressHandle) {
         let (is, them) = if not_json == 1 { ("is", "it") } else { ("are", "them") };
         let some = format_counted_noun(usize::try_from(not_json).unwrap_or(usize::MAX), "value");
         output::print_notice(&format!(
-            "{some} of {values} {is} not JSON: -> and ->> give null for {them}, and json_each no rows."
+            "{some} of {values} {is} not JSON: -> and ->> give null for {them}, and json_each no \
+             rows."
         ));
         if monitor.needs_schema_registry() {
             output::print_notice(

@@ -146,7 +146,8 @@ impl AttachedCluster {
         if let Some(topic) = self.foreign_topic_of_group(group)? {
             let name = &group.name;
             return Ok(Removal::Kept(format!(
-                "The group {name} stays, because another client has committed offsets of {topic} in it."
+                "The group {name} stays, because another client has committed offsets of {topic} \
+                 in it."
             )));
         }
 

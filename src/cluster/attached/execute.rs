@@ -53,7 +53,8 @@ pub fn unsupported_reason(
         | Command::Resume { .. }
         | Command::Start { .. }
         | Command::Restart { .. } => {
-            "that takes the machines that its brokers run on, and --node-command says how to reach them"
+            "that takes the machines that its brokers run on, and --node-command says how to reach \
+             them"
         }
         Command::Link(LinkFaultCommand::Cut { .. } | LinkFaultCommand::Heal { .. }) => {
             "that takes the machines that its brokers run on, and a --node-command with {peer}"

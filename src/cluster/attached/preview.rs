@@ -97,7 +97,8 @@ fn preview_config_change(
         request: format!("IncrementalAlterConfigs {name}:{values}{without}"),
         to: format_controller_route(observer),
         same_as: format!(
-            "kafka-configs.sh --bootstrap-server {server} --alter --entity-type {kind} {entity_name} {options}"
+            "kafka-configs.sh --bootstrap-server {server} --alter --entity-type {kind} \
+             {entity_name} {options}"
         ),
         name,
         users,
@@ -130,7 +131,8 @@ fn preview_transaction_abort(
                 ),
                 to: format_leader(partition, observer),
                 same_as: format!(
-                    "kafka-transactions.sh --bootstrap-server {server} abort --topic {} --partition {} --start-offset {}",
+                    "kafka-transactions.sh --bootstrap-server {server} abort --topic {} \
+                     --partition {} --start-offset {}",
                     partition.topic,
                     partition.partition,
                     start_offset.unwrap_or(0)
@@ -245,7 +247,8 @@ fn preview_access_change(
                 same_as: tool(
                     "kafka-configs",
                     format!(
-                        "--alter --entity-type users --entity-name {name} --delete-config SCRAM-SHA-512"
+                        "--alter --entity-type users --entity-name {name} --delete-config \
+                         SCRAM-SHA-512"
                     ),
                 ),
             }

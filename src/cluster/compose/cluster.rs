@@ -67,9 +67,9 @@ impl<'a> Cluster<'a> {
         };
         let index = match service {
             _ if clusters.is_empty() => {
-                return Err(
-                    "no service is a Kafka broker: name the file that has one, or start without --compose".to_owned()
-                );
+                return Err("no service is a Kafka broker: name the file that has one, or start \
+                            without --compose"
+                    .to_owned());
             }
             Some(name) => (clusters
                 .iter()
@@ -174,8 +174,8 @@ impl<'a> Cluster<'a> {
             format!(" --also-advertise {host}:{port}")
         };
         Some(format!(
-            "the containers of {clients} need --listen 0.0.0.0{option}, the bootstrap server {host}:{port}, \
-             and on Linux extra_hosts: [\"{host}:host-gateway\"]"
+            "the containers of {clients} need --listen 0.0.0.0{option}, the bootstrap server \
+             {host}:{port}, and on Linux extra_hosts: [\"{host}:host-gateway\"]"
         ))
     }
 

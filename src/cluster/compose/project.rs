@@ -231,7 +231,8 @@ impl ProjectReader {
     fn count_reference(&mut self) -> Result<(), String> {
         let reason = || {
             format!(
-                "`include` and `extends` are used more than {REFERENCES_MAX} times: remove their cycle"
+                "`include` and `extends` are used more than {REFERENCES_MAX} times: remove their \
+                 cycle"
             )
         };
         self.references_left = self.references_left.checked_sub(1).ok_or_else(reason)?;

@@ -19,8 +19,10 @@ const REMARKS_MAX: usize = 20;
 const RANGE_MAX: usize = 100;
 
 /// The keys of a service that change nothing of what clients get from a broker, and the prefixes of more.
-const IRRELEVANT_KEYS: &str = "annotations attach depends_on develop domainname expose extends external_links extra_hosts group_add init ipc labels \
-    links logging networks pid platform privileged pull_policy read_only restart security_opt shm_size stdin_open sysctls tmpfs tty ulimits user";
+const IRRELEVANT_KEYS: &str = "annotations attach depends_on develop domainname expose extends \
+                               external_links extra_hosts group_add init ipc labels links logging \
+                               networks pid platform privileged pull_policy read_only restart \
+                               security_opt shm_size stdin_open sysctls tmpfs tty ulimits user";
 const IRRELEVANT_PREFIXES: [&str; 8] =
     ["cap_", "cpu", "dns", "mem", "oom_", "pids_", "stop_", "x-"];
 

@@ -105,7 +105,8 @@ impl DataDirLockOwner {
             return String::new();
         }
         format!(
-            " (process {}). `kafkarium ctl` talks to it; `--data DIR` or `--ephemeral` starts one beside it",
+            " (process {}). `kafkarium ctl` talks to it; `--data DIR` or `--ephemeral` starts one \
+             beside it",
             self.pid
         )
     }

@@ -305,10 +305,9 @@ impl ClusterOptions {
     /// If there are no others.
     pub fn keep_plaintext_on_loopback(&mut self) -> Result<(), String> {
         if !self.listeners.iter().any(ExtraListenerOptions::is_secured) {
-            return Err(
-                "--plaintext-loopback needs --secure, or another listener with TLS or a login"
-                    .to_owned(),
-            );
+            return Err("--plaintext-loopback needs --secure, or another listener with TLS or a \
+                        login"
+                .to_owned());
         }
         let advertised = self.advertised_host();
         let listen = self.listen;
@@ -345,8 +344,8 @@ impl ClusterOptions {
             std::iter::once(self.listen).chain(plain).find(|address| !address.is_loopback())?;
         self.listeners.iter().any(ExtraListenerOptions::is_secured).then(|| {
             format!(
-                "the plain listener on {open} is open to the network, and its clients are super users without a login; \
-                 --plaintext-loopback keeps it on loopback"
+                "the plain listener on {open} is open to the network, and its clients are super \
+                 users without a login; --plaintext-loopback keeps it on loopback"
             )
         })
     }

@@ -203,8 +203,9 @@ fn sharing_warning(
         let data_option =
             if is_default_folder { String::new() } else { format!(" --data {folder}") };
         return format!(
-            "all compose projects share {folder}, which an earlier version wrote. To separate them, use --data DIR, or delete its \
-             data with `kafkarium data reset{data_option}`. Until then, a compose file expires no records of existing topics.{not_applied}"
+            "all compose projects share {folder}, which an earlier version wrote. To separate \
+             them, use --data DIR, or delete its data with `kafkarium data reset{data_option}`. \
+             Until then, a compose file expires no records of existing topics.{not_applied}"
         );
     }
 
@@ -212,7 +213,8 @@ fn sharing_warning(
     let set_options: String = withheld.iter().map(|setting| format!(" --set {setting}")).collect();
     let remedy = if others == [FolderOwner::Unrecorded] {
         format!(
-            "If they are all of this project, start once with{set_options}. Otherwise use --data with another folder"
+            "If they are all of this project, start once with{set_options}. Otherwise use --data \
+             with another folder"
         )
     } else if is_in_named_folder {
         "Without --data and KAFKARIUM_DATA, this project gets a folder of its own".to_owned()

@@ -279,11 +279,13 @@ pub fn format_host_notice(event: &HostHistoryEvent) -> Option<String> {
         HostHistoryEvent::Warning { text } => format!("warning: {text}"),
         HostHistoryEvent::BrokerEnded { broker, reason: BrokerExitReason::Crashed { message } } => {
             format!(
-                "broker {broker} crashed: {message}. `kafkarium ctl start {broker}` starts it again"
+                "broker {broker} crashed: {message}. `kafkarium ctl start {broker}` starts it \
+                 again"
             )
         }
         HostHistoryEvent::DiskFull { broker, shortage } => format!(
-            "the disk is full: broker {broker} refuses records until {} are free (now {}). Delete a topic or other files",
+            "the disk is full: broker {broker} refuses records until {} are free (now {}). Delete \
+             a topic or other files",
             format_bytes(shortage.needed_bytes),
             format_bytes(shortage.free_bytes)
         ),

@@ -102,7 +102,10 @@ impl LiveCluster {
         self.inner.refresh_group_snapshots(None);
         let recording = self.inner.host.lock_observer().recording();
         recording
-            .ok_or("nothing is recorded: a cluster records only while it has a console, or runs with --http")?
+            .ok_or(
+                "nothing is recorded: a cluster records only while it has a console, or runs with \
+                 --http",
+            )?
             .to_bytes()
     }
 
@@ -187,10 +190,12 @@ impl ClusterCommandHost for LiveCluster {
                 "only the run of a simulated cluster has a link: `kafkarium up --sim` has one",
             ),
             Command::Plant { .. } => Reply::unavailable(
-                "only a simulated world's brokers can be given a bug of Kafka's history: `kafkarium up --sim` has one",
+                "only a simulated world's brokers can be given a bug of Kafka's history: \
+                 `kafkarium up --sim` has one",
             ),
             Command::Message(_) | Command::Break { .. } => Reply::unavailable(
-                "only a simulated world's messages can be stopped one by one: `kafkarium up --sim` has one",
+                "only a simulated world's messages can be stopped one by one: `kafkarium up \
+                 --sim` has one",
             ),
             _ => return None,
         })

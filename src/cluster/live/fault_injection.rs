@@ -213,8 +213,8 @@ impl Supervisor {
 
         Ok(match damaged {
             Some(CorruptedBatch { topic, partition, base_offset }) => format!(
-                "On the disk of {id} the batch of {topic}-{partition} at offset {base_offset} is damaged: its next \
-                 reader finds it."
+                "On the disk of {id} the batch of {topic}-{partition} at offset {base_offset} is \
+                 damaged: its next reader finds it."
             ),
             None => format!(
                 "On the disk of {id} the journal's last record is damaged: a start ends before it."

@@ -57,7 +57,8 @@ impl ClusterConnectionLimit {
 
         let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         Some(format!(
-            "connections are refused: the limit of {files} open files allows no more; raise it with ulimit -n"
+            "connections are refused: the limit of {files} open files allows no more; raise it \
+             with ulimit -n"
         ))
     }
 }

@@ -190,7 +190,8 @@ fn describe_tls_error(error: &Error) -> String {
         Error::InvalidMessage(_) => "it speaks no TLS on a port of TLS".to_owned(),
         Error::NoCertificatesPresented => {
             format!(
-                "it shows no certificate, and this listener requires one, with a key of {SUPPORTED_KEYS}"
+                "it shows no certificate, and this listener requires one, with a key of \
+                 {SUPPORTED_KEYS}"
             )
         }
         Error::InvalidCertificate(reason) => x509::explain_unsupported_certificate(reason)

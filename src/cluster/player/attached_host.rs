@@ -132,7 +132,8 @@ impl AttachedLessonHost {
             _ => false,
         });
         if counts_partitions && cluster.topic_count() > 0 {
-            let reason = "it counts all partitions, so it needs a cluster without other topics, even internal ones";
+            let reason = "it counts all partitions, so it needs a cluster without other topics, \
+                          even internal ones";
             return Err(LessonRefusal::Unsuitable(reason.to_owned()));
         }
         for limit in &lesson.setting_limits {

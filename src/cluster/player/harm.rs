@@ -229,7 +229,10 @@ fn missing_producers(before: &ClusterInventory, now: &ClusterInventory) -> Optio
         let topic = &producer.topic;
         // Intervals are rounded to nanoseconds.
         (present < earlier * 0.999).then(|| {
-            format!("producers send {present:.0} of {earlier:.0} records a second to {topic} with their earlier acks")
+            format!(
+                "producers send {present:.0} of {earlier:.0} records a second to {topic} with \
+                 their earlier acks"
+            )
         })
     })
 }

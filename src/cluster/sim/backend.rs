@@ -29,7 +29,8 @@ const MIN_SLEEP: Duration = Duration::from_micros(300);
 /// The most real time that counts in one round: after a stall the simulation does not catch up.
 const MAX_CATCH_UP: Duration = Duration::from_millis(200);
 /// The reply to commands after the run has panicked.
-const PANICKED_ERROR: &str = "the simulated run panicked: leave the console, and kafkarium prints the command that repeats the run";
+const PANICKED_ERROR: &str = "the simulated run panicked: leave the console, and kafkarium prints \
+                              the command that repeats the run";
 /// The reply to a request for a recording.
 const NO_RECORDING_ERROR: &str =
     "a simulated world needs no recording: `kafkarium replay SEED` shows it again";

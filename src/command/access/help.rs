@@ -6,14 +6,15 @@ use crate::documentation::{ExtendedCommandHelp, define_help};
 pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "acl list",
-        "Changes nothing. With a name it lists every ACL that applies to it, those with a prefix or * included.",
+        "Changes nothing. With a name it lists every ACL that applies to it, those with a prefix \
+         or * included.",
         &["acl list", "acl list topic orders", "acl list --principal app --operation Write"],
         &["acl explain", "acl add"],
     ),
     define_help(
         "acl explain",
-        "Changes nothing. It follows the rules of Kafka's StandardAuthorizer: super users may do everything, Deny overrides Allow, and Read, Write, \
-         Delete and Alter include Describe.",
+        "Changes nothing. It follows the rules of Kafka's StandardAuthorizer: super users may do \
+         everything, Deny overrides Allow, and Read, Write, Delete and Alter include Describe.",
         &[
             "acl explain app Write topic orders",
             "acl explain app Read group billing --host 10.0.0.7",
@@ -22,7 +23,8 @@ pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
     define_help(
         "acl add",
-        "Brokers apply it at once, to connected clients too. `allow.everyone.if.no.acl.found` has no effect on a resource with an ACL.",
+        "Brokers apply it at once, to connected clients too. `allow.everyone.if.no.acl.found` has \
+         no effect on a resource with an ACL.",
         &[
             "acl add app Write topic orders",
             "acl add app Read,Describe topic orders- --prefixed",
@@ -33,7 +35,8 @@ pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
     define_help(
         "acl remove",
-        "It removes only the ACL with exactly these values. Brokers then refuse clients that need it.",
+        "It removes only the ACL with exactly these values. Brokers then refuse clients that need \
+         it.",
         &["acl remove app Write topic orders", "acl remove guest All topic orders --deny"],
         &["acl list", "acl add"],
     ),

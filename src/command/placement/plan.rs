@@ -169,7 +169,8 @@ impl ReassignmentPlan {
         let verb = if all == 1 { "moves" } else { "move" };
         match (self.new_replica_count(), self.bytes_to_copy()) {
             (0, _) => format!(
-                "{partitions} {verb} without copying data: only leaders or surplus replicas change."
+                "{partitions} {verb} without copying data: only leaders or surplus replicas \
+                 change."
             ),
             (copies, Some(size)) => {
                 format!(
@@ -257,7 +258,8 @@ impl ReassignmentPlan {
         if !self.moves.is_empty() {
             let options = format_kafka_reassign_flags(self.throttle);
             lines.push(format!(
-                "Same as kafka-reassign-partitions.sh --bootstrap-server SERVER {options} (--output json has the FILE)"
+                "Same as kafka-reassign-partitions.sh --bootstrap-server SERVER {options} \
+                 (--output json has the FILE)"
             ));
         }
         lines.join("\n")

@@ -37,7 +37,8 @@ pub enum LoginError {
     #[error("the token has no signature, and the broker requires one")]
     UnsignedToken,
     #[error(
-        "the token has a signature, and the broker has no keys (sasl.oauthbearer.jwks.endpoint.url)"
+        "the token has a signature, and the broker has no keys \
+         (sasl.oauthbearer.jwks.endpoint.url)"
     )]
     SignedToken,
     #[error("the token's algorithm (alg) is none of RS*, PS*, ES256, ES384 and EdDSA")]
@@ -45,7 +46,8 @@ pub enum LoginError {
     #[error("the token has a critical header (crit) that is not supported")]
     CriticalHeader,
     #[error(
-        "the identity provider has no signature key with the token's key id (kid) and algorithm (alg)"
+        "the identity provider has no signature key with the token's key id (kid) and algorithm \
+         (alg)"
     )]
     UnknownKey,
     #[error("the token's signature is wrong")]

@@ -234,7 +234,8 @@ impl AuthSession {
                 self.record_failure(Some(requested), LoginError::MechanismChanged);
                 let previous = self.mechanism.map_or("none", SaslMechanism::name);
                 reject_login(format!(
-                    "SASL mechanism '{requested}' requested by client is not supported for re-authentication of mechanism '{previous}'"
+                    "SASL mechanism '{requested}' requested by client is not supported for \
+                     re-authentication of mechanism '{previous}'"
                 ))
             }
             (Request::SaslAuthenticate(_), ConnectionAuthenticationState::Rejected) => {

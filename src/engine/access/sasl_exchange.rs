@@ -83,7 +83,8 @@ pub(super) fn login_failure_message(
 ) -> String {
     let message = match (mechanism, error) {
         (_, LoginError::OtherAuthorizationId) => {
-            "Authentication failed: Client requested an authorization id that is different from username"
+            "Authentication failed: Client requested an authorization id that is different from \
+             username"
         }
         (SaslMechanism::Plain, LoginError::MalformedMessage) => {
             "Invalid SASL/PLAIN response: expected 3 tokens"
@@ -98,7 +99,8 @@ pub(super) fn login_failure_message(
         _ => {
             let what = if is_reauthentication { "re-authentication" } else { "authentication" };
             return format!(
-                "Authentication failed during {what} due to invalid credentials with SASL mechanism {mechanism}"
+                "Authentication failed during {what} due to invalid credentials with SASL \
+                 mechanism {mechanism}"
             );
         }
     };

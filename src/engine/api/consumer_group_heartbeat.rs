@@ -91,7 +91,8 @@ fn validate_request(
             && request.subscribed_topic_regex.is_none() =>
         {
             return invalid(
-                "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.",
+                "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when \
+                 (re-)joining.",
             );
         }
         STATIC_LEAVE_EPOCH if request.instance_id.is_none() => {

@@ -34,7 +34,8 @@ impl MetadataBackedRequestHandler for DescribeClusterRequest {
             CONTROLLERS => {
                 return error_response(
                     ErrorCode::MismatchedEndpointType,
-                    "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER",
+                    "The request was sent to an endpoint of type BROKER, but we wanted an \
+                     endpoint of type CONTROLLER",
                 );
             }
             _ => {

@@ -110,7 +110,8 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
                 .find(|info| info.partitions != 0)
             {
                 let message = format!(
-                    "Changelog topic {} must have an undefined partition count, but it is set to {}.",
+                    "Changelog topic {} must have an undefined partition count, but it is set to \
+                     {}.",
                     info.name.as_str(),
                     info.partitions
                 );

@@ -118,8 +118,8 @@ impl<'r> ReplicaPlacer<'r> {
         }
         if replication_factor > self.broker_count {
             return Err(format!(
-                "The target replication factor of {replication_factor} cannot be reached because only {} broker(s) \
-                 are registered.",
+                "The target replication factor of {replication_factor} cannot be reached because \
+                 only {} broker(s) are registered.",
                 self.broker_count
             ));
         }

@@ -120,7 +120,8 @@ fn parse_entity(entry: &RequestedEntry) -> Result<QuotaEntity, ApiError> {
             Ok(entity)
         }
         _ => invalid_request(
-            "Invalid quota entity combination, IP entity should not be combined with User or ClientId",
+            "Invalid quota entity combination, IP entity should not be combined with User or \
+             ClientId",
         ),
     }
 }

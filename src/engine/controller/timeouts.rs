@@ -120,7 +120,8 @@ pub fn align_timeouts(
         let timeout_ms = get_number(config, timeout);
         if let Some(consequence) = consequence.filter(|_| interval_ms >= timeout_ms) {
             return Err(StaticConfigError::Contradiction(format!(
-                "{interval} ({interval_ms}) must be less than {timeout} ({timeout_ms}): {consequence}"
+                "{interval} ({interval_ms}) must be less than {timeout} ({timeout_ms}): \
+                 {consequence}"
             )));
         }
     }

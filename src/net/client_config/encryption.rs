@@ -37,17 +37,20 @@ pub enum KeyStoreDecryptionError {
     Damaged,
     /// With the algorithm's name or object identifier.
     #[error(
-        "its encryption ({0}) is not supported: encrypt it with AES, by `openssl pkcs8 -topk8` or `openssl pkcs12 -export`"
+        "its encryption ({0}) is not supported: encrypt it with AES, by `openssl pkcs8 -topk8` or \
+         `openssl pkcs12 -export`"
     )]
     UnsupportedEncryption(String),
     /// With the algorithm's object identifier.
     #[error(
-        "its checksum ({0}) is not supported: export it again with `openssl pkcs12 -export -macalg sha256`"
+        "its checksum ({0}) is not supported: export it again with `openssl pkcs12 -export \
+         -macalg sha256`"
     )]
     UnsupportedChecksum(String),
     /// The key derivation exceeds a limit.
     #[error(
-        "its password is hashed with more than {ITERATIONS_MAX} iterations, or 1 GiB of scrypt: export it again with less"
+        "its password is hashed with more than {ITERATIONS_MAX} iterations, or 1 GiB of scrypt: \
+         export it again with less"
     )]
     TooManyIterations,
 }

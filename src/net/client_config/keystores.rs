@@ -328,7 +328,8 @@ fn parse_jks(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<JksEntry>, S
     }
     JksReader(contents).read_entries().ok_or_else(|| {
         if bytes.starts_with(&JCEKS_MAGIC) {
-            "it is damaged, or a JCEKS with secret keys: `keytool -importkeystore -deststoretype pkcs12` converts one"
+            "it is damaged, or a JCEKS with secret keys: `keytool -importkeystore -deststoretype \
+             pkcs12` converts one"
                 .to_owned()
         } else {
             broken()

@@ -66,7 +66,8 @@ impl ClientProperties {
                 }
             };
         };
-        let instead = "set sasl.mechanism=OAUTHBEARER and sasl.oauthbearer.token.command=aws_msk_get_auth_token --region REGION";
+        let instead = "set sasl.mechanism=OAUTHBEARER and \
+                       sasl.oauthbearer.token.command=aws_msk_get_auth_token --region REGION";
         name.parse().map_err(|reason| match name {
             "AWS_MSK_IAM" => self.config_error(key, format!("it runs in Java only; {instead}")),
             _ => self.config_error(key, reason),
@@ -89,7 +90,11 @@ impl ClientProperties {
             None => self.resolve_secret("sasl.password")?,
         };
         let password = password.ok_or_else(|| {
-            format!("{}: {user} needs a password: sasl.password, or sasl.password.env, .file or .command", self.name)
+            format!(
+                "{}: {user} needs a password: sasl.password, or sasl.password.env, .file or \
+                 .command",
+                self.name
+            )
         })?;
         let is_delegation_token =
             option("tokenauth").is_some_and(|value| value.reveal().eq_ignore_ascii_case("true"));
@@ -132,7 +137,8 @@ impl ClientProperties {
         }
         let (_, url) = self.first_non_empty(&[TOKEN_ENDPOINT]).ok_or_else(|| {
             format!(
-                "{}: OAUTHBEARER needs a token: {TOKEN_ENDPOINT}, sasl.oauthbearer.token.file or {TOKEN_COMMAND}",
+                "{}: OAUTHBEARER needs a token: {TOKEN_ENDPOINT}, sasl.oauthbearer.token.file or \
+                 {TOKEN_COMMAND}",
                 self.name
             )
         })?;
@@ -210,7 +216,8 @@ impl ClientProperties {
                 _ => "",
             };
             let reason = format!(
-                "{name} runs in Java only: set {TOKEN_COMMAND} to a command that prints a token{such_as}"
+                "{name} runs in Java only: set {TOKEN_COMMAND} to a command that prints a \
+                 token{such_as}"
             );
             return Err(self.config_error(key, reason));
         }

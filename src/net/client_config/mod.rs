@@ -382,7 +382,8 @@ impl ClientProperties {
             (None, None) => Ok(SecurityProtocol::Plaintext),
             (None, Some(key)) => Err(self.config_error(
                 key,
-                "it has no effect without security.protocol, and everything would go out in plain text: set that to SSL or SASL_SSL",
+                "it has no effect without security.protocol, and everything would go out in plain \
+                 text: set that to SSL or SASL_SSL",
             )),
         }
     }

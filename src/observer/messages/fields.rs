@@ -226,10 +226,12 @@ fn api_description(api: &str, is_response: bool) -> &'static str {
     match (api, is_response) {
         ("Produce", false) => "A producer asks the partition's leader to append records.",
         ("Produce", true) => {
-            "The leader returns the offset of the records, once as many replicas have them as acks demands."
+            "The leader returns the offset of the records, once as many replicas have them as acks \
+             demands."
         }
         ("Fetch", false) => {
-            "Asks a leader for records from an offset on; a follower's offset shows what it has persisted."
+            "Asks a leader for records from an offset on; a follower's offset shows what it has \
+             persisted."
         }
         ("Fetch", true) => "Records from the requested offset on, and the leader's high watermark.",
         ("Metadata", _) => "The leaders of partitions, and the addresses of brokers.",

@@ -30,7 +30,8 @@ impl HighWatermarkChecker {
         let last = self.last.entry((partition, leader_epoch)).or_insert(offset);
         if offset < *last {
             let what = format!(
-                "{partition} in epoch {leader_epoch} on broker {leader}: from {last} back to {offset}"
+                "{partition} in epoch {leader_epoch} on broker {leader}: from {last} back to \
+                 {offset}"
             );
             return Err(InvariantViolation { rule: RULE, what });
         }
@@ -88,7 +89,8 @@ pub fn check_epoch_start(broker: BrokerId, kind: &EventKind) -> Result<(), Invar
             if high_watermark > log_end =>
         {
             let what = format!(
-                "{partition} in epoch {leader_epoch} on broker {broker}: begins at {high_watermark}, beyond the log end {log_end}"
+                "{partition} in epoch {leader_epoch} on broker {broker}: begins at \
+                 {high_watermark}, beyond the log end {log_end}"
             );
             Err(InvariantViolation { rule: RULE, what })
         }

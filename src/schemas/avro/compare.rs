@@ -294,7 +294,8 @@ impl<'a> AvroCompatChecker<'a> {
                 None if field.default.is_some() => {}
                 None => {
                     let reason = format!(
-                        "{reader} requires the field {}, which {writer} lacks, and has no default for it",
+                        "{reader} requires the field {}, which {writer} lacks, and has no default \
+                         for it",
                         field.name
                     );
                     self.add_incompatibility(

@@ -271,7 +271,8 @@ impl SchemaFiles {
                 files.iter().find(|(_, file)| is_ready(file)).map(|(subject, _)| subject.clone());
             let cycle = || {
                 invalid(
-                    "its references form a cycle, which a registry cannot store: use it with --schema-file",
+                    "its references form a cycle, which a registry cannot store: use it with \
+                     --schema-file",
                 )
             };
             let (subject, file) =

@@ -9,17 +9,22 @@ use std::sync::LazyLock;
 
 /// What Protobuf 35 has added to the files of `prost-reflect`, which are those of Protobuf 25.
 const WELL_KNOWN_ADDITIONS: &str = "
-    enum Edition { EDITION_LEGACY = 900; EDITION_2024 = 1001; EDITION_2026 = 1002; EDITION_UNSTABLE = 9999; EDITION_MAX = 0x7FFFFFFF; }
+    enum Edition { EDITION_LEGACY = 900; EDITION_2024 = 1001; EDITION_2026 = 1002; \
+                                    EDITION_UNSTABLE = 9999; EDITION_MAX = 0x7FFFFFFF; }
     message FieldOptions {
-        message FeatureSupport { optional Edition edition_introduced = 1; optional Edition edition_deprecated = 2;
-            optional string deprecation_warning = 3; optional Edition edition_removed = 4; optional string removal_error = 5; }
+        message FeatureSupport { optional Edition edition_introduced = 1; optional Edition \
+                                    edition_deprecated = 2;
+            optional string deprecation_warning = 3; optional Edition edition_removed = 4; \
+                                    optional string removal_error = 5; }
         optional FeatureSupport feature_support = 22;
     }
     message EnumValueOptions { optional FieldOptions.FeatureSupport feature_support = 4; }
     message FeatureSet {
-        enum EnforceNamingStyle { ENFORCE_NAMING_STYLE_UNKNOWN = 0; STYLE2024 = 1; STYLE_LEGACY = 2; STYLE2026 = 3; }
+        enum EnforceNamingStyle { ENFORCE_NAMING_STYLE_UNKNOWN = 0; STYLE2024 = 1; STYLE_LEGACY = \
+                                    2; STYLE2026 = 3; }
         message VisibilityFeature { enum DefaultSymbolVisibility {
-            DEFAULT_SYMBOL_VISIBILITY_UNKNOWN = 0; EXPORT_ALL = 1; EXPORT_TOP_LEVEL = 2; LOCAL_ALL = 3; STRICT = 4; } }
+            DEFAULT_SYMBOL_VISIBILITY_UNKNOWN = 0; EXPORT_ALL = 1; EXPORT_TOP_LEVEL = 2; LOCAL_ALL \
+                                    = 3; STRICT = 4; } }
         optional EnforceNamingStyle enforce_naming_style = 7;
         optional VisibilityFeature.DefaultSymbolVisibility default_symbol_visibility = 8;
         extensions 1002 to 9994, 10000;
@@ -40,12 +45,14 @@ const BUILTIN_FILES: [(&str, &str, &str); 23] = [
     (
         "google/type/calendar_period.proto",
         "",
-        "enum CalendarPeriod { CALENDAR_PERIOD_UNSPECIFIED = 0; DAY = 1; WEEK = 2; FORTNIGHT = 3; MONTH = 4; QUARTER = 5; HALF = 6; YEAR = 7; }",
+        "enum CalendarPeriod { CALENDAR_PERIOD_UNSPECIFIED = 0; DAY = 1; WEEK = 2; FORTNIGHT = 3; \
+         MONTH = 4; QUARTER = 5; HALF = 6; YEAR = 7; }",
     ),
     (
         "google/type/color.proto",
         "google/protobuf/wrappers.proto",
-        "message Color { float red = 1; float green = 2; float blue = 3; google.protobuf.FloatValue alpha = 4; }",
+        "message Color { float red = 1; float green = 2; float blue = 3; \
+         google.protobuf.FloatValue alpha = 4; }",
     ),
     (
         "google/type/date.proto",
@@ -55,20 +62,23 @@ const BUILTIN_FILES: [(&str, &str, &str); 23] = [
     (
         "google/type/datetime.proto",
         "google/protobuf/duration.proto",
-        "message DateTime { int32 year = 1; int32 month = 2; int32 day = 3; int32 hours = 4; int32 minutes = 5; int32 seconds = 6; int32 \
-            nanos = 7; oneof time_offset { google.protobuf.Duration utc_offset = 8; TimeZone time_zone = 9; } } message TimeZone { string \
-            id = 1; string version = 2; }",
+        "message DateTime { int32 year = 1; int32 month = 2; int32 day = 3; int32 hours = 4; \
+         int32 minutes = 5; int32 seconds = 6; int32 nanos = 7; oneof time_offset { \
+         google.protobuf.Duration utc_offset = 8; TimeZone time_zone = 9; } } message TimeZone { \
+         string id = 1; string version = 2; }",
     ),
     (
         "google/type/dayofweek.proto",
         "",
-        "enum DayOfWeek { DAY_OF_WEEK_UNSPECIFIED = 0; MONDAY = 1; TUESDAY = 2; WEDNESDAY = 3; THURSDAY = 4; FRIDAY = 5; SATURDAY = 6; SUNDAY = 7; }",
+        "enum DayOfWeek { DAY_OF_WEEK_UNSPECIFIED = 0; MONDAY = 1; TUESDAY = 2; WEDNESDAY = 3; \
+         THURSDAY = 4; FRIDAY = 5; SATURDAY = 6; SUNDAY = 7; }",
     ),
     ("google/type/decimal.proto", "", "message Decimal { string value = 1; }"),
     (
         "google/type/expr.proto",
         "",
-        "message Expr { string expression = 1; string title = 2; string description = 3; string location = 4; }",
+        "message Expr { string expression = 1; string title = 2; string description = 3; string \
+         location = 4; }",
     ),
     (
         "google/type/fraction.proto",
@@ -78,7 +88,8 @@ const BUILTIN_FILES: [(&str, &str, &str); 23] = [
     (
         "google/type/interval.proto",
         "google/protobuf/timestamp.proto",
-        "message Interval { google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp end_time = 2; }",
+        "message Interval { google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp \
+         end_time = 2; }",
     ),
     (
         "google/type/latlng.proto",
@@ -98,21 +109,23 @@ const BUILTIN_FILES: [(&str, &str, &str); 23] = [
     (
         "google/type/month.proto",
         "",
-        "enum Month { MONTH_UNSPECIFIED = 0; JANUARY = 1; FEBRUARY = 2; MARCH = 3; APRIL = 4; MAY = 5; JUNE = 6; JULY = 7; AUGUST = 8; \
-            SEPTEMBER = 9; OCTOBER = 10; NOVEMBER = 11; DECEMBER = 12; }",
+        "enum Month { MONTH_UNSPECIFIED = 0; JANUARY = 1; FEBRUARY = 2; MARCH = 3; APRIL = 4; MAY \
+         = 5; JUNE = 6; JULY = 7; AUGUST = 8; SEPTEMBER = 9; OCTOBER = 10; NOVEMBER = 11; \
+         DECEMBER = 12; }",
     ),
     (
         "google/type/phone_number.proto",
         "",
-        "message PhoneNumber { message ShortCode { string region_code = 1; string number = 2; } oneof kind { string e164_number = 1; \
-            ShortCode short_code = 2; } string extension = 3; }",
+        "message PhoneNumber { message ShortCode { string region_code = 1; string number = 2; } \
+         oneof kind { string e164_number = 1; ShortCode short_code = 2; } string extension = 3; }",
     ),
     (
         "google/type/postal_address.proto",
         "",
-        "message PostalAddress { int32 revision = 1; string region_code = 2; string language_code = 3; string postal_code = 4; string \
-            sorting_code = 5; string administrative_area = 6; string locality = 7; string sublocality = 8; repeated string address_lines = \
-            9; repeated string recipients = 10; string organization = 11; }",
+        "message PostalAddress { int32 revision = 1; string region_code = 2; string language_code \
+         = 3; string postal_code = 4; string sorting_code = 5; string administrative_area = 6; \
+         string locality = 7; string sublocality = 8; repeated string address_lines = 9; repeated \
+         string recipients = 10; string organization = 11; }",
     ),
     (
         "google/type/quaternion.proto",
@@ -122,7 +135,8 @@ const BUILTIN_FILES: [(&str, &str, &str); 23] = [
     (
         "google/type/timeofday.proto",
         "",
-        "message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }",
+        "message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = \
+         4; }",
     ),
     (
         "confluent/type/decimal.proto",
@@ -137,11 +151,13 @@ const BUILTIN_FILES: [(&str, &str, &str); 23] = [
     (
         "confluent/meta.proto",
         "google/protobuf/descriptor.proto",
-        "message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; } message Rule { \
-            string name = 1; string doc = 2; string expr = 3; string sql = 4; } extend google.protobuf.FileOptions { Meta file_meta = 1088; \
-            } extend google.protobuf.MessageOptions { Meta message_meta = 1088; } extend google.protobuf.FieldOptions { Meta field_meta = \
-            1088; } extend google.protobuf.EnumOptions { Meta enum_meta = 1088; } extend google.protobuf.EnumValueOptions { Meta \
-            enum_value_meta = 1088; }",
+        "message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; \
+         repeated Rule rules = 4; } message Rule { string name = 1; string doc = 2; string expr = \
+         3; string sql = 4; } extend google.protobuf.FileOptions { Meta file_meta = 1088; } \
+         extend google.protobuf.MessageOptions { Meta message_meta = 1088; } extend \
+         google.protobuf.FieldOptions { Meta field_meta = 1088; } extend \
+         google.protobuf.EnumOptions { Meta enum_meta = 1088; } extend \
+         google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }",
     ),
 ];
 

@@ -116,7 +116,8 @@ fn read_source_files(
         let names = format_choices(missing.iter().map(String::as_str));
         let reason = reason.replace(&format!("{root}: "), "");
         let reason = format!(
-            "the import {names} is not found ({reason}): name the folder that has it with --proto-path"
+            "the import {names} is not found ({reason}): name the folder that has it with \
+             --proto-path"
         );
         return Err(SchemaFileError::invalid(path, reason));
     }
@@ -142,8 +143,10 @@ pub(crate) fn load_descriptor_set(
     message: Option<&str>,
 ) -> Result<ProtobufMessageType, String> {
     let set = split_descriptor_set(bytes).filter(|set| !set.is_empty());
-    let set =
-        set.ok_or("it is not a descriptor set of Protobuf, and its name does not end with .proto, .avsc or .json")?;
+    let set = set.ok_or(
+        "it is not a descriptor set of Protobuf, and its name does not end with .proto, .avsc or \
+         .json",
+    )?;
     limits::REFERENCES.check(set.len() - 1)?;
     let files: BTreeMap<String, ProtoFile> =
         set.into_iter().filter(|(name, _)| !is_google_protobuf_file(name)).collect();

@@ -22,7 +22,8 @@ pub(super) fn incompatible_schema_error(subject: &str, conflicts: &[String]) -> 
     registry_error(
         40901,
         format!(
-            "Schema being registered is incompatible with an earlier schema for subject \"{subject}\": {conflicts}"
+            "Schema being registered is incompatible with an earlier schema for subject \
+             \"{subject}\": {conflicts}"
         ),
     )
 }

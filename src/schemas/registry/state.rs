@@ -583,7 +583,8 @@ impl RegistryState {
             Some(id) => Err(registry_error(
                 42206,
                 format!(
-                    "One or more references exist to the schema: the schema {id} needs version {version} of {subject}"
+                    "One or more references exist to the schema: the schema {id} needs version \
+                     {version} of {subject}"
                 ),
             )),
             None => Ok(()),
@@ -602,13 +603,15 @@ impl RegistryState {
         match (found.is_deleted, is_permanent) {
             (true, false) => {
                 let reason = format!(
-                    "Subject '{subject}' Version {version} was soft deleted: permanent=true removes it"
+                    "Subject '{subject}' Version {version} was soft deleted: permanent=true \
+                     removes it"
                 );
                 return Err(registry_error(40406, reason));
             }
             (false, true) => {
                 let reason = format!(
-                    "Subject '{subject}' Version {version} was not deleted first: omit permanent=true"
+                    "Subject '{subject}' Version {version} was not deleted first: omit \
+                     permanent=true"
                 );
                 return Err(registry_error(40407, reason));
             }
@@ -780,7 +783,8 @@ impl RegistryState {
         for (name, versions) in subjects {
             for (version, entry) in versions {
                 if !entry.is_deleted {
-                    let reason = "the registry has schemas, and imported ones may have the same ids: force=true changes the mode anyway";
+                    let reason = "the registry has schemas, and imported ones may have the same \
+                                  ids: force=true changes the mode anyway";
                     return Err(registry_error(42205, reason));
                 }
                 if !subject.is_empty() {

@@ -258,7 +258,8 @@ fn write_error(error: DeliveryError) -> RegistryError {
         Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) => registry_error(
             42209,
             format!(
-                "The schema is too large: it exceeds the limit `max.message.bytes` of the topic {SCHEMAS_TOPIC}"
+                "The schema is too large: it exceeds the limit `max.message.bytes` of the topic \
+                 {SCHEMAS_TOPIC}"
             ),
         ),
         _ => registry_error(50001, format!("{SCHEMAS_TOPIC} was not written: {error}")),

@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 /// What to do instead.
-const STATEFUL_HINT: &str = "that needs state over time, and --follow goes record by record: docs/systems.md has the settings for Flink SQL";
+const STATEFUL_HINT: &str = "that needs state over time, and --follow goes record by record: \
+                             docs/systems.md has the settings for Flink SQL";
 
 /// Opcodes of SQLite's virtual machine that combine several rows.
 const STATEFUL_OPCODES: [(&str, &str); 6] = [
@@ -72,7 +73,8 @@ fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
             .map(str::to_owned)
     });
     // Other names are those that the statement itself gives.
-    let is_table = "select 1 from sqlite_schema where name = ?1 union all select 1 from temp.sqlite_schema where name = ?1";
+    let is_table = "select 1 from sqlite_schema where name = ?1 union all select 1 from \
+                    temp.sqlite_schema where name = ?1";
     let mut is_table = db.prepare(is_table)?;
     let mut tables = Vec::new();
     for name in named {

@@ -71,7 +71,8 @@ impl CompactedTopicTable {
         shared: &SqlContext,
         topic: &str,
     ) -> Result<CompactedTopicTable, String> {
-        let columns = "partition integer, offset integer, timestamp integer, key text primary key, value text, headers text, topic text";
+        let columns = "partition integer, offset integer, timestamp integer, key text primary \
+                       key, value text, headers text, topic text";
         let make = format!("create temp table {} ({columns})", quote_identifier(topic));
         db.execute_batch(&make).map_err(|error| sqlite_error_message(&error))?;
         let (sender, updates) = mpsc::channel(CHANNEL_CAPACITY);

@@ -171,7 +171,9 @@ impl SqlSession {
             .filter(|_| named.written.len() == 1 && !named.modifies_rows)
         else {
             return reject(
-                "--follow takes an insert into a topic: insert into big_orders (key, value) select …".to_owned(),
+                "--follow takes an insert into a topic: insert into big_orders (key, value) \
+                 select …"
+                    .to_owned(),
             );
         };
         let topics: Vec<String> =
@@ -202,8 +204,9 @@ impl SqlSession {
             },
             [one, other, ..] => {
                 return reject(format!(
-                    "{one} and {other} are streams, and joining them needs state over time: docs/systems.md has the settings for Flink SQL. \
-                     A topic with cleanup.policy=compact can be looked up"
+                    "{one} and {other} are streams, and joining them needs state over time: \
+                     docs/systems.md has the settings for Flink SQL. A topic with \
+                     cleanup.policy=compact can be looked up"
                 ));
             }
         };

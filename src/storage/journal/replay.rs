@@ -40,7 +40,8 @@ pub(crate) enum JournalReadError {
     Io(#[from] io::Error),
     /// Another program has written it, newer than this one.
     #[error(
-        "it is a journal of format {0}, which this kafkarium does not know: a newer one has written it"
+        "it is a journal of format {0}, which this kafkarium does not know: a newer one has \
+         written it"
     )]
     UnknownFormat(String),
 }

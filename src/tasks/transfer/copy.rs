@@ -147,11 +147,17 @@ fn describe_oversized_batch(
     copier: &TopicCopier,
 ) -> Option<String> {
     copier.partition_copies().find_map(|(from, copy)| {
-        let size = batches.get(&copy.to)?.iter().map(Batch::size).max().filter(|size| *size > copy.bytes_max)?;
+        let size = batches
+            .get(&copy.to)?
+            .iter()
+            .map(Batch::size)
+            .max()
+            .filter(|size| *size > copy.bytes_max)?;
         let topic = &copy.to.topic;
         let limit = copy.bytes_max;
         Some(format!(
-            "{}: a record of {from} needs {size} bytes, and the target's {topic} takes {limit} at most: raise its max.message.bytes",
+            "{}: a record of {from} needs {size} bytes, and the target's {topic} takes {limit} at \
+             most: raise its max.message.bytes",
             ErrorCode::MessageTooLarge
         ))
     })

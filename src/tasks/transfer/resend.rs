@@ -262,8 +262,8 @@ impl<'a> DeadLetterResender<'a> {
             .collect();
         if let Some((at, _)) = metadata.iter().find(|(_, note)| note.len() > METADATA_CHARS_MAX) {
             return Err(format!(
-                "{at}: too many records that were left out lie between those that were sent to remember all of them; \
-                 send the ones before offset {} as well",
+                "{at}: too many records that were left out lie between those that were sent to \
+                 remember all of them; send the ones before offset {} as well",
                 self.uncommitted[at].done.before + 1
             ));
         }

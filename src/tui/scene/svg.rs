@@ -72,9 +72,12 @@ impl Scene {
         let shapes: Vec<String> =
             self.shapes.iter().map(|shape| shape_to_svg(shape, theme, &canvas)).collect();
         format!(
-            "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"{x} {y} {box_width} {box_height}\" width=\"{box_width}\" height=\"{box_height}\" \
-             font-family=\"ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace\" font-size=\"15\" stroke-width=\"1.5\" \
-             stroke-linejoin=\"round\">\n<rect x=\"{x}\" y=\"{y}\" width=\"{box_width}\" height=\"{box_height}\" fill=\"{canvas}\"/>\n{}\n</svg>\n",
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"{x} {y} {box_width} \
+             {box_height}\" width=\"{box_width}\" height=\"{box_height}\" \
+             font-family=\"ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace\" \
+             font-size=\"15\" stroke-width=\"1.5\" stroke-linejoin=\"round\">\n<rect x=\"{x}\" \
+             y=\"{y}\" width=\"{box_width}\" height=\"{box_height}\" \
+             fill=\"{canvas}\"/>\n{}\n</svg>\n",
             shapes.join("\n")
         )
     }
@@ -91,7 +94,8 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
     };
     let rect = |(x, y): (i32, i32), box_width: i32, box_height: i32, paint: &str| {
         format!(
-            "<rect x=\"{x}\" y=\"{y}\" width=\"{box_width}\" height=\"{box_height}\" rx=\"5\" {paint}/>"
+            "<rect x=\"{x}\" y=\"{y}\" width=\"{box_width}\" height=\"{box_height}\" rx=\"5\" \
+             {paint}/>"
         )
     };
 

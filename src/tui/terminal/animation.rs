@@ -135,7 +135,8 @@ fn animate_elements(elements: BTreeMap<(usize, String), Intervals>, duration_ms:
         groups.entry((layer, intervals)).or_default().push_str(&element);
     }
     let mut style = format!(
-        "g{{animation:{duration_ms}ms step-end infinite}}@media(prefers-reduced-motion){{g{{animation:none!important}}}}\n"
+        "g{{animation:{duration_ms}ms step-end \
+         infinite}}@media(prefers-reduced-motion){{g{{animation:none!important}}}}\n"
     );
     let mut body = String::new();
     for (index, ((_, intervals), elements)) in groups.iter().enumerate() {

@@ -40,8 +40,9 @@ pub fn check_recording_name(path: &Path) -> io::Result<()> {
     let Some(ending) = foreign_ending(path) else { return Ok(()) };
 
     let reason = format!(
-        "a recording is an asciicast (.cast) or an animated SVG (.svg), not a .{ending} file. `agg talk.cast talk.gif` converts an asciicast to a GIF, \
-         and ffmpeg converts that to a video"
+        "a recording is an asciicast (.cast) or an animated SVG (.svg), not a .{ending} file. \
+         `agg talk.cast talk.gif` converts an asciicast to a GIF, and ffmpeg converts that to a \
+         video"
     );
     Err(io::Error::new(io::ErrorKind::InvalidInput, reason))
 }
@@ -54,7 +55,8 @@ pub(crate) fn check_screenshot_name(path: &Path) -> io::Result<()> {
     let Some(ending) = foreign_ending(path) else { return Ok(()) };
 
     let reason = format!(
-        "a screenshot is an .svg, .txt or .ans file, not a .{ending} file. `rsvg-convert` converts an SVG to PNG or PDF"
+        "a screenshot is an .svg, .txt or .ans file, not a .{ending} file. `rsvg-convert` \
+         converts an SVG to PNG or PDF"
     );
     Err(io::Error::new(io::ErrorKind::InvalidInput, reason))
 }

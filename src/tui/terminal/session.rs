@@ -267,7 +267,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     ) -> io::Result<()> {
         let Some((name, prompt)) = self.fault_prompt.take() else { return Ok(()) };
         self.out.print_line(format!(
-            "{} runs your node command on the real servers of {name}. Type {name} to do it, no to leave it.",
+            "{} runs your node command on the real servers of {name}. Type {name} to do it, no to \
+             leave it.",
             prompt.line
         ))?;
 
@@ -367,7 +368,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 self.out.print_lines(&help)
             }
             "status" if rest.is_empty() => self.print_view(&plain, sentences::describe_status),
-            "brokers" if rest.is_empty() => self.print_view(&plain, sentences::describe_name_and_addresses),
+            "brokers" if rest.is_empty() => {
+                self.print_view(&plain, sentences::describe_name_and_addresses)
+            }
             "partitions" => {
                 let opened = Some(BTreeSet::new());
                 self.print_view(
@@ -376,9 +379,13 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 )
             }
             "groups" if rest.is_empty() => {
-                let groups = Some(GroupsViewParameters { row_count: LIST_ROWS_MAX, ..GroupsViewParameters::default() });
-                let describe =
-                    |view: &ClusterView| view.groups.as_ref().map(sentences::describe_groups).unwrap_or_default();
+                let groups = Some(GroupsViewParameters {
+                    row_count: LIST_ROWS_MAX,
+                    ..GroupsViewParameters::default()
+                });
+                let describe = |view: &ClusterView| {
+                    view.groups.as_ref().map(sentences::describe_groups).unwrap_or_default()
+                };
                 self.print_view(&ViewRequest { groups, ..plain }, describe)
             }
             "why" => {
@@ -395,15 +402,18 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             "screenshot" if !rest.is_empty() => self.save_screenshot(Path::new(rest)),
             "record" => self.run_record_command(rest),
             "keep" if !rest.is_empty() => {
-                let result =
-                    self.backend.export_recording().and_then(|file| write_recording_file(Path::new(rest), &file));
+                let result = self
+                    .backend
+                    .export_recording()
+                    .and_then(|file| write_recording_file(Path::new(rest), &file));
                 self.out.print_line(result.unwrap_or_else(|reason| format!("Failed: {reason}")))
             }
             "save" => self.save_lesson(line),
             "sql" if !rest.is_empty() => self.run_sql(rest),
-            "learn" => self
-                .out
-                .print_line("kafkarium play NAME prints a lesson in lines like these; kafkarium lessons lists them."),
+            "learn" => self.out.print_line(
+                "kafkarium play NAME prints a lesson in lines like these; kafkarium lessons lists \
+                 them.",
+            ),
             verb if sentences::is_screen_command(verb) => {
                 self.out.print_line(format!("{verb} changes a screen, and there is none here."))
             }

@@ -69,7 +69,8 @@ pub(crate) fn open_fault_prompt(model: &mut Model) {
     let name = &model.view.host.name;
     let title = format!("{} on {name}?", prompt.line);
     let text = format!(
-        "This runs your node command, which acts on the real servers of {name}. Later faults run without this question."
+        "This runs your node command, which acts on the real servers of {name}. Later faults run \
+         without this question."
     );
     let question = ConfirmDialog::new(title, text, ("D", "run it"), Cmd::ConfirmFaults(true));
     model

@@ -299,15 +299,23 @@ impl Finding {
     /// The cause and further effects, a sentence each.
     pub fn reasons(&self) -> Vec<String> {
         let reason = match &self.problem {
-            Problem::NoLeader { partition, count } => return self.leaderless_reasons(partition, *count),
+            Problem::NoLeader { partition, count } => {
+                return self.leaderless_reasons(partition, *count);
+            }
             Problem::NoController { election, .. } => {
-                return vec![quorum_reason(election.as_ref()), "No partition can get a new leader.".to_owned()];
+                return vec![
+                    quorum_reason(election.as_ref()),
+                    "No partition can get a new leader.".to_owned(),
+                ];
             }
-            Problem::ControllerCannotCommit(_) => {
-                "Its records do not reach a majority of the voters, so no leader or ISR changes.".to_owned()
-            }
+            Problem::ControllerCannotCommit(_) => "Its records do not reach a majority of the \
+                                                   voters, so no leader or ISR changes."
+                .to_owned(),
             Problem::RecordsLost(lost) => {
-                format!("The first is offset {} of {}: {}.", lost.first_offset, lost.name, lost.rule)
+                format!(
+                    "The first is offset {} of {}: {}.",
+                    lost.first_offset, lost.name, lost.rule
+                )
             }
             Problem::DiskLoss(loss) => format!("Broker {}'s disk is damaged.", loss.broker),
             Problem::UncleanElection(UncleanElection { leader, lost_offsets: 0, .. }) => {
@@ -320,23 +328,39 @@ impl Finding {
             Problem::NotServing { is_fenced: true, .. } => {
                 "It runs, but the controller lets it lead no partition.".to_owned()
             }
-            Problem::StaleLeader(_) => "It is replaced, so records that it accepts with acks=1 can be lost.".to_owned(),
-            Problem::UnreadableRecords(_) => {
-                "A high watermark does not advance below min.insync.replicas, even for records that were acknowledged with acks=1.".to_owned()
+            Problem::StaleLeader(_) => {
+                "It is replaced, so records that it accepts with acks=1 can be lost.".to_owned()
             }
+            Problem::UnreadableRecords(_) => "A high watermark does not advance below \
+                                              min.insync.replicas, even for records that were \
+                                              acknowledged with acks=1."
+                .to_owned(),
             Problem::NoCoordinator(_) => "Members cannot join or commit.".to_owned(),
-            Problem::CommitBeyondLogEnd(CommitBeyondLogEnd { partition, committed, log_end, .. }) => {
+            Problem::CommitBeyondLogEnd(CommitBeyondLogEnd {
+                partition,
+                committed,
+                log_end,
+                ..
+            }) => {
                 let committed = format_thousands(*committed);
                 let log_end = format_thousands(*log_end);
                 return vec![
-                    format!("Its offset in {partition} is {committed}, but the log ends at {log_end}."),
-                    "It can skip the records that are written up to that offset: `group reset` moves it back.".to_owned(),
+                    format!(
+                        "Its offset in {partition} is {committed}, but the log ends at {log_end}."
+                    ),
+                    "It can skip the records that are written up to that offset: `group reset` \
+                     moves it back."
+                        .to_owned(),
                 ];
             }
             Problem::OpenTransaction(long) => {
                 let partitions = format_counted_noun(long.open.partitions, "partition");
                 let left = format_seconds(long.open.timeout_ms.saturating_sub(long.open.for_ms));
-                let subject = if long.transaction_count > 1 { format!("The oldest, of {},", long.id) } else { "It".to_owned() };
+                let subject = if long.transaction_count > 1 {
+                    format!("The oldest, of {},", long.id)
+                } else {
+                    "It".to_owned()
+                };
                 return vec![
                     "Consumers with read_committed wait.".to_owned(),
                     format!("{subject} spans {partitions}, and times out in {left}."),
@@ -344,18 +368,27 @@ impl Finding {
             }
             Problem::Throttled(throttled) => {
                 let subject = if throttled.client_count > 1 { "them" } else { "it" };
-                format!("Brokers make {subject} wait up to {} after a request.", format_duration(throttled.throttle_ms))
+                format!(
+                    "Brokers make {subject} wait up to {} after a request.",
+                    format_duration(throttled.throttle_ms)
+                )
             }
-            Problem::Bottleneck { bottleneck: PipelineBottleneck { topic, waits, takes_per_s, offered_per_s, .. }, .. } => {
+            Problem::Bottleneck {
+                bottleneck: PipelineBottleneck { topic, waits, takes_per_s, offered_per_s, .. },
+                ..
+            } => {
                 return vec![
-                    format!("It takes {takes_per_s} of the {offered_per_s} records/s that {topic} gets."),
+                    format!(
+                        "It takes {takes_per_s} of the {offered_per_s} records/s that {topic} \
+                         gets."
+                    ),
                     format!("Its lag in that topic is {}.", format_records(*waits, "record")),
                 ];
             }
             Problem::NoSpareVoter(_) => "If one more fails, there is no controller.".to_owned(),
-            Problem::CommitIntervalUnknown { .. } => {
-                "Its commit interval is not known yet: `status --why --for 2m` observes it.".to_owned()
-            }
+            Problem::CommitIntervalUnknown { .. } => "Its commit interval is not known yet: \
+                                                      `status --why --for 2m` observes it."
+                .to_owned(),
             _ => return Vec::new(),
         };
         vec![reason]

@@ -215,8 +215,8 @@ fn wait_for_recovery(
                 count.map_or("an unknown number".to_owned(), |count| count.to_string())
             };
             return Err(CommandError::TimedOut(format!(
-                "seed {seed}: {} after {after} partitions still lack leaders or in-sync replicas ({} without a leader, {} \
-                 under-replicated)",
+                "seed {seed}: {} after {after} partitions still lack leaders or in-sync replicas \
+                 ({} without a leader, {} under-replicated)",
                 format_duration_arg(Duration::from_secs(waited.as_secs())),
                 count(leaderless),
                 count(under_replicated),

@@ -40,7 +40,8 @@ pub fn start_demo(host: &mut impl ClusterCommandHost) -> Result<Option<String>, 
     let left_out = format!("leaves out {}, which it has not created", taken.join(" and "));
     if topics.is_empty() {
         return Err(format!(
-            "the demo workload {left_out}, and does not start: `kafkarium --ephemeral` starts it in a new cluster"
+            "the demo workload {left_out}, and does not start: `kafkarium --ephemeral` starts it \
+             in a new cluster"
         ));
     }
 

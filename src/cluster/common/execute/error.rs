@@ -44,7 +44,8 @@ pub enum CommandError {
     #[error("there is nothing to undo")]
     NothingToUndo,
     #[error(
-        "`{0}` is no active fault of a link, message, disk, clock, login or consumer: the Faults screen (7) lists them"
+        "`{0}` is no active fault of a link, message, disk, clock, login or consumer: the Faults \
+         screen (7) lists them"
     )]
     NotActive(String),
     #[error("this run has no observer: `kafkarium up --sim` has one")]

@@ -199,9 +199,11 @@ fn round_trip_warning(
     let round_trip_ms = u64::try_from(round_trip.as_millis()).unwrap_or(u64::MAX);
     let timeout_ms = host.quorum_request_timeout_ms();
     (round_trip_ms >= timeout_ms).then(|| {
-        let timeout = format_with_kafka_default(timeout_ms, kafka_default_config().quorum_request_timeout_ms);
+        let timeout =
+            format_with_kafka_default(timeout_ms, kafka_default_config().quorum_request_timeout_ms);
         format!(
-            " The quorum cannot use this link: a round trip takes up to {}, and its requests time out (controller.quorum.request.timeout.ms: {timeout}).",
+            " The quorum cannot use this link: a round trip takes up to {}, and its requests time \
+             out (controller.quorum.request.timeout.ms: {timeout}).",
             format_duration(round_trip_ms)
         )
     })

@@ -93,7 +93,8 @@ fn describe_quorum(host: &mut impl ClusterCommandHost) -> String {
         host.query_state(&ClusterReportScope::BROKERS, |cluster| cluster.controller().flatten())
     {
         return format!(
-            "node {controller} is the controller, and `status --why` shows what is wrong between them"
+            "node {controller} is the controller, and `status --why` shows what is wrong between \
+             them"
         );
     }
 
@@ -152,8 +153,8 @@ fn check_quorum_survives(
         return Ok(());
     }
     Err(format!(
-        "the metadata log would be left on {left} of {all} voters, and {needed} must have it: no controller could \
-         be elected"
+        "the metadata log would be left on {left} of {all} voters, and {needed} must have it: no \
+         controller could be elected"
     ))
 }
 

@@ -264,9 +264,9 @@ impl PipelineRecordSampler<'_> {
             self.notes.push(match (with_key, is_truncated) {
                 (0, _) => "What it writes has no keys, so records cannot be matched.".to_owned(),
                 (_, true) => format!("No records match among the last {READ_MAX}."),
-                (_, false) => {
-                    "What it writes has other keys than what it reads, so records cannot be matched.".to_owned()
-                }
+                (_, false) => "What it writes has other keys than what it reads, so records \
+                               cannot be matched."
+                    .to_owned(),
             });
         }
         let mut pairs = newest_unpaired_outputs(written, max.div_ceil(2));

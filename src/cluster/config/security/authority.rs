@@ -79,7 +79,8 @@ impl CertAuthority {
         match read_file(path, FileSizeLimit::SETTINGS) {
             Ok(text) => {
                 let damaged = || {
-                    let advice = "it is damaged. Delete it to get a new CA, and give clients the new certificate";
+                    let advice = "it is damaged. Delete it to get a new CA, and give clients the \
+                                  new certificate";
                     io::Error::new(
                         io::ErrorKind::InvalidData,
                         format!("{}: {advice}", path.display()),

@@ -67,7 +67,8 @@ impl UserClientFileInputs<'_> {
     /// For Kafka's own clients, with stores of a type at these places.
     fn java_properties(&self, kind: &str, trusted: &str, own: &str) -> String {
         let jaas = format!(
-            "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{}\" password=\"{}\";",
+            "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{}\" \
+             password=\"{}\";",
             self.user,
             self.password()
         );
@@ -95,7 +96,8 @@ impl UserClientFileInputs<'_> {
         let own = format_properties(&own)
             + &if is_store { format_properties(&own_password) } else { String::new() };
         format!(
-            "# {}\n{common}{trusted}{trusted_password}# Shown to brokers that ask for a certificate:\n{own}",
+            "# {}\n{common}{trusted}{trusted_password}# Shown to brokers that ask for a \
+             certificate:\n{own}",
             self.header_line()
         )
     }
@@ -141,11 +143,12 @@ impl UserClientFileInputs<'_> {
     fn python_source(&self) -> String {
         let kafka_python = self.kafka_python_json();
         format!(
-            "\"\"\"{}\"\"\"\n\nimport ssl\n\n# confluent-kafka: Producer(confluent)\nconfluent = {:#}\n\n\
-             # kafka-python: KafkaProducer(**kafka_python)\nkafka_python = {kafka_python:#}\n\n\
-             # aiokafka: AIOKafkaProducer(**aiokafka)\n\
-             aiokafka = {{name: value for name, value in kafka_python.items() if name != \"ssl_cafile\"}}\n\
-             aiokafka[\"ssl_context\"] = ssl.create_default_context(cafile=kafka_python[\"ssl_cafile\"])\n",
+            "\"\"\"{}\"\"\"\n\nimport ssl\n\n# confluent-kafka: Producer(confluent)\nconfluent = \
+             {:#}\n\n# kafka-python: KafkaProducer(**kafka_python)\nkafka_python = \
+             {kafka_python:#}\n\n# aiokafka: AIOKafkaProducer(**aiokafka)\naiokafka = {{name: \
+             value for name, value in kafka_python.items() if name != \
+             \"ssl_cafile\"}}\naiokafka[\"ssl_context\"] = \
+             ssl.create_default_context(cafile=kafka_python[\"ssl_cafile\"])\n",
             self.header_line(),
             self.librdkafka_json()
         )
@@ -155,16 +158,19 @@ impl UserClientFileInputs<'_> {
         let servers: Vec<String> =
             self.servers.split(',').map(|server| format!("{server:?}")).collect();
         format!(
-            "// Package settings connects a client to the cluster. {}\n//\n\
-             //\tfranz-go: kgo.SeedBrokers(settings.Servers...), kgo.DialTLSConfig(settings.TLS()),\n\
-             //\t\tkgo.SASL(scram.Auth{{User: settings.User, Pass: settings.Password}}.AsSha512Mechanism())\n\
-             //\tkafka-go: scram.Mechanism(scram.SHA512, settings.User, settings.Password), and TLS: settings.TLS()\n\
-             package settings\n\nimport (\n\t\"crypto/tls\"\n\t\"crypto/x509\"\n)\n\n\
-             // Servers are the bootstrap servers.\nvar Servers = []string{{{}}}\n\n\
-             // User and Password log in by {MECHANISM}.\nconst (\n\tUser     = {:?}\n\tPassword = {:?}\n)\n\n\
-             const authority = `{}`\n\n// TLS trusts the cluster's own authority.\nfunc TLS() *tls.Config {{\n\
-             \troots := x509.NewCertPool()\n\troots.AppendCertsFromPEM([]byte(authority))\n\
-             \treturn &tls.Config{{RootCAs: roots}}\n}}\n",
+            "// Package settings connects a client to the cluster. {}\n//\n//\tfranz-go: \
+             kgo.SeedBrokers(settings.Servers...), \
+             kgo.DialTLSConfig(settings.TLS()),\n//\t\tkgo.SASL(scram.Auth{{User: settings.User, \
+             Pass: settings.Password}}.AsSha512Mechanism())\n//\tkafka-go: \
+             scram.Mechanism(scram.SHA512, settings.User, settings.Password), and TLS: \
+             settings.TLS()\npackage settings\n\nimport \
+             (\n\t\"crypto/tls\"\n\t\"crypto/x509\"\n)\n\n// Servers are the bootstrap \
+             servers.\nvar Servers = []string{{{}}}\n\n// User and Password log in by \
+             {MECHANISM}.\nconst (\n\tUser     = {:?}\n\tPassword = {:?}\n)\n\nconst authority = \
+             `{}`\n\n// TLS trusts the cluster's own authority.\nfunc TLS() *tls.Config \
+             {{\n\troots := \
+             x509.NewCertPool()\n\troots.AppendCertsFromPEM([]byte(authority))\n\treturn \
+             &tls.Config{{RootCAs: roots}}\n}}\n",
             self.header_line(),
             servers.join(", "),
             self.user,
@@ -178,14 +184,14 @@ impl UserClientFileInputs<'_> {
         let password = json!(self.password());
         let servers = self.servers_json();
         format!(
-            "// {}\nconst ca = require('node:fs').readFileSync({}, 'utf8')\n\n// KafkaJS: new Kafka(kafkajs)\n\
-             exports.kafkajs = {{\n  brokers: {servers},\n  ssl: {{ ca: [ca] }},\n  \
-             sasl: {{ mechanism: 'scram-sha-512', username: {user}, password: {password} }},\n}}\n\n\
-             // @platformatic/kafka: new Producer({{ clientId, ...platformatic }})\n\
-             exports.platformatic = {{\n  bootstrapBrokers: {servers},\n  tls: {{ ca }},\n  \
-             sasl: {{ mechanism: '{MECHANISM}', username: {user}, password: {password} }},\n}}\n\n\
-             // @confluentinc/kafka-javascript and node-rdkafka: new Kafka().producer(librdkafka)\n\
-             exports.librdkafka = {:#}\n",
+            "// {}\nconst ca = require('node:fs').readFileSync({}, 'utf8')\n\n// KafkaJS: new \
+             Kafka(kafkajs)\nexports.kafkajs = {{\n  brokers: {servers},\n  ssl: {{ ca: [ca] \
+             }},\n  sasl: {{ mechanism: 'scram-sha-512', username: {user}, password: {password} \
+             }},\n}}\n\n// @platformatic/kafka: new Producer({{ clientId, ...platformatic \
+             }})\nexports.platformatic = {{\n  bootstrapBrokers: {servers},\n  tls: {{ ca }},\n  \
+             sasl: {{ mechanism: '{MECHANISM}', username: {user}, password: {password} \
+             }},\n}}\n\n// @confluentinc/kafka-javascript and node-rdkafka: new \
+             Kafka().producer(librdkafka)\nexports.librdkafka = {:#}\n",
             self.header_line(),
             json!(self.shared_file_path(CA_FILE)),
             self.librdkafka_json()

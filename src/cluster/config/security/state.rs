@@ -101,8 +101,8 @@ pub fn add_anonymous_super_user(
             return Ok(());
         }
         return Err(format!(
-            "--secure needs {ANONYMOUS} in super.users, which gives all rights to clients of {name} without a certificate: \
-             add it, or use SSL with ssl.client.auth=required"
+            "--secure needs {ANONYMOUS} in super.users, which gives all rights to clients of \
+             {name} without a certificate: add it, or use SSL with ssl.client.auth=required"
         ));
     }
     super_users.insert(ANONYMOUS.to_owned());

@@ -203,7 +203,8 @@ fn assign_ports(
                     || options.advertise.is_some());
             if !is_as_declared {
                 options.warnings.push(format!(
-                    "{}: {name} is advertised as {}:{port}, not {}:{}; --listen and --advertise set the host of all brokers",
+                    "{}: {name} is advertised as {}:{port}, not {}:{}; --listen and --advertise \
+                     set the host of all brokers",
                     node.file_name,
                     options.advertise.as_deref().unwrap_or(host),
                     own.advertised_host,

@@ -91,7 +91,8 @@ fn configure_published(
     for list in [listeners, advertised].iter().flatten().filter(|list| !list.is_imported()) {
         let reason = match options.project {
             Some(_) => {
-                "the compose file decides the ports: set its variable, as in --set KAFKA_LISTENERS=…"
+                "the compose file decides the ports: set its variable, as in --set \
+                 KAFKA_LISTENERS=…"
             }
             None => "the files of --config decide the ports: change it there",
         };
@@ -220,7 +221,8 @@ fn listen_address(spec: &ListenerSpec, default: IpAddr) -> Result<IpAddr, String
                 .and_then(|mut addresses| addresses.next());
             let unknown = || {
                 format!(
-                    "{name} listens on {host}, which has no address here: write localhost, or use --listen 0.0.0.0"
+                    "{name} listens on {host}, which has no address here: write localhost, or use \
+                     --listen 0.0.0.0"
                 )
             };
             resolved.map(|address| address.ip()).ok_or_else(unknown)

@@ -66,8 +66,8 @@ fn apply_login(
     let class =
         login.module.strip_prefix("org.apache.kafka.").and_then(|name| name.rsplit('.').next());
     if !class.is_some_and(|class| KNOWN_MODULES.contains(&class)) {
-        let reason = "the brokers cannot run its login module: use Kafka's PlainLoginModule with user_NAME=\"PASSWORD\", \
-                      or `kafkarium users add`";
+        let reason = "the brokers cannot run its login module: use Kafka's PlainLoginModule with \
+                      user_NAME=\"PASSWORD\", or `kafkarium users add`";
         return settings.refuse(origin, reason);
     }
     // `username` and `password` are the broker's login at other brokers, which it does not need here.

@@ -67,8 +67,9 @@ const REPLICATION_FACTORS: [&str; 4] = [
 const ZOOKEEPER_AUTHORIZERS: [&str; 2] =
     ["kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"];
 /// The prefixes of names that configure what surrounds a broker of Kafka: its JVM, its image, ZooKeeper, or a vendor's additions.
-const ENVIRONMENT_PREFIXES: &str = "broker.id.generation confluent. controller.password controller.user daemon. debug enable.kraft gc.log heap.opts \
-    home inter.broker. jmx. jvm. kraft. log.message.format. log4j opts reserved.broker. rest. schema.registry. tools.log4j version zookeeper.";
+const ENVIRONMENT_PREFIXES: &str = "broker.id.generation confluent. controller.password controller.user daemon. debug \
+     enable.kraft gc.log heap.opts home inter.broker. jmx. jvm. kraft. log.message.format. log4j \
+     opts reserved.broker. rest. schema.registry. tools.log4j version zookeeper.";
 /// The longest cluster id. Kafka's own have 22 characters.
 const CLUSTER_ID_LENGTH_MAX: usize = 64;
 
@@ -161,8 +162,11 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
     if let Some(roles) = settings.take("process.roles")
         && split_list(&roles.value).eq(["controller"])
     {
-        settings
-            .refuse(&roles, "this node has no broker: use the settings of a broker, which start the controllers too");
+        settings.refuse(
+            &roles,
+            "this node has no broker: use the settings of a broker, which start the controllers \
+             too",
+        );
     }
     if let Some(rack) = settings.take("broker.rack") {
         match rack.value.parse() {

@@ -20,7 +20,8 @@ pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), Invar
         let own_epoch = broker.quorum().epoch();
         if epoch != own_epoch && broker.quorum().is_leader() {
             let what = format!(
-                "broker {id}, leader in epoch {own_epoch}, commits up to {offset} by a record of epoch {epoch}"
+                "broker {id}, leader in epoch {own_epoch}, commits up to {offset} by a record of \
+                 epoch {epoch}"
             );
             return Err(InvariantViolation { rule: "CommitInOwnEpoch", what });
         }

@@ -134,7 +134,8 @@ impl OffsetCommitRegressionChecker {
                 && received < acknowledged.1
             {
                 let what = format!(
-                    "client {} has to continue in {partition} at {offset:?} in generation {generation}: {} was acknowledged in {}",
+                    "client {} has to continue in {partition} at {offset:?} in generation \
+                     {generation}: {} was acknowledged in {}",
                     client.id().0,
                     acknowledged.1,
                     acknowledged.0

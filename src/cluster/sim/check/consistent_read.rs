@@ -22,7 +22,8 @@ pub(crate) fn check(
             .is_some_and(|committed| committed.matches(header))
         {
             let what = format!(
-                "broker {broker} shows the batch at {} of epoch {} in {partition}, which is not what was committed there",
+                "broker {broker} shows the batch at {} of epoch {} in {partition}, which is not \
+                 what was committed there",
                 header.base_offset, header.leader_epoch
             );
             return Err(InvariantViolation { rule: "ConsistentRead", what });

@@ -82,7 +82,8 @@ fn check_start_offset(
     let number = partition.partition;
     let start = log.start_offset;
     let what = format!(
-        "{topic}-{number} begins at {start} on broker {id}: {allowed} was asked for at most and is committed"
+        "{topic}-{number} begins at {start} on broker {id}: {allowed} was asked for at most and \
+         is committed"
     );
     Err(InvariantViolation { rule: RULE, what })
 }

@@ -27,7 +27,8 @@ impl ExactlyOnceChecker {
             if !self.processed.entry(client.id()).or_default().insert((done.partition, done.offset))
             {
                 let what = format!(
-                    "the record at {} of partition {} is processed again at {offset} of partition {partition}",
+                    "the record at {} of partition {} is processed again at {offset} of partition \
+                     {partition}",
                     done.offset, done.partition
                 );
                 return Err(InvariantViolation { rule: RULE, what });

@@ -42,7 +42,8 @@ impl SimHighWatermarkChecker {
                 .map_or(i64::MAX, |log| log.end_offset);
             if offset > end {
                 let what = format!(
-                    "{partition} in epoch {leader_epoch} on broker {id}: {offset} is beyond the log end {end}"
+                    "{partition} in epoch {leader_epoch} on broker {id}: {offset} is beyond the \
+                     log end {end}"
                 );
                 return Err(InvariantViolation { rule: RULE, what });
             }

@@ -34,7 +34,8 @@ pub(super) fn check(
                 world.nodes[member].disk.partition_log(*partition).map_or(0, |log| log.end_offset);
             if own_end < end {
                 let what = format!(
-                    "{partition}: broker {leader} has committed up to {end}; broker {member} in the ELR has up to {own_end}"
+                    "{partition}: broker {leader} has committed up to {end}; broker {member} in \
+                     the ELR has up to {own_end}"
                 );
                 return Err(InvariantViolation { rule: RULE, what });
             }
@@ -49,7 +50,8 @@ pub(super) fn check(
         let end = history.end_offset(partition);
         if to < end.min(from) && metadata.is_in_isr_or_elr(partition, id) {
             let what = format!(
-                "{partition}: broker {id} may be made the leader and cut its log from {from} to {to} ({reason:?}), {end} is committed"
+                "{partition}: broker {id} may be made the leader and cut its log from {from} to \
+                 {to} ({reason:?}), {end} is committed"
             );
             return Err(InvariantViolation { rule: RULE, what });
         }
@@ -76,7 +78,8 @@ fn check_new_isr_members(
                 world.nodes[member].disk.partition_log(id).map_or(0, |log| log.end_offset);
             if own_end < end {
                 let what = format!(
-                    "{id}: broker {member} joins the ISR with records up to {own_end}; {end} is committed"
+                    "{id}: broker {member} joins the ISR with records up to {own_end}; {end} is \
+                     committed"
                 );
                 return Err(InvariantViolation { rule: RULE, what });
             }

@@ -29,7 +29,8 @@ pub(super) fn check(
         for batch in committed.iter().filter(is_required) {
             if !history.is_in_log(partition, Some(log), batch) {
                 let what = format!(
-                    "broker {leader} leads {partition} in epoch {leader_epoch} without the committed record at {} of epoch {}",
+                    "broker {leader} leads {partition} in epoch {leader_epoch} without the \
+                     committed record at {} of epoch {}",
                     batch.header.base_offset, batch.header.leader_epoch
                 );
                 return Err(InvariantViolation { rule: "LeaderCompleteness", what });

@@ -91,7 +91,8 @@ fn compare_replicas(
                     |header: &BatchHeader| (header.base_offset, header.leader_epoch, header.crc);
                 if key(ours) != key(theirs) {
                     let what = format!(
-                        "{partition}: brokers {a} and {b} agree at {}, and before it have offset {} of epoch {} and offset {} of epoch {}",
+                        "{partition}: brokers {a} and {b} agree at {}, and before it have offset \
+                         {} of epoch {} and offset {} of epoch {}",
                         log_a.batches[at_a].header.base_offset,
                         ours.base_offset,
                         ours.leader_epoch,

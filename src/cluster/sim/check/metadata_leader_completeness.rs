@@ -28,7 +28,8 @@ pub(super) fn check(
             });
             if !is_there {
                 let what = format!(
-                    "broker {id} leads the quorum in epoch {epoch} without the committed record at {offset} of epoch {batch_epoch}"
+                    "broker {id} leads the quorum in epoch {epoch} without the committed record \
+                     at {offset} of epoch {batch_epoch}"
                 );
                 return Err(InvariantViolation { rule: "MetadataLeaderCompleteness", what });
             }

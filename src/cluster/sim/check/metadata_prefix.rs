@@ -63,7 +63,8 @@ impl MetadataPrefixChecker {
             self.committed_in.entry(header.base_offset).or_insert(broker.quorum().epoch());
             if (theirs.0, theirs.1) != (ours.0, ours.1) {
                 let what = format!(
-                    "at offset {} broker {id} has committed a record of epoch {}, broker {} one of epoch {}",
+                    "at offset {} broker {id} has committed a record of epoch {}, broker {} one \
+                     of epoch {}",
                     header.base_offset, ours.0, theirs.2, theirs.0
                 );
                 return Err(InvariantViolation { rule: "MetadataPrefix", what });

@@ -43,7 +43,8 @@ impl RecordLossChecker {
             let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(matches));
             if !is_known && !history.was_committed_and_removed(topic, partition, offset) {
                 let what = format!(
-                    "client {}: acknowledged at {offset} of {topic}-{partition}, never committed there",
+                    "client {}: acknowledged at {offset} of {topic}-{partition}, never committed \
+                     there",
                     id.0
                 );
                 return Err(InvariantViolation { rule: RULE, what });

@@ -34,7 +34,8 @@ pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
         let refused = count_denied_probes(world, node, &led);
         if refused < 2 * led.len() {
             let what = format!(
-                "broker {id} refuses a stranger {refused} times that reads and writes {} partitions",
+                "broker {id} refuses a stranger {refused} times that reads and writes {} \
+                 partitions",
                 led.len()
             );
             return Err(InvariantViolation { rule: RULE, what });

@@ -50,7 +50,8 @@ fn check_leader(
         let left_out = state.isr.iter().find(|member| !replica.maximal_isr.contains(member));
         if let Some(member) = left_out.filter(|_| is_this_term) {
             let what = format!(
-                "{id}: the controller counts {:?} as in sync, leader {leader} waits for {:?} and not for {member}",
+                "{id}: the controller counts {:?} as in sync, leader {leader} waits for {:?} and \
+                 not for {member}",
                 state.isr, replica.maximal_isr
             );
             return Err(InvariantViolation { rule: RULE, what });

@@ -54,7 +54,8 @@ impl StrongIsrChecker {
                 if let Some(batch) = missing {
                     let offset = batch.header.base_offset;
                     let what = format!(
-                        "{partition}: committed at {offset} by broker {leader}, but {member} in the ISR lacks it"
+                        "{partition}: committed at {offset} by broker {leader}, but {member} in \
+                         the ISR lacks it"
                     );
                     return Err(InvariantViolation { rule: "StrongIsr", what });
                 }

@@ -55,7 +55,8 @@ pub trait SimLessonDriver: Send {
 }
 
 /// The reply to a change that is not allowed now.
-const LESSON_LOCKED_ERROR: &str = "this cluster belongs to the lesson: `t` on its screen (9) lets you change it, until the lesson continues";
+const LESSON_LOCKED_ERROR: &str = "this cluster belongs to the lesson: `t` on its screen (9) lets \
+                                   you change it, until the lesson continues";
 
 impl InteractiveSim {
     /// A run in which a lesson is read, from its beginning.

@@ -716,7 +716,8 @@ impl ConsoleBackend for InteractiveSim {
         if self.timeline.has_seeded_plan() {
             let seed = self.seed;
             return Err(format!(
-                "this world's faults are its plan's: `kafkarium sim --seed {seed} --emit-lesson FILE`"
+                "this world's faults are its plan's: `kafkarium sim --seed {seed} --emit-lesson \
+                 FILE`"
             ));
         }
         Ok(self.timeline.command_history(self.seed))

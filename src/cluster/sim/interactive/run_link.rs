@@ -95,7 +95,8 @@ pub enum RunLinkError {
     #[error("`{field}={value}` in the link: {reason}")]
     InvalidField { field: String, value: String, reason: String },
     #[error(
-        "this run has no link: a link holds no plan, no incident from a file, and no options of `replay`"
+        "this run has no link: a link holds no plan, no incident from a file, and no options of \
+         `replay`"
     )]
     NoOrigin,
     #[error("the lesson cannot be in a link: {0}")]

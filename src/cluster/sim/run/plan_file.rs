@@ -90,9 +90,9 @@ impl FaultPlanFile {
             mutant.map(|mutant| format!("mutant {}", mutant.name())),
             may_lose_records.then(|| "may-lose-records".to_owned()),
         ];
-        let mut text =
-            "# What goes wrong in a simulated world: `kafkarium sim --plan FILE` runs it.\n"
-                .to_owned();
+        let mut text = "# What goes wrong in a simulated world: `kafkarium sim --plan FILE` runs \
+                        it.\n"
+            .to_owned();
         for line in header.into_iter().flatten() {
             writeln!(text, "{line}").expect("a string takes everything");
         }
@@ -162,7 +162,8 @@ impl FaultPlanFile {
                 format!("Seed {seed} breaks {rule}"),
                 rule.to_owned(),
                 format!(
-                    "What the simulator found with seed {seed}: with these clients and faults {rule} is broken."
+                    "What the simulator found with seed {seed}: with these clients and faults \
+                     {rule} is broken."
                 ),
             ),
             None => (

@@ -67,12 +67,17 @@ impl SimTrace {
         match kind {
             EventKind::Appended { partition, leader_epoch, first, last, crc, .. } => self.add_line(
                 now,
-                format_args!("{broker}   appended {partition} {first} to {last} in epoch {leader_epoch}, CRC {crc}"),
+                format_args!(
+                    "{broker}   appended {partition} {first} to {last} in epoch {leader_epoch}, \
+                     CRC {crc}"
+                ),
             ),
             EventKind::HighWatermark { partition, leader_epoch, offset } => {
                 self.add_line(
                     now,
-                    format_args!("{broker}   high_watermark {partition} {offset} in epoch {leader_epoch}"),
+                    format_args!(
+                        "{broker}   high_watermark {partition} {offset} in epoch {leader_epoch}"
+                    ),
                 );
             }
             kind => {

@@ -163,7 +163,8 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
                     .chain(internal.map(|info| &info.name))
             });
             if topics.any(|topic| !rights.allows_topic(Describe, topic)) {
-                let message = "The described group uses topics that the client is not authorized to describe.";
+                let message = "The described group uses topics that the client is not authorized \
+                               to describe.";
                 *group = DescribedStreamsGroup {
                     group_id: group.group_id.clone(),
                     error_code: TOPIC_AUTH_FAILED,
@@ -253,7 +254,8 @@ impl AuthorizableRequest for ConsumerGroupDescribeRequest {
                 member.subscribed_topic_names.iter().chain(assigned.map(|topic| &topic.topic_name))
             });
             if topics.any(|topic| !rights.allows_topic(Describe, topic)) {
-                let message = "The group has described topic(s) that the client is not authorized to describe.";
+                let message = "The group has described topic(s) that the client is not authorized \
+                               to describe.";
                 *group = DescribedConsumerGroup::default()
                     .with_group_id(group.group_id.clone())
                     .with_error_code(TOPIC_AUTH_FAILED)

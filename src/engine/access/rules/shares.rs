@@ -68,7 +68,8 @@ impl AuthorizableRequest for m::ShareGroupDescribeRequest {
                 member.subscribed_topic_names.iter().chain(assigned)
             });
             if topics.any(|topic| !rights.allows_topic(Describe, topic)) {
-                let message = "The group has described topic(s) that the client is not authorized to describe.";
+                let message = "The group has described topic(s) that the client is not authorized \
+                               to describe.";
                 *group = m::share_group_describe_response::DescribedGroup::default()
                     .with_group_id(group.group_id.clone())
                     .with_error_code(TOPIC_AUTH_FAILED)

@@ -142,8 +142,8 @@ fn cancel_reassignment(
     if isr.is_empty() && !rules.unclean_election {
         let number = id.partition;
         let message = format!(
-            "Unable to revert partition assignment for {topic}:{number} because it would require an unclean leader \
-             election."
+            "Unable to revert partition assignment for {topic}:{number} because it would require \
+             an unclean leader election."
         );
         return Err((ErrorCode::InvalidReplicaAssignment, message));
     }

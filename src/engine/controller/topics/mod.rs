@@ -381,8 +381,8 @@ fn plan_manual_partition(
         replicas.iter().copied().filter(|replica| draft.is_broker_active(*replica)).collect();
     if isr.is_empty() {
         let message = format!(
-            "All brokers specified in the manual partition assignment for partition {number} are fenced or in \
-             controlled shutdown."
+            "All brokers specified in the manual partition assignment for partition {number} are \
+             fenced or in controlled shutdown."
         );
         return Err((ErrorCode::InvalidReplicaAssignment, message));
     }
@@ -406,7 +406,8 @@ pub(super) fn validate_replica_assignment(
     for replica in replicas {
         if !draft.image.brokers.contains_key(replica) {
             return refused(format!(
-                "The manual partition assignment includes broker {replica}, but no such broker is registered."
+                "The manual partition assignment includes broker {replica}, but no such broker is \
+                 registered."
             ));
         }
         if !seen.insert(replica) {
@@ -418,8 +419,8 @@ pub(super) fn validate_replica_assignment(
 
     match factor {
         Some(factor) if factor != replicas.len() => refused(format!(
-            "The manual partition assignment includes a partition with {} replica(s), but this is not consistent \
-             with previous partitions, which have {factor} replica(s).",
+            "The manual partition assignment includes a partition with {} replica(s), but this is \
+             not consistent with previous partitions, which have {factor} replica(s).",
             replicas.len()
         )),
         _ => Ok(()),
@@ -524,7 +525,8 @@ fn plan_added_partitions(
         Some(assignments) => {
             if assignments.len() != added {
                 let message = format!(
-                    "Attempted to add {added} additional partition(s), but only {} assignment(s) were specified.",
+                    "Attempted to add {added} additional partition(s), but only {} assignment(s) \
+                     were specified.",
                     assignments.len()
                 );
                 return Err((ErrorCode::InvalidReplicaAssignment, message));

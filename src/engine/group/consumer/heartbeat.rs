@@ -167,8 +167,8 @@ pub(in crate::group) fn unreleased_instance_error(
     instance: &str,
 ) -> GroupCoordinatorError {
     let message = format!(
-        "Static member {member} with instance id {instance} cannot join the group because the instance id is owned by \
-         {holder} member."
+        "Static member {member} with instance id {instance} cannot join the group because the \
+         instance id is owned by {holder} member."
     );
     GroupCoordinatorError::new(ErrorCode::UnreleasedInstanceId, message)
 }
@@ -203,8 +203,8 @@ fn check_epoch(
 ) -> Result<(), GroupCoordinatorError> {
     let fenced = |which: &str| {
         let message = format!(
-            "The consumer group member has a {which} member epoch ({epoch}) than the one known by the group \
-             coordinator ({}). The member must abandon all its partitions and rejoin.",
+            "The consumer group member has a {which} member epoch ({epoch}) than the one known by \
+             the group coordinator ({}). The member must abandon all its partitions and rejoin.",
             current.epoch
         );
         Err(GroupCoordinatorError::new(ErrorCode::FencedMemberEpoch, message))

@@ -60,8 +60,8 @@ pub(crate) fn upgrade(
     let is_custom = group.protocol().is_none_or(|name| !ASSIGNORS.contains(&&**name));
     if is_custom && group.members().any(|member| has_user_data(member.assignment.clone())) {
         let message = format!(
-            "Cannot upgrade the classic group {} to consumer group because its members use a custom assignor. Switch them \
-             to one of Kafka's first.",
+            "Cannot upgrade the classic group {} to consumer group because its members use a \
+             custom assignor. Switch them to one of Kafka's first.",
             group.id()
         );
         return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, message));
@@ -84,8 +84,8 @@ pub(crate) fn upgrade(
             .unwrap_or_default();
         let subscription = decode_subscription(metadata).ok_or_else(|| {
             let message = format!(
-                "Cannot upgrade the classic group {} to consumer group because the embedded consumer protocol is \
-                 malformed.",
+                "Cannot upgrade the classic group {} to consumer group because the embedded \
+                 consumer protocol is malformed.",
                 group.id()
             );
             GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, message)

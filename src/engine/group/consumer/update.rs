@@ -217,11 +217,14 @@ impl<'a> ConsumerGroupUpdater<'a> {
             if before.is_some_and(|before| before.version == version || keeps_previous) {
                 continue;
             }
-            let mut topics = regex::matching_topics(&expression, self.env.metadata).map_err(|message| {
-                let message =
-                    format!("SubscribedTopicRegex `{expression}` is not a valid regular expression: {message}");
-                GroupCoordinatorError::new(ErrorCode::InvalidRegularExpression, message)
-            })?;
+            let mut topics =
+                regex::matching_topics(&expression, self.env.metadata).map_err(|message| {
+                    let message = format!(
+                        "SubscribedTopicRegex `{expression}` is not a valid regular expression: \
+                         {message}"
+                    );
+                    GroupCoordinatorError::new(ErrorCode::InvalidRegularExpression, message)
+                })?;
             if let Some(authorizer) = Authorizer::for_client(
                 self.env.metadata,
                 self.env.config,

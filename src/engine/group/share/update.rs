@@ -130,8 +130,8 @@ impl<'a> ShareGroupUpdater<'a> {
             return Ok(());
         }
         let message = format!(
-            "The share group member has another member epoch ({}) than the one known by the group coordinator ({}). The \
-             member must abandon all its partitions and rejoin.",
+            "The share group member has another member epoch ({}) than the one known by the group \
+             coordinator ({}). The member must abandon all its partitions and rejoin.",
             heartbeat.epoch, current.epoch
         );
         Err(GroupCoordinatorError::new(ErrorCode::FencedMemberEpoch, message))

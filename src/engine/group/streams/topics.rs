@@ -161,7 +161,8 @@ pub(crate) fn resolve_topology(
             Some(found) if found == expected => {}
             Some(found) => {
                 let detail = format!(
-                    "Existing topic {} has different number of partitions: expected {expected}, found {found}",
+                    "Existing topic {} has different number of partitions: expected {expected}, \
+                     found {found}",
                     info.name.as_str()
                 );
                 let status = Some(StreamsTopologyProblem::IncorrectlyPartitioned(detail));
@@ -295,8 +296,8 @@ fn enforce_copartitioning(
             let Some(count) = bound.or(flexible) else { continue };
             if let Some((name, own)) = fixed.iter().find(|(_, own)| **own != count) {
                 return Err(format!(
-                    "Number of partitions [{own}] of repartition topic [{name}] doesn't match number of partitions \
-                     [{count}] of the source topic."
+                    "Number of partitions [{own}] of repartition topic [{name}] doesn't match \
+                     number of partitions [{count}] of the source topic."
                 ));
             }
             for info in repartition {

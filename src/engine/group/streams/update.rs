@@ -313,8 +313,8 @@ impl<'a> StreamsGroupUpdater<'a> {
             std::cmp::Ordering::Greater => "greater",
         };
         let message = format!(
-            "The streams group member has a {which} member epoch ({}) than the one known by the group coordinator ({}). \
-             The member must abandon all its partitions and rejoin.",
+            "The streams group member has a {which} member epoch ({}) than the one known by the \
+             group coordinator ({}). The member must abandon all its partitions and rejoin.",
             heartbeat.epoch, current.epoch
         );
         Err(GroupCoordinatorError::new(ErrorCode::FencedMemberEpoch, message))
@@ -379,7 +379,8 @@ impl<'a> StreamsGroupUpdater<'a> {
             let message = match topology.tasks.get(&id) {
                 None => format!("Subtopology {id} does not exist in the topology."),
                 Some(count) if !(0..*count).contains(&number) => format!(
-                    "Task {number} for subtopology {id} is invalid. Number of tasks for this subtopology: {count}"
+                    "Task {number} for subtopology {id} is invalid. Number of tasks for this \
+                     subtopology: {count}"
                 ),
                 Some(_) => continue,
             };

@@ -133,12 +133,13 @@ impl Diagnoser<'_> {
             partition.out_of_sync().into_iter().map(|id| self.brokers.name_of(id)).collect();
         let advice = if *min_isr as usize > state.replicas.len() {
             format!(
-                "Producers get NOT_ENOUGH_REPLICAS until {name} has more replicas, or the setting is lower. \
-                 Kafka limits it to the number of replicas only from 3.7 on."
+                "Producers get NOT_ENOUGH_REPLICAS until {name} has more replicas, or the setting \
+                 is lower. Kafka limits it to the number of replicas only from 3.7 on."
             )
         } else {
             format!(
-                "Producers get NOT_ENOUGH_REPLICAS until enough replicas are in sync again, or the setting is lower. {name} lacks {}.",
+                "Producers get NOT_ENOUGH_REPLICAS until enough replicas are in sync again, or \
+                 the setting is lower. {name} lacks {}.",
                 format_nodes(&missing)
             )
         };

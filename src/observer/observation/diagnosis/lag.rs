@@ -280,7 +280,9 @@ impl Diagnoser<'_> {
             && self.fetches_newest_records(&group.detail.name)
         {
             diagnosis.details.push(
-                "Its members still fetch the newest records, so the processing or the commit has stopped.".to_owned(),
+                "Its members still fetch the newest records, so the processing or the commit has \
+                 stopped."
+                    .to_owned(),
             );
         }
         diagnosis
@@ -565,19 +567,29 @@ fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
     let partitions = group.partitions.len();
     Some(match cause {
         DiagnosisCause::Rebalances | DiagnosisCause::NoMember => {
-            format!("Its last rebalance: {}.", shorten_member_ids(&group.detail.rebalances.first()?.cause))
+            format!(
+                "Its last rebalance: {}.",
+                shorten_member_ids(&group.detail.rebalances.first()?.cause)
+            )
         }
-        DiagnosisCause::OpenTransaction => {
-            "Consumers with read_committed wait until it ends: `transaction abort` ends it.".to_owned()
-        }
-        DiagnosisCause::RecordsDeleted => {
-            "A DeleteRecords request has the same effect. The group continues as auto.offset.reset defines.".to_owned()
-        }
+        DiagnosisCause::OpenTransaction => "Consumers with read_committed wait until it ends: \
+                                            `transaction abort` ends it."
+            .to_owned(),
+        DiagnosisCause::RecordsDeleted => "A DeleteRecords request has the same effect. The group \
+                                           continues as auto.offset.reset defines."
+            .to_owned(),
         DiagnosisCause::Quota => "`quota list` shows the limits.".to_owned(),
-        DiagnosisCause::HotPartition => "More members do not help: one reads a partition. Other keys do.".to_owned(),
-        DiagnosisCause::SlowConsumer if group.detail.is_share_group() => "More members can share the work.".to_owned(),
+        DiagnosisCause::HotPartition => {
+            "More members do not help: one reads a partition. Other keys do.".to_owned()
+        }
+        DiagnosisCause::SlowConsumer if group.detail.is_share_group() => {
+            "More members can share the work.".to_owned()
+        }
         DiagnosisCause::SlowConsumer if (1..partitions).contains(&members) => {
-            format!("It has {} for {partitions} partitions: more can share the work.", format_member_count(members))
+            format!(
+                "It has {} for {partitions} partitions: more can share the work.",
+                format_member_count(members)
+            )
         }
         _ => return None,
     })

@@ -216,28 +216,28 @@ impl Observer {
         let name = &self.partitions.get(id).filter(|partition| !partition.name.is_internal())?.name;
         let text = match difference {
             FailoverDifference::EligibleReplicasKept => format!(
-                "Kafka would leave {name} offline until an unclean election: it clears the eligible replicas \
-                 when min.insync.replicas changes. Here they stay eligible"
+                "Kafka would leave {name} offline until an unclean election: it clears the \
+                 eligible replicas when min.insync.replicas changes. Here they stay eligible"
             ),
             FailoverDifference::EmptyLeaderExcluded(broker) => format!(
-                "Kafka would elect the empty broker {broker} for {name} and lose every record, unless an eligible \
-                 replica returns. Here only an unclean election does that"
+                "Kafka would elect the empty broker {broker} for {name} and lose every record, \
+                 unless an eligible replica returns. Here only an unclean election does that"
             ),
             FailoverDifference::MarkerAwaitsLeader => format!(
-                "Kafka would end this transaction without a marker in {name}, which blocks its consumers with \
-                 read_committed. Here the producer waits until {name} has a leader"
+                "Kafka would end this transaction without a marker in {name}, which blocks its \
+                 consumers with read_committed. Here the producer waits until {name} has a leader"
             ),
             FailoverDifference::DeletedTopicOffsetsRemoved => format!(
-                "Kafka would keep offsets of the deleted topic, and a group would skip records of the new {name}. \
-                 Here they are removed"
+                "Kafka would keep offsets of the deleted topic, and a group would skip records of \
+                 the new {name}. Here they are removed"
             ),
             FailoverDifference::ShareStartOffsetLowered => format!(
-                "Kafka would keep a share group beyond the end of {name}, so that it skips new records. Here it \
-                 continues at the end"
+                "Kafka would keep a share group beyond the end of {name}, so that it skips new \
+                 records. Here it continues at the end"
             ),
             FailoverDifference::OlderBatchRecognized => format!(
-                "Kafka would answer a repeated batch for {name} with OUT_OF_ORDER_SEQUENCE_NUMBER after a restart. \
-                 Here it is recognized as a duplicate"
+                "Kafka would answer a repeated batch for {name} with OUT_OF_ORDER_SEQUENCE_NUMBER \
+                 after a restart. Here it is recognized as a duplicate"
             ),
         };
         Some(

@@ -132,7 +132,8 @@ impl Explainer<'_> {
             && !broker.is_controller_only
         {
             let text = format!(
-                "{} follows everywhere until its preferred partitions are given back to it: elect preferred does so now.",
+                "{} follows everywhere until its preferred partitions are given back to it: elect \
+                 preferred does so now.",
                 broker.id
             );
             explanation.steps.push(expected_step(
@@ -154,7 +155,8 @@ impl Explainer<'_> {
             return;
         }
 
-        let text = "Each new leader was in sync: it has every record that acks=all acknowledged, so none is lost.";
+        let text = "Each new leader was in sync: it has every record that acks=all acknowledged, \
+                    so none is lost.";
         let index = explanation.steps.partition_point(|step| step.at_ms <= outage.last_election_ms);
         explanation.steps.insert(
             index,
@@ -170,7 +172,8 @@ impl Explainer<'_> {
         let time =
             format_with_kafka_default(timeout_ms, kafka_default_config().broker_session_timeout_ms);
         let text = format!(
-            "If nothing changes, the controller fences {broker} (broker.session.timeout.ms: {time}) and elects new leaders."
+            "If nothing changes, the controller fences {broker} (broker.session.timeout.ms: \
+             {time}) and elects new leaders."
         );
         Some(expected_step(at_ms, TimelineEventKind::Fenced, text))
     }

@@ -172,7 +172,8 @@ impl Explainer<'_> {
             format!("No other replica of {name} is complete: {broker} leads with what it has.")
         } else {
             format!(
-                "{broker} fetches them again from the leader of {name}, and joins the ISR when it has all."
+                "{broker} fetches them again from the leader of {name}, and joins the ISR when it \
+                 has all."
             )
         };
         let kind = if loss.is_permanent {

@@ -98,17 +98,20 @@ impl Explainer<'_> {
                     kafka_default_config().broker_session_timeout_ms,
                 );
                 format!(
-                    "The controller received no heartbeat from broker {broker} in time ({time}), and fenced it."
+                    "The controller received no heartbeat from broker {broker} in time ({time}), \
+                     and fenced it."
                 )
             }
             FencingReason::ControlledShutdown => {
                 format!(
-                    "Broker {broker} asked for a controlled shutdown. The controller fenced it once it led no partition."
+                    "Broker {broker} asked for a controlled shutdown. The controller fenced it \
+                     once it led no partition."
                 )
             }
             FencingReason::Restarted => {
                 format!(
-                    "A new process of broker {broker} asked to register, so the controller fenced the old one."
+                    "A new process of broker {broker} asked to register, so the controller fenced \
+                     the old one."
                 )
             }
             FencingReason::Requested => {

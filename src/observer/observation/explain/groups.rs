@@ -128,14 +128,17 @@ impl Explainer<'_> {
             // Clients of librdkafka do not report how often they poll.
             0 => group.members.iter().find_map(|member| {
                 let idle_percent =
-                    metrics(member).idle_ratio.filter(|idle| *idle < IDLE_RATIO_MIN)? / MILLIONTHS_PER_PERCENT;
+                    metrics(member).idle_ratio.filter(|idle| *idle < IDLE_RATIO_MIN)?
+                        / MILLIONTHS_PER_PERCENT;
                 Some(format!(
-                    "The application {} waits for records {idle_percent} % of its time, and works the rest.",
+                    "The application {} waits for records {idle_percent} % of its time, and works \
+                     the rest.",
                     member.client
                 ))
             })?,
             took_ms if took_ms >= PAUSE_MS.min(max_poll_ms) => format!(
-                "The application {} takes {} between polls, and may take {} (max.poll.interval.ms).",
+                "The application {} takes {} between polls, and may take {} \
+                 (max.poll.interval.ms).",
                 slowest.client,
                 format_duration(took_ms),
                 format_duration(max_poll_ms)
@@ -195,11 +198,13 @@ impl Explainer<'_> {
         // Clients send at least three heartbeats per session timeout.
         if self.time.at_ms.saturating_sub(heartbeat_ms) > member.session_timeout_ms / 2 {
             let silence = format!(
-                "Its member {client} sent its last heartbeat: it is stuck, or cannot reach its coordinator."
+                "Its member {client} sent its last heartbeat: it is stuck, or cannot reach its \
+                 coordinator."
             );
             let session = format_duration(member.session_timeout_ms);
             let timeout = format!(
-                "Without a heartbeat, other members take its partitions over (session.timeout.ms = {session})."
+                "Without a heartbeat, other members take its partitions over (session.timeout.ms \
+                 = {session})."
             );
             return vec![
                 observed_step(heartbeat_ms, TimelineEventKind::Suspended, silence),
@@ -229,10 +234,11 @@ impl Explainer<'_> {
             "It began, and wrote to {}.",
             format_counted_noun(open.partitions, "partition")
         );
-        let state = "Its producer has neither committed nor aborted it: it still works, is stuck, or is gone.";
+        let state = "Its producer has neither committed nor aborted it: it still works, is stuck, \
+                     or is gone.";
         let timeout = format!(
-            "If nothing changes, broker {} aborts it (transaction.timeout.ms = {}). Until then consumers with \
-             read_committed wait where it began.",
+            "If nothing changes, broker {} aborts it (transaction.timeout.ms = {}). Until then \
+             consumers with read_committed wait where it began.",
             row.coordinator,
             format_duration(open.timeout_ms)
         );

@@ -133,17 +133,20 @@ impl Explainer<'_> {
 
         let text = match liveness_of(self.liveness, missing) {
             BrokerAvailability::Up { .. } if is_cut_from(partition.counted.leader) => format!(
-                "{missing} joins the ISR when the link to its leader is healed and it has fetched what it missed."
+                "{missing} joins the ISR when the link to its leader is healed and it has fetched \
+                 what it missed."
             ),
             BrokerAvailability::Up { .. } if is_cut_from(self.controller.active()) => {
                 format!(
-                    "{missing} is fenced until its link to the controller is healed: then it joins the ISR."
+                    "{missing} is fenced until its link to the controller is healed: then it \
+                     joins the ISR."
                 )
             }
             BrokerAvailability::Up { .. } => {
                 let records = format_counted_noun(partition.replica_lag(missing), "record");
                 format!(
-                    "{missing} fetches what it lacks, {records} now, and joins the ISR when it has caught up."
+                    "{missing} fetches what it lacks, {records} now, and joins the ISR when it \
+                     has caught up."
                 )
             }
             BrokerAvailability::Starting => {
@@ -178,13 +181,15 @@ impl Explainer<'_> {
         let in_sync = partition.state.isr.len();
         if !partition.state.isr.contains(&slowest) {
             let text = format!(
-                "The high watermark advances when the ISR has {min_isr} replicas again (min.insync.replicas). It has {in_sync} now."
+                "The high watermark advances when the ISR has {min_isr} replicas again \
+                 (min.insync.replicas). It has {in_sync} now."
             );
             return Some(expected_step(self.time.at_ms, TimelineEventKind::IsrExpanded, text));
         }
         if self.controller.active().is_none() {
             let text = format!(
-                "Without a controller, {slowest} stays in the ISR: the high watermark moves when {slowest} fetches."
+                "Without a controller, {slowest} stays in the ISR: the high watermark moves when \
+                 {slowest} fetches."
             );
             return Some(expected_step(self.time.at_ms, TimelineEventKind::IsrShrunk, text));
         }
@@ -200,7 +205,8 @@ impl Explainer<'_> {
 
         let effect = match in_sync.saturating_sub(1) < min_isr as usize {
             true => format!(
-                ". The ISR is then below min.insync.replicas = {min_isr}: the high watermark does not advance, and writes with acks=all fail."
+                ". The ISR is then below min.insync.replicas = {min_isr}: the high watermark does \
+                 not advance, and writes with acks=all fail."
             ),
             false => " and the high watermark advances.".to_owned(),
         };
@@ -208,7 +214,8 @@ impl Explainer<'_> {
         let time =
             format_with_kafka_default(lag_ms, kafka_default_config().replica_lag_time_max_ms);
         let text = format!(
-            "If nothing changes, {slowest} leaves the ISR (replica.lag.time.max.ms: {time}){effect}"
+            "If nothing changes, {slowest} leaves the ISR (replica.lag.time.max.ms: \
+             {time}){effect}"
         );
         Some(expected_step(
             partition.stalled_since_ms? + lag_ms,

@@ -60,8 +60,9 @@ impl Explainer<'_> {
         // A data folder keeps its roles.
         let host = if self.setup.can.rewind { "--sim" } else { "--ephemeral" };
         let text = format!(
-            "The quorum was lost with the brokers, because they are its voters too. Production clusters avoid this with \
-             dedicated controllers: kafkarium up {host} --dedicated-controllers 3"
+            "The quorum was lost with the brokers, because they are its voters too. Production \
+             clusters avoid this with dedicated controllers: kafkarium up {host} \
+             --dedicated-controllers 3"
         );
         Some(self.present_step(TimelineEventKind::ControllerLost, text))
     }
@@ -99,7 +100,8 @@ impl Explainer<'_> {
                 _ => format!("{up} of {voters} voters run"),
             };
             let text = format!(
-                "{subject}, and a majority is {needed}: no controller is elected, and no metadata changes."
+                "{subject}, and a majority is {needed}: no controller is elected, and no metadata \
+                 changes."
             );
             steps.push(self.present_step(TimelineEventKind::ControllerLost, text));
         }
@@ -128,9 +130,9 @@ impl Explainer<'_> {
             ));
         }
         if reachable < needed {
-            let text =
-                "A controller is elected as soon as a majority of the voters runs and can talk."
-                    .to_owned();
+            let text = "A controller is elected as soon as a majority of the voters runs and can \
+                        talk."
+                .to_owned();
             steps.push(expected(self.time.at_ms, text));
         } else if let Some((broker, at_ms)) = election.next {
             steps.push(expected(

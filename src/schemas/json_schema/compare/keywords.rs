@@ -241,7 +241,8 @@ impl<'a> JsonCompatChecker<'a> {
         let writer = self.context.writer;
         if before.is_any() && !self.is_compatible(before, after) {
             let reason = format_args!(
-                "{writer} may have a field {name} of any kind, because it lets in others than its own"
+                "{writer} may have a field {name} of any kind, because it lets in others than its \
+                 own"
             );
             self.report("PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", reason);
         } else {

@@ -253,7 +253,8 @@ impl ProtoEditionConverter {
     fn check_name(&mut self, features: ProtoEditionFeatures, name: &str, style: NamingStyle) {
         let expected = style.name();
         let rule = format_args!(
-            "edition 2024 needs a name in {expected}, or features.enforce_naming_style = STYLE_LEGACY"
+            "edition 2024 needs a name in {expected}, or features.enforce_naming_style = \
+             STYLE_LEGACY"
         );
         self.note_violation(features.checks_names && !style.matches(name), name, rule);
     }

@@ -257,7 +257,8 @@ impl FormContent for ProduceForm {
         let topic = form.value(TOPIC);
         let acks = form.value("acks");
         vec![format!(
-            "kafka-console-producer.sh --bootstrap-server {server} --topic {topic} --producer-property acks={acks}"
+            "kafka-console-producer.sh --bootstrap-server {server} --topic {topic} \
+             --producer-property acks={acks}"
         )]
     }
 

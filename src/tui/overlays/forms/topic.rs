@@ -353,8 +353,8 @@ impl FormContent for TopicForm {
             let options: String =
                 settings.iter().map(|setting| format!(" --config {setting}")).collect();
             return vec![format!(
-                "kafka-topics.sh --bootstrap-server {server} --create --topic {} --partitions {partitions} \
-                 --replication-factor {}{options}",
+                "kafka-topics.sh --bootstrap-server {server} --create --topic {} --partitions \
+                 {partitions} --replication-factor {}{options}",
                 form.value("name"),
                 form.value("replicas")
             )];
@@ -363,7 +363,8 @@ impl FormContent for TopicForm {
         let mut commands = Vec::new();
         if self.grown_partition_count(form).is_some() {
             commands.push(format!(
-                "kafka-topics.sh --bootstrap-server {server} --alter --topic {name} --partitions {partitions}"
+                "kafka-topics.sh --bootstrap-server {server} --alter --topic {name} --partitions \
+                 {partitions}"
             ));
         }
         let changes =

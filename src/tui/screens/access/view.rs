@@ -97,7 +97,8 @@ fn empty_list_text<'a>(
         (None, _) => "Waiting for the cluster.",
         (Some(Err(reason)), _) => return (reason, ColorRole::Lag),
         (Some(Ok(_)), AccessPane::Acls) => {
-            "There are no ACLs. Only super users have access, unless allow.everyone.if.no.acl.found is true."
+            "There are no ACLs. Only super users have access, unless \
+             allow.everyone.if.no.acl.found is true."
         }
         (Some(Ok(_)), AccessPane::Users) => "No user has a password here.",
         (Some(Ok(_)), AccessPane::Quotas) => "No quota.",

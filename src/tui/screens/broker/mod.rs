@@ -19,10 +19,9 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Broker",
     tab: super::Screen::Cluster.spec().tab,
     keys: ScreenKeymap(keys::KEYS),
-    help: &[
-        "One broker with its address, rack and role, its log directories, the partitions that it leads, and its settings. A broker \
-             that does not answer has only the first of these. x has its actions, and adds a broker.",
-    ],
+    help: &["One broker with its address, rack and role, its log directories, the partitions \
+             that it leads, and its settings. A broker that does not answer has only the first \
+             of these. x has its actions, and adds a broker."],
     timeline_height: TimelineHeight::Less,
     actions: changes::broker_actions,
     on_move: update::on_move,

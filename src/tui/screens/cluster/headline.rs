@@ -36,7 +36,8 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
                 ],
                 vec![
                     strong_span(format!(
-                        "{partitions}, all replicas in sync. Broker {back} is back, and only follows. "
+                        "{partitions}, all replicas in sync. Broker {back} is back, and only \
+                         follows. "
                     )),
                     key_hint_span(":elect preferred gives it its leaders back."),
                 ],

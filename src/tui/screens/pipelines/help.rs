@@ -2,7 +2,8 @@
 
 /// The paragraphs that explain how to read the screen.
 pub(super) const PARAGRAPHS: &[&str] = &[
-    "The applications that wrote to topics and read from them in the last minute. Data flows from left to right; topics have thick borders. A line \
-     shows the records per second. At a thick line records wait for the application.",
+    "The applications that wrote to topics and read from them in the last minute. Data flows from \
+     left to right; topics have thick borders. A line shows the records per second. At a thick \
+     line records wait for the application.",
     "t shows the last input and output records of the selected application, paired by key.",
 ];

@@ -240,7 +240,8 @@ fn draw_chart(pen: &mut Pen<'_>, result: &SqlResult, area: Rect) {
     let title = result.columns.last().map_or("", String::as_str);
     if points.is_empty() {
         let text = format!(
-            "A chart draws the last column, {title}, and there is no number in it. v shows the table."
+            "A chart draws the last column, {title}, and there is no number in it. v shows the \
+             table."
         );
         pen.draw_text(area.x, area.y, area.width, &text, theme.fg(ColorRole::Dim));
         return;

@@ -81,7 +81,8 @@ fn isolated_leader_headline(
                 ],
                 vec![
                     error_span(format!(
-                        "The active controller {leader} reaches no majority, so it can commit nothing. "
+                        "The active controller {leader} reaches no majority, so it can commit \
+                         nothing. "
                     )),
                     plain_span(resigns),
                 ],

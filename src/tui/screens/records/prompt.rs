@@ -30,7 +30,8 @@ impl RecordsQueryFieldEdit {
         match self.field {
             RecordsQueryBarField::Where => (
                 "where ",
-                "key ~ \"eu-\" and value.total > 100, partition = 2, time > 5m ago, header.source = web, or just text",
+                "key ~ \"eu-\" and value.total > 100, partition = 2, time > 5m ago, header.source \
+                 = web, or just text",
             ),
             RecordsQueryBarField::Offset => {
                 ("offset ", "12840 in every partition, 2:12840 in one, start, end")
