@@ -1,7 +1,9 @@
-//! Compaction of one log in a store with files, as a broker does it, slice by slice: MB of log a second without the rests
-//! in between, and how long a slice takes, which is as long as a request may have to wait for it.
+//! Compaction of one log in a store with files, as a broker does it, slice by slice: MB of log a
+//! second without the rests in between, and how long a slice takes, which is as long as a request
+//! may have to wait for it.
 //!
-//! `cargo bench --bench compaction [-- MEGABYTES]`; set `TMPDIR` to the disk that is to be measured.
+//! `cargo bench --bench compaction [-- MEGABYTES]`; set `TMPDIR` to the disk that is to be
+//! measured.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 use kafkarium_base::config::TopicConfig;

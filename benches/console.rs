@@ -1,4 +1,5 @@
-//! What a frame of the console costs: the aim is under 5 ms at 160 × 45, whatever the number of partitions.
+//! What a frame of the console costs: the aim is under 5 ms at 160 × 45, whatever the number of
+//! partitions.
 
 #[path = "../tests/support/console/fake/mod.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
@@ -70,7 +71,8 @@ fn frame_of_a_partition(bencher: Bencher<'_, '_>, size: (u16, u16)) {
         .bench_local(|| draw_console(&model, &model.view, &model.theme, model.area, &mut buffer));
 }
 
-/// Each screen of a cluster with 10,000 partitions, 500 groups and 500 topics; the Wire screen has a bench of its own.
+/// Each screen of a cluster with 10,000 partitions, 500 groups and 500 topics; the Wire screen has
+/// a bench of its own.
 #[divan::bench(args = [Screen::Cluster, Screen::Partition, Screen::Groups, Screen::Topics, Screen::Quorum, Screen::Faults])]
 fn frame_of_each_screen(bencher: Bencher<'_, '_>, screen: Screen) {
     let mut cluster = FakeCluster::new(Scenario::Large);
@@ -85,7 +87,8 @@ fn frame_of_each_screen(bencher: Bencher<'_, '_>, screen: Screen) {
         .bench_local(|| draw_console(&model, &model.view, &model.theme, model.area, &mut buffer));
 }
 
-/// A simulated cluster with this many topics, half as many groups, and names as long as a company's.
+/// A simulated cluster with this many topics, half as many groups, and names as long as a
+/// company's.
 fn create_company(topic_count: usize) -> InteractiveSim {
     let mut stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
     let name = |number| {
@@ -131,7 +134,8 @@ fn with_company(
     });
 }
 
-/// The aim is that a frame with ten times as many topics and groups costs at most half as much more.
+/// The aim is that a frame with ten times as many topics and groups costs at most half as much
+/// more.
 #[divan::bench(args = [Screen::Cluster, Screen::Groups, Screen::Topics], consts = [240, 2_400])]
 fn frame_of_a_company<const TOPICS: usize>(bencher: Bencher<'_, '_>, screen: Screen) {
     with_company(TOPICS, screen, |_, model| {
@@ -142,7 +146,8 @@ fn frame_of_a_company<const TOPICS: usize>(bencher: Bencher<'_, '_>, screen: Scr
     });
 }
 
-/// The view behind such a frame. It includes a snapshot of every broker, which grows with the cluster.
+/// The view behind such a frame. It includes a snapshot of every broker, which grows with the
+/// cluster.
 #[divan::bench(args = [Screen::Cluster, Screen::Groups, Screen::Topics], consts = [240, 2_400])]
 fn view_of_a_company<const TOPICS: usize>(bencher: Bencher<'_, '_>, screen: Screen) {
     with_company(TOPICS, screen, |stage, model| {

@@ -1,7 +1,9 @@
-//! How long a group of 100 members over 600 partitions takes to rebalance, with both protocols, against three live brokers: from the
-//! first join until each member owns its six partitions alone. The aim is under 2 s. `cargo bench --bench groups`.
+//! How long a group of 100 members over 600 partitions takes to rebalance, with both protocols,
+//! against three live brokers: from the first join until each member owns its six partitions alone.
+//! The aim is under 2 s. `cargo bench --bench groups`.
 //!
-//! `KAFKARIUM` may name another program than the one that is built. Its members are no more than the protocol: a connection and a thread each, no records.
+//! `KAFKARIUM` may name another program than the one that is built. Its members are no more than
+//! the protocol: a connection and a thread each, no records.
 
 #![allow(
     clippy::disallowed_types,
@@ -254,7 +256,8 @@ fn owned_partitions(
     topics.map(topic).collect()
 }
 
-/// A member of the classic protocol: it joins again at each rebalance; the leader assigns round-robin.
+/// A member of the classic protocol: it joins again at each rebalance; the leader assigns
+/// round-robin.
 fn run_classic_member(mut bench_member: BenchMember) {
     let mut id = String::new();
     while !bench_member.is_over() {

@@ -1,5 +1,5 @@
-//! How long it takes from a key to the picture it changes, in a terminal of 160 × 45, while the cluster takes 100 MB/s of a real client:
-//! the aim is under 33 ms, a frame.
+//! How long it takes from a key to the picture it changes, in a terminal of 160 × 45, while the
+//! cluster takes 100 MB/s of a real client: the aim is under 33 ms, a frame.
 
 #![allow(
     clippy::disallowed_methods,

@@ -1,8 +1,10 @@
-//! The cost of idle partitions on three live brokers: acknowledgements, processor time at rest, memory, start and failover, at 10, 1,000, 10,000
-//! and 30,000 partitions with three replicas and a record each. `cargo bench --bench partitions`, or with numbers of partitions:
+//! The cost of idle partitions on three live brokers: acknowledgements, processor time at rest,
+//! memory, start and failover, at 10, 1,000, 10,000 and 30,000 partitions with three replicas and a
+//! record each. `cargo bench --bench partitions`, or with numbers of partitions:
 //! `cargo bench --bench partitions -- 10 1000`.
 //!
-//! `KAFKARIUM` may name another program than the one that is built, `TMPDIR` the disk. Processor and memory are read from `/proc`.
+//! `KAFKARIUM` may name another program than the one that is built, `TMPDIR` the disk. Processor
+//! and memory are read from `/proc`.
 
 #![allow(
     clippy::disallowed_types,
@@ -156,7 +158,8 @@ impl<'a> Cluster<'a> {
         command
     }
 
-    /// Starts it. Returns the time until every broker is ready and, unless it is a new cluster, accepts a record.
+    /// Starts it. Returns the time until every broker is ready and, unless it is a new cluster,
+    /// accepts a record.
     fn start(&mut self, is_new: bool) -> Duration {
         let ready = self.home.join("ready");
         // It may have been killed and left it.
@@ -234,7 +237,8 @@ impl<'a> Cluster<'a> {
         line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") / 1_024
     }
 
-    /// Kills a leader that is not the controller. Returns the time until its partition accepts a record again.
+    /// Kills a leader that is not the controller. Returns the time until its partition accepts a
+    /// record again.
     fn measure_failover(&self) -> Duration {
         let controller = *self.controllers.lock().expect("whole").last().expect("there is one");
         // After a start one broker leads everything for a moment.

@@ -1,9 +1,11 @@
-//! The cost of the validation of a client's records: a Produce request through one broker, from its frame to the last byte
-//! in the database, with and without validation. Without it the batch is handled like a coordinator's. Sockets and
-//! followers are left out: a complete cluster spends more on a request, and the validation is a smaller part of that.
+//! The cost of the validation of a client's records: a Produce request through one broker, from its
+//! frame to the last byte in the database, with and without validation. Without it the batch is
+//! handled like a coordinator's. Sockets and followers are left out: a complete cluster spends more
+//! on a request, and the validation is a smaller part of that.
 //!
-//! `cargo bench --bench produce [-- MEGABYTES]`: so many of records (400) before compression for each line; set `TMPDIR` to
-//! the disk that is to be measured. Times are the process's CPU, all threads.
+//! `cargo bench --bench produce [-- MEGABYTES]`: so many of records (400) before compression for
+//! each line; set `TMPDIR` to the disk that is to be measured. Times are the process's CPU, all
+//! threads.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 use bytes::Bytes;

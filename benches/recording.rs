@@ -1,4 +1,5 @@
-//! The cost of a recording: the memory for ten minutes, and the time to store and to view a picture.
+//! The cost of a recording: the memory for ten minutes, and the time to store and to view a
+//! picture.
 #![allow(clippy::disallowed_types, reason = "a benchmark measures real time")]
 
 #[path = "../tests/slow/recording/feed.rs"]

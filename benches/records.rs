@@ -1,5 +1,5 @@
-//! The console's viewer on a topic of a million records: the time to its first page, and its memory while it pages.
-//! The aim is at most 300 ms, and level memory. `cargo bench --bench records`.
+//! The console's viewer on a topic of a million records: the time to its first page, and its memory
+//! while it pages. The aim is at most 300 ms, and level memory. `cargo bench --bench records`.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a benchmark has a clock")]
 

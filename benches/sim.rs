@@ -1,5 +1,6 @@
-//! The cost of rewinding and stepping a simulated run: the aims are under 100 ms to any point of a 60 s run and under 1 ms per event,
-//! with 3 brokers and 100 records a second. `cargo bench --bench sim`.
+//! The cost of rewinding and stepping a simulated run: the aims are under 100 ms to any point of a
+//! 60 s run and under 1 ms per event, with 3 brokers and 100 records a second.
+//! `cargo bench --bench sim`.
 
 use divan::Bencher;
 use kafkarium_base::time::Instant;
@@ -26,7 +27,8 @@ fn full_run() -> SimTimeline {
     timeline
 }
 
-/// From the end of the run to a moment just before a checkpoint, which is the furthest from the one before.
+/// From the end of the run to a moment just before a checkpoint, which is the furthest from the one
+/// before.
 #[divan::bench(args = [1_990, 30_990, 58_990], sample_count = 20, sample_size = 1)]
 fn rewind_of_60_s(bencher: Bencher<'_, '_>, to_ms: u64) {
     let full = full_run();

@@ -1,6 +1,6 @@
-//! The path of a write at replication factor 3: three stores, each with a thread that writes groups as a broker does,
-//! journal, and flush to the database, until the last byte is in it. Prints MB of client data per second and CPU
-//! seconds (all three stores) per GB.
+//! The path of a write at replication factor 3: three stores, each with a thread that writes groups
+//! as a broker does, journal, and flush to the database, until the last byte is in it. Prints MB of
+//! client data per second and CPU seconds (all three stores) per GB.
 //!
 //! `cargo bench --bench storage [-- MEGABYTES]`; set `TMPDIR` to the disk that is to be measured.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

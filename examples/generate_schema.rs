@@ -1,9 +1,10 @@
 //! Writes `src/protocol/schema/{requests,responses}` from Kafka's message definitions.
 //!
-//! The definitions are an input named on the command line and no part of this repository; only facts are taken from them:
-//! names, types, versions. They are in every `kafka-clients` jar (`common/message/*.json`), and in Kafka's source tree
-//! under `clients/src/main/resources/`. Which messages and versions are wanted is what `protocol::api` says is served, so
-//! an API is added there first, then this is run:
+//! The definitions are an input named on the command line and no part of this repository; only
+//! facts are taken from them: names, types, versions. They are in every `kafka-clients` jar
+//! (`common/message/*.json`), and in Kafka's source tree under `clients/src/main/resources/`. Which
+//! messages and versions are wanted is what `protocol::api` says is served, so an API is added
+//! there first, then this is run:
 //!
 //! ```text
 //! unzip -d KAFKA kafka-clients-VERSION.jar 'common/message/*' 'kafka/*'
@@ -13,8 +14,8 @@
 //!
 //! The files say which release they were made from, as the jar or the source tree tells it.
 //!
-//! It refuses definitions that the walk has no notion of (a field that is tagged in some versions only, a null that
-//! ends) rather than write a table that is wrong.
+//! It refuses definitions that the walk has no notion of (a field that is tagged in some versions
+//! only, a null that ends) rather than write a table that is wrong.
 
 use kafkarium_protocol::api::ApiKey;
 use serde_json::Value;
@@ -104,7 +105,8 @@ impl SchemaFile {
     }
 }
 
-/// The release of Kafka that a folder belongs to: what the properties of the unpacked jar or of the source tree around it say.
+/// The release of Kafka that a folder belongs to: what the properties of the unpacked jar or of the
+/// source tree around it say.
 fn kafka_release(definitions: &Path) -> Result<String> {
     for folder in definitions.canonicalize()?.ancestors() {
         for file in ["kafka/kafka-version.properties", "gradle.properties"] {

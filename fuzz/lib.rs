@@ -5,7 +5,8 @@ use kafkarium_schemas::{Json, ParsedSchema, RawSchema, SchemaCompatibilityOption
 /// Parses the input up to its first zero byte as a schema, and decodes the rest as a record.
 ///
 /// # Panics
-/// If a schema changes when it is parsed again, cannot read its own records, or decodes a record to invalid JSON.
+/// If a schema changes when it is parsed again, cannot read its own records, or decodes a record to
+/// invalid JSON.
 pub fn check_schema_and_record(kind: SchemaType, input: &[u8]) {
     let mut parts = input.splitn(2, |byte| *byte == 0);
     let schema = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();

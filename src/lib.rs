@@ -1,7 +1,8 @@
 //! A Kafka-compatible cluster of real brokers in one process, for tests that inject faults.
 //!
-//! [`Cluster`] starts the brokers on free ports, without Docker or Java, and any Kafka client can connect to them. A test
-//! kills brokers or cuts links, and then checks that no acknowledged record is lost:
+//! [`Cluster`] starts the brokers on free ports, without Docker or Java, and any Kafka client can
+//! connect to them. A test kills brokers or cuts links, and then checks that no acknowledged record
+//! is lost:
 //!
 //! ```
 //! use kafkarium::Cluster;
@@ -15,11 +16,13 @@
 //! # Ok::<(), kafkarium::kit::Error>(())
 //! ```
 //!
-//! The module [`kit`] has the options, the faults and the errors. These two are the whole library: the crates named
-//! `kafkarium-…` are internal to the program `kafkarium`, which shows such a cluster in the terminal.
-//! With `default-features = false` the library builds without that program, its console and SQL.
+//! The module [`kit`] has the options, the faults and the errors. These two are the whole library:
+//! the crates named `kafkarium-…` are internal to the program `kafkarium`, which shows such a
+//! cluster in the terminal. With `default-features = false` the library builds without that
+//! program, its console and SQL.
 #![forbid(unsafe_code)]
-// Banned in the pure core, whose modules deny them; everyone else may use clocks, threads and hash tables.
+// Banned in the pure core, whose modules deny them; everyone else may use clocks, threads and hash
+// tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 #[cfg(feature = "cli")]

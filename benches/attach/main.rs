@@ -1,8 +1,11 @@
-//! The cost of attaching to a large cluster: 100 brokers, 50,000 partitions and 5,000 groups, simulated on loopback by another process.
-//! `cargo bench --bench attach` measures; `cargo bench --bench attach -- serve` only runs the cluster, and prints how to attach to it. Three more
-//! numbers are brokers, partitions and groups: `cargo bench --bench attach -- 9 1000 50`. `--profile dev` needs no optimised build.
+//! The cost of attaching to a large cluster: 100 brokers, 50,000 partitions and 5,000 groups,
+//! simulated on loopback by another process. `cargo bench --bench attach` measures;
+//! `cargo bench --bench attach -- serve` only runs the cluster, and prints how to attach to it.
+//! Three more numbers are brokers, partitions and groups:
+//! `cargo bench --bench attach -- 9 1000 50`. `--profile dev` needs no optimised build.
 //!
-//! Aims: the first picture within 3 s, 20 requests a second at most for the whole cluster (those of three seconds may go out in one), a frame under 5 ms.
+//! Aims: the first picture within 3 s, 20 requests a second at most for the whole cluster (those of
+//! three seconds may go out in one), a frame under 5 ms.
 
 #![allow(
     clippy::disallowed_types,
@@ -54,7 +57,8 @@ fn main() {
     if args.iter().any(|word| word == "serve") { serve(size) } else { measure(size) }
 }
 
-/// Runs the cluster until its standard input is closed. Replies to each line with the number of requests so far.
+/// Runs the cluster until its standard input is closed. Replies to each line with the number of
+/// requests so far.
 fn serve(size: ClusterSize) {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)

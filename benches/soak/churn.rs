@@ -1,5 +1,5 @@
-//! The load of a shared test cluster: each round creates a topic, writes and reads it with new clients in a new group, and
-//! deletes it. A monitor reads the HTTP API meanwhile.
+//! The load of a shared test cluster: each round creates a topic, writes and reads it with new
+//! clients in a new group, and deletes it. A monitor reads the HTTP API meanwhile.
 
 use crate::process::{MeasuredProcess, UsageSamples};
 use rdkafka::ClientConfig;
@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Kafka keeps groups and transactional ids for a week, producer ids and tombstones for a day, and compacts or trims its own
-/// logs after many megabytes. Here all of that happens within the run.
+/// Kafka keeps groups and transactional ids for a week, producer ids and tombstones for a day, and
+/// compacts or trims its own logs after many megabytes. Here all of that happens within the run.
 const SHORT_RETENTION: [&str; 7] = [
     "--set=log.roll.ms=60000",
     "--set=log.cleaner.delete.retention.ms=60000",

@@ -1,8 +1,10 @@
-//! Long runs of the whole program, each with a budget of memory or processor time. `scripts/long soak`, or
-//! `cargo bench --bench soak -- console sim handout churn` with any of these loads. The exit code is 1 if a budget is missed.
+//! Long runs of the whole program, each with a budget of memory or processor time.
+//! `scripts/long soak`, or `cargo bench --bench soak -- console sim handout churn` with any of
+//! these loads. The exit code is 1 if a budget is missed.
 //!
-//! `SOAK_SECONDS` (2700) is the length of each load except `handout`. Memory is level only after the recording's ten minutes.
-//! `KAFKARIUM` may name another program than the one that is built. The figures come from Linux's `/proc`.
+//! `SOAK_SECONDS` (2700) is the length of each load except `handout`. Memory is level only after
+//! the recording's ten minutes. `KAFKARIUM` may name another program than the one that is built.
+//! The figures come from Linux's `/proc`.
 
 #![allow(
     clippy::disallowed_types,
@@ -134,7 +136,8 @@ fn soak_simulator(length: Duration) -> Vec<Figure> {
     )
 }
 
-/// Handouts of a lesson in which each step restarts a broker. Memory may grow in step with the pages.
+/// Handouts of a lesson in which each step restarts a broker. Memory may grow in step with the
+/// pages.
 fn soak_handouts(_: Duration) -> Vec<Figure> {
     let folder = tempfile::tempdir().expect("a folder");
     let peak_mb = |steps: u32| {

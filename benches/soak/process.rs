@@ -1,4 +1,5 @@
-//! Starts the program in a home folder of its own, and measures the memory and processor time of the whole process.
+//! Starts the program in a home folder of its own, and measures the memory and processor time of
+//! the whole process.
 
 use crate::child_process::ChildProcess;
 use pty_process::Size;
@@ -161,7 +162,8 @@ impl UsageSamples {
         self.peak_mb
     }
 
-    /// The mean use of the processor, in percent of one core. The first tenth of the run has the start, and does not count.
+    /// The mean use of the processor, in percent of one core. The first tenth of the run has the
+    /// start, and does not count.
     pub(crate) fn cpu_percent(&self) -> f64 {
         let first = &self.samples[self.samples.len() / 10];
         let last = &self.samples[self.samples.len() - 1];

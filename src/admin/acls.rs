@@ -1,9 +1,10 @@
 //! The ACLs of any cluster: lists, explains, adds and removes them.
 //!
-//! A cluster does not report whether another user may do something. So `explain` decides it here, from the cluster's
-//! ACLs and settings, with the function that the brokers use (`base::acl`).
+//! A cluster does not report whether another user may do something. So `explain` decides it here,
+//! from the cluster's ACLs and settings, with the function that the brokers use (`base::acl`).
 //!
-//! Invariant: settings that the cluster does not report are named in the answer, and never count as a denial.
+//! Invariant: settings that the cluster does not report are named in the answer, and never count as
+//! a denial.
 //!
 //! Not here: the rules of access.
 
@@ -168,7 +169,8 @@ fn list(
     ))
 }
 
-/// The authorizer's settings that decide access besides the ACLs, as far as the cluster reports them.
+/// The authorizer's settings that decide access besides the ACLs, as far as the cluster reports
+/// them.
 #[derive(Debug, Default)]
 struct DescribedAuthorizerConfig {
     settings: BrokerAuthConfig,

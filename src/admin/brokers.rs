@@ -1,6 +1,7 @@
 //! `broker describe`: what the metadata says of a broker, and what the broker says of itself.
 //!
-//! Invariant: a part that the cluster refuses is replaced by the reason, and the others are still shown.
+//! Invariant: a part that the cluster refuses is replaced by the reason, and the others are still
+//! shown.
 
 use super::{
     AdminError, Transport, check_error, configs, fetch_metadata, send_request, to_wire_broker_id,

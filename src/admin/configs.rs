@@ -131,7 +131,8 @@ pub(super) fn describe(
     Ok(Reply::success_with_data(lines.join("\n"), Value::Array(data)))
 }
 
-/// Whether a group has settings of its own. A cluster that refuses the request, as before Kafka 4.0, also refuses to change them.
+/// Whether a group has settings of its own. A cluster that refuses the request, as before Kafka
+/// 4.0, also refuses to change them.
 pub(super) fn has_group_overrides(group: &str, transport: &mut dyn Transport) -> bool {
     let settings =
         fetch_settings(&ConfigResourceArg::Group(group.to_owned()), transport).unwrap_or_default();
@@ -190,7 +191,8 @@ pub(super) struct AlterOutcome {
 /// Changes settings, with retries, and compares them with their earlier values.
 ///
 /// # Errors
-/// If the cluster refuses the change, or a deleted name is no setting. Brokers accept such a deletion, which would hide a typo.
+/// If the cluster refuses the change, or a deleted name is no setting. Brokers accept such a
+/// deletion, which would hide a typo.
 pub(super) fn alter_and_compare(
     entity: &ConfigResourceArg,
     set: &[KeyValueArg],
@@ -205,7 +207,8 @@ pub(super) fn alter_and_compare(
         return Ok(AlterOutcome { changed_count: None, text });
     }
 
-    // Before the retries, because an attempt without a response may have changed them. A user may lack the right to read them.
+    // Before the retries, because an attempt without a response may have changed them. A user may
+    // lack the right to read them.
     let before = fetch_settings(entity, transport)
         .ok()
         .map(|settings| EarlierSettings::new(entity, settings));
@@ -274,7 +277,8 @@ impl EarlierSettings {
             .find(|own| own.name.as_str() == key && own.config_source == self.own_source)
     }
 
-    /// Whether the resource itself had this value. A secret counts as changed, because it cannot be read.
+    /// Whether the resource itself had this value. A secret counts as changed, because it cannot be
+    /// read.
     fn has_value(&self, setting: &KeyValueArg) -> bool {
         let value = self
             .find_own(&setting.key)

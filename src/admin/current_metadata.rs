@@ -1,8 +1,9 @@
 //! Finds the broker whose metadata describes a topic, by the rule of `status`.
 //!
-//! A broker that is cut off from the others keeps answering with the metadata that it had, in which it still leads its partitions. So
-//! several brokers are asked. The highest leader epochs decide, and then how many brokers list the responder as alive, because an ISR
-//! can change within an epoch.
+//! A broker that is cut off from the others keeps answering with the metadata that it had, in which
+//! it still leads its partitions. So several brokers are asked. The highest leader epochs decide,
+//! and then how many brokers list the responder as alive, because an ISR can change within an
+//! epoch.
 
 use super::{AdminError, Transport, fetch_metadata, from_wire_broker_id};
 use kafka_protocol::messages::MetadataResponse;

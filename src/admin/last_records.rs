@@ -1,4 +1,5 @@
-//! Finds where the last records of partitions begin, for `copy --since -10` and `group reset --to -10`.
+//! Finds where the last records of partitions begin, for `copy --since -10` and
+//! `group reset --to -10`.
 
 use crate::{AdminError, Transport};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};

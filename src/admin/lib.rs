@@ -1,8 +1,10 @@
-//! The commands that work on any Kafka-compatible cluster (`topic`, `config`, `drain`, `reassign`, `elect`, `quorum`, `group`, `transaction`, `acl`,
-//! `user`, `quota`). They use Kafka's own requests, and the same code serves live, simulated and remote clusters.
+//! The commands that work on any Kafka-compatible cluster (`topic`, `config`, `drain`, `reassign`,
+//! `elect`, `quorum`, `group`, `transaction`, `acl`, `user`, `quota`). They use Kafka's own
+//! requests, and the same code serves live, simulated and remote clusters.
 //!
-//! Invariants: output comes from responses of the cluster. An error has Kafka's name for it and the broker's message. Retriable errors, for example
-//! during an election of the controller, are retried until the timeout.
+//! Invariants: output comes from responses of the cluster. An error has Kafka's name for it and the
+//! broker's message. Retriable errors, for example during an election of the controller, are
+//! retried until the timeout.
 //!
 //! Not here: connections, API versions and clocks. An implementation of [`Transport`] has them.
 #![forbid(unsafe_code)]
@@ -53,7 +55,8 @@ pub trait Transport {
         request: Request,
     ) -> Result<Response, ClientRequestError>;
 
-    /// The same for a response that the command can do without: it does not wait for a broker that is down.
+    /// The same for a response that the command can do without: it does not wait for a broker that
+    /// is down.
     fn send_best_effort(
         &mut self,
         to: DestinationBroker,
@@ -62,8 +65,8 @@ pub trait Transport {
         self.send(to, request)
     }
 
-    /// Sends a request that only reads to several brokers, and returns the responses that arrive soon. A transport that cannot do that
-    /// returns none.
+    /// Sends a request that only reads to several brokers, and returns the responses that arrive
+    /// soon. A transport that cannot do that returns none.
     fn send_to_each(
         &mut self,
         _brokers: &[BrokerId],
@@ -83,7 +86,8 @@ pub trait Transport {
         false
     }
 
-    /// The missing right behind an authorization error of the last response, and how to get it; `message` names the resource. `None`: it is unknown.
+    /// The missing right behind an authorization error of the last response, and how to get it;
+    /// `message` names the resource. `None`: it is unknown.
     fn explain_denial(&self, _error: ErrorCode, _message: &str) -> Option<String> {
         None
     }
@@ -98,17 +102,20 @@ pub trait Transport {
         None
     }
 
-    /// Whether a command may remove leftovers that it finds and has not been asked about, such as the throttles of an earlier move.
+    /// Whether a command may remove leftovers that it finds and has not been asked about, such as
+    /// the throttles of an earlier move.
     fn allows_cleanup(&self) -> bool {
         true
     }
 
-    /// Whether a person reads the replies, so that a command first reads the settings that it changes.
+    /// Whether a person reads the replies, so that a command first reads the settings that it
+    /// changes.
     fn reports_changes(&self) -> bool {
         true
     }
 
-    /// The wall time at the cluster, in milliseconds since 1970. `None`: this transport has no clock.
+    /// The wall time at the cluster, in milliseconds since 1970. `None`: this transport has no
+    /// clock.
     fn wall_ms(&self) -> Option<i64> {
         None
     }
@@ -119,7 +126,8 @@ const TIMEOUT_MS: i32 = 10_000;
 /// Pause before a request is repeated.
 const RETRY_BACKOFF: Duration = Duration::from_millis(25);
 
-/// Runs a command of those named above. `None`: it is another one. For moves that continue after the reply, see [`reassignment::start_command`].
+/// Runs a command of those named above. `None`: it is another one. For moves that continue after
+/// the reply, see [`reassignment::start_command`].
 pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
     if let Some((reply, _)) = reassignment::start_command(command, transport) {
         return Some(reply);
@@ -166,7 +174,8 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
     Some(outcome.unwrap_or_else(|error| error.into_reply(transport)))
 }
 
-/// How an existing topic differs from a `topic create`, in what that command names: `1 partition, not 4`. `None`: it does not.
+/// How an existing topic differs from a `topic create`, in what that command names:
+/// `1 partition, not 4`. `None`: it does not.
 ///
 /// # Errors
 /// If there is no such topic, or it cannot be described.
@@ -181,7 +190,8 @@ pub fn find_topic_difference(
         .map(ToString::to_string))
 }
 
-/// All differences of an existing topic from a `topic create`, also the settings that the command does not name.
+/// All differences of an existing topic from a `topic create`, also the settings that the command
+/// does not name.
 ///
 /// # Errors
 /// If there is no such topic, or it cannot be described.

@@ -1,6 +1,7 @@
 //! Finds out whether a cluster has a topic, a group or a transactional id.
 //!
-//! Invariant: a name counts as unused only if the cluster says so. A denial or a missing response is an error.
+//! Invariant: a name counts as unused only if the cluster says so. A denial or a missing response
+//! is an error.
 
 use super::{
     AdminError, Transport, check_error, configs, groups, send_request, topics, transactions,
@@ -20,7 +21,8 @@ pub fn topic_exists(name: &str, transport: &mut dyn Transport) -> Result<bool, A
     exists_unless(ErrorCode::UnknownTopicOrPartition, found)
 }
 
-/// Whether a group of any type exists, has committed offsets, or has settings of its own, which it can have without existing.
+/// Whether a group of any type exists, has committed offsets, or has settings of its own, which it
+/// can have without existing.
 ///
 /// # Errors
 /// If its coordinator does not say.

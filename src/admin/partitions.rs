@@ -1,6 +1,7 @@
 //! Reassignments, elections and `topic delete-records`.
 //!
-//! Invariant: the first error is returned with the name of its partition. Completed changes of other partitions stay.
+//! Invariant: the first error is returned with the name of its partition. Completed changes of
+//! other partitions stay.
 //!
 //! Not here: the placement of replicas and its output (`reassignment`).
 
@@ -68,8 +69,8 @@ pub(super) fn rejection_summary(rejected: &RejectedMoves) -> Option<String> {
     })
 }
 
-/// Begins to move each partition to these brokers, or cancels its move if there are none. Returns the refused
-/// partitions.
+/// Begins to move each partition to these brokers, or cancels its move if there are none. Returns
+/// the refused partitions.
 ///
 /// # Errors
 /// If none begins to move.
@@ -157,8 +158,9 @@ pub(super) fn list_reassignments(
     Ok(response.topics)
 }
 
-/// Sends a request that only the controller handles. With KRaft any broker forwards it, and with ZooKeeper the others return
-/// NOT_CONTROLLER. Then it goes to the controller that the metadata names.
+/// Sends a request that only the controller handles. With KRaft any broker forwards it, and with
+/// ZooKeeper the others return NOT_CONTROLLER. Then it goes to the controller that the metadata
+/// names.
 fn send_to_controller<T>(
     transport: &mut dyn Transport,
     send: impl Fn(&mut dyn Transport, DestinationBroker) -> Result<T, AdminError>,
@@ -197,7 +199,8 @@ pub(super) fn fetch_moving_partitions(
 
 /// Elects leaders; no partitions means all.
 ///
-/// For the controller, a broker that has just failed still leads until its session expires. An unclean election waits for that.
+/// For the controller, a broker that has just failed still leads until its session expires. An
+/// unclean election waits for that.
 pub(super) fn elect_leaders(
     partitions: &[PartitionArg],
     kind: i8,
@@ -205,7 +208,8 @@ pub(super) fn elect_leaders(
 ) -> Result<Reply, AdminError> {
     let mut elected = Vec::new();
     let unchanged = loop {
-        // This comes first: if the fencing came between the election and this check, neither would notice it.
+        // This comes first: if the fencing came between the election and this check, neither would
+        // notice it.
         let waiting =
             if kind == UNCLEAN { find_silent_leaders(partitions, transport)? } else { Vec::new() };
         let elected_before = elected.len();
@@ -253,7 +257,8 @@ fn find_silent_leaders(
     Ok(silent)
 }
 
-/// Sends one ElectLeaders request. Adds the partitions with a new leader to `elected`, and returns the number of the others.
+/// Sends one ElectLeaders request. Adds the partitions with a new leader to `elected`, and returns
+/// the number of the others.
 fn request_elections(
     partitions: &[PartitionArg],
     kind: i8,

@@ -1,7 +1,8 @@
 //! The right that a request needs.
 //!
-//! The source is the table “Operations and Resources on Protocols” in Kafka's documentation of authorization. A broker
-//! reports only the type of the refused resource, so its name comes from the request.
+//! The source is the table “Operations and Resources on Protocols” in Kafka's documentation of
+//! authorization. A broker reports only the type of the refused resource, so its name comes from
+//! the request.
 //!
 //! Not here: the rules of access, and the messages for users (`net/denial.rs`).
 
@@ -255,7 +256,8 @@ fn config_acl_resource(kind: i8, name: &str) -> RequiredAclResource {
     }
 }
 
-/// The missing right behind an error. If a request needs several, it is the one whose resource `message` name.
+/// The missing right behind an error. If a request needs several, it is the one whose resource
+/// `message` name.
 pub fn denied_acl(request: &Request, error: ErrorCode, message: &str) -> Option<RequiredAcl> {
     let candidates = required_acls(request)
         .into_iter()
@@ -272,7 +274,8 @@ pub fn denied_acl(request: &Request, error: ErrorCode, message: &str) -> Option<
     best
 }
 
-/// The first of these rights on topics that the cluster reports as missing (KIP-430). `None`: we have all, or it does not report them.
+/// The first of these rights on topics that the cluster reports as missing (KIP-430). `None`: we
+/// have all, or it does not report them.
 pub fn find_missing_acl(
     rights: Vec<RequiredAcl>,
     transport: &mut dyn Transport,

@@ -1,8 +1,9 @@
-//! Runs a command of [`super::run`] as a state machine, like those of `client/`. The console waits for responses; a
-//! simulated client is driven step by step.
+//! Runs a command of [`super::run`] as a state machine, like those of `client/`. The console waits
+//! for responses; a simulated client is driven step by step.
 //!
-//! At each step the command runs again from the start, with the responses so far: the first request without a response
-//! is sent next. After a connection error all requests are repeated, as Kafka's admin client finds the leader again.
+//! At each step the command runs again from the start, with the responses so far: the first request
+//! without a response is sent next. After a connection error all requests are repeated, as Kafka's
+//! admin client finds the leader again.
 
 use super::{Transport, run};
 use kafkarium_client::metadata::ClientMetadataCache;
@@ -96,7 +97,8 @@ impl ReplayableAdminOperation for Command {
     }
 }
 
-/// Runs an admin operation as a non-blocking client, by replaying it with the responses received so far.
+/// Runs an admin operation as a non-blocking client, by replaying it with the responses received so
+/// far.
 #[derive(Debug, Clone)]
 pub struct NonBlockingAdminClient<D: ReplayableAdminOperation = Command> {
     operation: D,

@@ -1,8 +1,9 @@
-//! The topics of a copy between clusters: reads their settings and offsets in the source, and creates them in the
-//! target.
+//! The topics of a copy between clusters: reads their settings and offsets in the source, and
+//! creates them in the target.
 //!
-//! Invariants: a partition without a leader is an error, because the copy would lack it. Settings that the target
-//! refuses are left out and reported, and so are those with which the target would change or refuse copied records.
+//! Invariants: a partition without a leader is an error, because the copy would lack it. Settings
+//! that the target refuses are left out and reported, and so are those with which the target would
+//! change or refuse copied records.
 //!
 //! Not here: records (`client::copying`) and groups (`groups::offsets`).
 
@@ -41,7 +42,8 @@ const TRANSACTION_KEY_TYPE: i8 = 1;
 /// The default of `max.message.bytes`: a topic's largest batch, in bytes.
 const DEFAULT_MAX_MESSAGE_BYTES: usize = 1_048_588;
 
-/// Settings that are not copied. The first three would change records' timestamps or refuse old records, the others name brokers of one cluster.
+/// Settings that are not copied. The first three would change records' timestamps or refuse old
+/// records, the others name brokers of one cluster.
 const EXCLUDED_CONFIGS: [&str; 5] = [
     "message.timestamp.type",
     "message.timestamp.before.max.ms",
@@ -226,7 +228,8 @@ pub enum OffsetSpec {
     /// The last stable offset.
     LastStable,
     HighWatermark,
-    /// The offset of the first record at or after a time, in milliseconds since 1970; −1 if there is none.
+    /// The offset of the first record at or after a time, in milliseconds since 1970; −1 if there
+    /// is none.
     Timestamp(i64),
 }
 
@@ -415,8 +418,8 @@ fn validate_topic_creation(
     }
 }
 
-/// Fences the producers with these transactional ids and aborts their transactions, so that committed offsets are final. Returns the first id that
-/// we may use.
+/// Fences the producers with these transactional ids and aborts their transactions, so that
+/// committed offsets are final. Returns the first id that we may use.
 ///
 /// # Errors
 /// Why that is not certain, or that we may use none.

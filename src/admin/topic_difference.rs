@@ -1,4 +1,5 @@
-//! How an existing topic differs from the one that a user asks for, and the commands that resolve it.
+//! How an existing topic differs from the one that a user asks for, and the commands that resolve
+//! it.
 
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::values::KeyValueArg;

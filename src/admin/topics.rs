@@ -1,7 +1,7 @@
 //! `topic list`, `describe`, `create`, `alter`, `delete`.
 //!
-//! Invariants: `create` returns when every partition has a leader, `delete` when the topic is no longer in the
-//! metadata.
+//! Invariants: `create` returns when every partition has a leader, `delete` when the topic is no
+//! longer in the metadata.
 //!
 //! Not here: settings of topics (`configs`) and records (`partitions`).
 
@@ -113,7 +113,8 @@ fn only_topic(name: &str, response: MetadataResponse) -> Result<MetadataResponse
     }
 }
 
-/// The metadata of a topic. If there is no such topic and the name is that of a partition, it has only that partition, whose number is returned too.
+/// The metadata of a topic. If there is no such topic and the name is that of a partition, it has
+/// only that partition, whose number is returned too.
 pub(super) fn fetch_topic_or_partition(
     name: &str,
     transport: &mut dyn Transport,
@@ -430,7 +431,8 @@ pub(super) fn create(
     Ok(Reply::success_with_data(output, data))
 }
 
-/// The `min.insync.replicas` of a new topic. The response lacks it before Kafka 2.4, and without the right to describe settings.
+/// The `min.insync.replicas` of a new topic. The response lacks it before Kafka 2.4, and without
+/// the right to describe settings.
 fn created_min_isr(response: &CreateTopicsResponse) -> Option<usize> {
     let settings = response.topics.first()?.configs.as_ref()?;
     let setting = settings.iter().find(|setting| setting.name.as_str() == "min.insync.replicas")?;
@@ -525,7 +527,8 @@ fn format_isr(isr: &[WireBrokerId], eligible: &[WireBrokerId]) -> String {
     }
 }
 
-/// The eligible leader replicas of each partition for which they are known (KIP-966). Kafka reports them from 3.8 on.
+/// The eligible leader replicas of each partition for which they are known (KIP-966). Kafka reports
+/// them from 3.8 on.
 fn fetch_eligible_leaders(
     topic: &MetadataResponseTopic,
     transport: &mut dyn Transport,
@@ -540,7 +543,8 @@ fn fetch_eligible_leaders(
         return eligible;
     }
 
-    // A broker limits the partitions in a response, and returns a cursor for the rest. Each response has at least one.
+    // A broker limits the partitions in a response, and returns a cursor for the rest. Each
+    // response has at least one.
     let topics = vec![TopicRequest::default().with_name(topic.name.clone().unwrap_or_default())];
     let mut request = DescribeTopicPartitionsRequest::default().with_topics(topics);
     let states: BTreeMap<_, _> = topic

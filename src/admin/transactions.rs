@@ -1,8 +1,8 @@
 //! `transaction list`, `describe`, `abort`.
 //!
-//! Invariants: `abort` with a transactional id uses its coordinator, which fences the producer. `abort` with a
-//! partition is for hanging transactions, which no coordinator knows (KIP-664). It identifies the transaction by its
-//! first offset, so that it cannot abort another one.
+//! Invariants: `abort` with a transactional id uses its coordinator, which fences the producer.
+//! `abort` with a partition is for hanging transactions, which no coordinator knows (KIP-664). It
+//! identifies the transaction by its first offset, so that it cannot abort another one.
 //!
 //! Not here: transactional producers.
 

@@ -1,9 +1,9 @@
-//! Evaluates access control lists: a pure function of the ACLs, the settings and the requested operation (Kafka's
-//! `StandardAuthorizer`).
+//! Evaluates access control lists: a pure function of the ACLs, the settings and the requested
+//! operation (Kafka's `StandardAuthorizer`).
 //!
-//! A principal in `super.users` may do everything. Otherwise the ACLs whose pattern matches the resource decide, and
-//! `Deny` overrides `Allow`. If none matches, `allow.everyone.if.no.acl.found` decides. If some match and none allows
-//! the operation, it is denied.
+//! A principal in `super.users` may do everything. Otherwise the ACLs whose pattern matches the
+//! resource decide, and `Deny` overrides `Allow`. If none matches, `allow.everyone.if.no.acl.found`
+//! decides. If some match and none allows the operation, it is denied.
 //!
 //! Not here: the rights that a request needs, and the storage of ACLs.
 
@@ -169,8 +169,8 @@ impl Acl {
         }
     }
 
-    /// Whether it applies to a client and an operation. Some operations imply others, but only in `Allow`: a client
-    /// that is denied Read may still have Describe.
+    /// Whether it applies to a client and an operation. Some operations imply others, but only in
+    /// `Allow`: a client that is denied Read may still have Describe.
     fn matches(&self, subject: AclPrincipalAndHost, operation: Operation) -> bool {
         let matches_principal = self.principal == subject.principal || self.principal == "User:*";
         matches_principal
@@ -191,8 +191,9 @@ impl Acl {
     }
 }
 
-/// Whether two texts name the same address. An IPv6 address has several spellings: Java writes `::1` as
-/// `0:0:0:0:0:0:0:1`, and appends the zone to a link-local address (`%2`). A client's address has no zone here.
+/// Whether two texts name the same address. An IPv6 address has several spellings: Java writes
+/// `::1` as `0:0:0:0:0:0:0:1`, and appends the zone to a link-local address (`%2`). A client's
+/// address has no zone here.
 fn is_same_host(host: &str, other: &str) -> bool {
     let parse = |text: &str| Some(text.split('%').next()?.parse::<IpAddr>().ok()?.to_canonical());
     host == other
@@ -365,8 +366,8 @@ impl AclIndex {
         }
     }
 
-    /// Whether a client may perform an operation on at least one resource of a type, which need not exist
-    /// (`Authorizer.authorizeByResourceType`).
+    /// Whether a client may perform an operation on at least one resource of a type, which need not
+    /// exist (`Authorizer.authorizeByResourceType`).
     pub fn authorize_by_resource_type(
         &self,
         config: &BrokerAuthConfig,
@@ -400,8 +401,9 @@ impl AclIndex {
         allowing.into_iter().any(|allowed| !is_overridden(allowed))
     }
 
-    /// The ACLs whose pattern matches a resource. Their names are prefixes of the resource's name, and are looked up
-    /// from the longest on. The lookup skips the names between two of them, however many ACLs there are.
+    /// The ACLs whose pattern matches a resource. Their names are prefixes of the resource's name,
+    /// and are looked up from the longest on. The lookup skips the names between two of them,
+    /// however many ACLs there are.
     fn acls_for_resource<'a, 'n>(
         &'a self,
         resource: ResourceType,
@@ -440,7 +442,8 @@ mod tests {
 
     const TOPIC: ResourceType = ResourceType::Topic;
 
-    /// `allow User:app Read topic:orders*`: `*` marks a prefix, and alone any name; `@HOST` may follow.
+    /// `allow User:app Read topic:orders*`: `*` marks a prefix, and alone any name; `@HOST` may
+    /// follow.
     fn acl(text: &str) -> Acl {
         let (text, host) = text.split_once('@').unwrap_or((text, WILDCARD));
         let [permission, principal, operation, on] = text.split(' ').collect::<Vec<_>>()[..] else {
@@ -480,7 +483,8 @@ mod tests {
         acls.authorize(&config(false), APP, operation, (TOPIC, name)).is_allowed()
     }
 
-    /// ACLs, an operation of `User:app` from 10.0.0.7 on a topic, and whether it is allowed; after `StandardAuthorizerTest`.
+    /// ACLs, an operation of `User:app` from 10.0.0.7 on a topic, and whether it is allowed; after
+    /// `StandardAuthorizerTest`.
     const TABLE: &[(&str, Operation, &str, bool)] = &[
         ("", Operation::Read, "orders", false),
         ("allow User:app Read topic:orders", Operation::Read, "orders", true),

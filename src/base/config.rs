@@ -1,7 +1,7 @@
-//! The typed configuration of a broker, with Kafka's names in the documentation. Values that are set by name go through
-//! the table in `static_config.rs`. There are two presets for timeouts (`lab` and `kafka`). All other defaults are
-//! Kafka's, except the replication factors and `min.insync.replicas`, which depend on the number of brokers, so that a
-//! new cluster is safe.
+//! The typed configuration of a broker, with Kafka's names in the documentation. Values that are
+//! set by name go through the table in `static_config.rs`. There are two presets for timeouts
+//! (`lab` and `kafka`). All other defaults are Kafka's, except the replication factors and
+//! `min.insync.replicas`, which depend on the number of brokers, so that a new cluster is safe.
 
 use crate::acl::BrokerAuthConfig;
 use crate::mutant::Mutant;
@@ -151,7 +151,8 @@ pub struct BrokerClientHandlingConfig {
     pub controller_quota: QuotaWindows,
     /// `telemetry.max.bytes`: for one push of metrics.
     pub telemetry_max_bytes: i32,
-    /// Whether `replica.selector.class` is the RackAwareReplicaSelector: consumers read from the replica in their rack (KIP-392).
+    /// Whether `replica.selector.class` is the RackAwareReplicaSelector: consumers read from the
+    /// replica in their rack (KIP-392).
     pub selects_by_rack: bool,
     /// `delegation.token.*`.
     pub tokens: DelegationTokenConfig,
@@ -263,7 +264,8 @@ impl Default for ShareGroupConfig {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StreamsGroupConfig {
-    /// Whether a new cluster supports Streams groups (`streams.version`). Simulated ones do not, so that existing seeds stay valid.
+    /// Whether a new cluster supports Streams groups (`streams.version`). Simulated ones do not, so
+    /// that existing seeds stay valid.
     pub is_on: bool,
     /// The limits for a group's timeouts.
     pub bounds: GroupTimeoutBounds,
@@ -305,13 +307,15 @@ impl Default for StreamsGroupConfig {
 /// When the controller starts elections of partition leaders by itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaderElectionConfig {
-    /// Whether enabling unclean elections starts one at once. Kafka waits for `unclean.leader.election.interval.ms`.
+    /// Whether enabling unclean elections starts one at once. Kafka waits for
+    /// `unclean.leader.election.interval.ms`.
     pub unclean_at_once: bool,
     /// `leader.imbalance.per.broker.percentage`.
     pub imbalance_percentage: u32,
 }
 
-/// The configuration of all brokers in a cluster. A field without a comment is Kafka's setting of the same name.
+/// The configuration of all brokers in a cluster. A field without a comment is Kafka's setting of
+/// the same name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClusterConfig {
@@ -326,9 +330,11 @@ pub struct ClusterConfig {
     pub quorum_election_backoff_max_ms: u64,
     /// `controller.quorum.request.timeout.ms`.
     pub quorum_request_timeout_ms: u64,
-    /// How long the leader delays an empty metadata Fetch (`MAX_FETCH_WAIT_MS` in Kafka). Well below the fetch timeout.
+    /// How long the leader delays an empty metadata Fetch (`MAX_FETCH_WAIT_MS` in Kafka). Well
+    /// below the fetch timeout.
     pub quorum_fetch_wait_max_ms: u64,
-    /// Metadata bytes after which a snapshot is written (`metadata.log.max.record.bytes.between.snapshots`).
+    /// Metadata bytes after which a snapshot is written
+    /// (`metadata.log.max.record.bytes.between.snapshots`).
     pub metadata_snapshot_bytes: u64,
     pub replica_lag_time_max_ms: u64,
     pub replica_fetch_wait_max_ms: u64,
@@ -345,10 +351,11 @@ pub struct ClusterConfig {
     pub fetch_session_slots: usize,
     /// `log.retention.check.interval.ms`.
     pub retention_check_interval_ms: u64,
-    /// The interval if retention is set explicitly, for the topic or for the brokers, so that a short one takes effect soon.
+    /// The interval if retention is set explicitly, for the topic or for the brokers, so that a
+    /// short one takes effect soon.
     pub own_retention_check_interval_ms: u64,
-    /// The maximum number of partitions that a broker or the controller handles in one step, so that heartbeats are not
-    /// delayed. It is lower in simulated clusters.
+    /// The maximum number of partitions that a broker or the controller handles in one step, so
+    /// that heartbeats are not delayed. It is lower in simulated clusters.
     #[serde(rename = "portion")]
     pub partitions_per_step: usize,
     /// How many log directories each broker has (`log.dirs`).
@@ -388,8 +395,8 @@ pub struct ClusterConfig {
     pub offsets_topic_num_partitions: i32,
     pub offsets_topic_replication_factor: i16,
     pub offsets_topic_segment_bytes: u64,
-    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`: how often coordinators look for transactions
-    /// after their timeout, and for expired transactional ids.
+    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`: how often coordinators look
+    /// for transactions after their timeout, and for expired transactional ids.
     pub transaction_sweep_interval_ms: u64,
     pub transaction_max_timeout_ms: u64,
     /// `transaction.state.log.min.isr`.
@@ -406,8 +413,9 @@ pub struct ClusterConfig {
     pub streams: StreamsGroupConfig,
     /// The settings for clients.
     pub clients: BrokerClientHandlingConfig,
-    /// Settings without a field, by Kafka's name: the brokers' static configuration. DescribeConfigs returns them, and
-    /// topics inherit them where the broker's key is a topic key's default.
+    /// Settings without a field, by Kafka's name: the brokers' static configuration.
+    /// DescribeConfigs returns them, and topics inherit them where the broker's key is a topic
+    /// key's default.
     pub properties: std::collections::BTreeMap<String, String>,
     /// `authorizer.class.name`: whether ACLs are checked.
     pub has_authorizer: bool,
@@ -504,8 +512,8 @@ impl ClusterConfig {
 }
 
 impl ClusterConfig {
-    /// The configuration with a planted bug, only for simulated clusters: no setting leads here, and a live host never
-    /// calls it (a test checks the source for that).
+    /// The configuration with a planted bug, only for simulated clusters: no setting leads here,
+    /// and a live host never calls it (a test checks the source for that).
     pub fn with_mutant(self, mutant: Option<Mutant>) -> ClusterConfig {
         ClusterConfig { mutant, ..self }
     }
@@ -524,7 +532,8 @@ impl ClusterConfig {
 /// The most dedicated controllers of a cluster.
 pub const DEDICATED_CONTROLLERS_MAX: u8 = 9;
 
-/// The ids that dedicated controllers get, in rising order. They leave the low ones to brokers that are added later.
+/// The ids that dedicated controllers get, in rising order. They leave the low ones to brokers that
+/// are added later.
 pub fn dedicated_controller_ids() -> impl Iterator<Item = BrokerId> {
     (101..).map(BrokerId)
 }
@@ -539,7 +548,8 @@ pub enum TimestampType {
     LogAppendTime,
 }
 
-/// The replicas of a topic that their leader throttles, and the limit (`leader.replication.throttled.replicas`, `….rate`).
+/// The replicas of a topic that their leader throttles, and the limit
+/// (`leader.replication.throttled.replicas`, `….rate`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaderThrottle {
     /// The partitions; `None` for all.
@@ -548,8 +558,9 @@ pub struct LeaderThrottle {
     pub rate: u64,
 }
 
-/// A topic's resolved configuration: the topic's own value, else the brokers' dynamic one, else their static one, else Kafka's default
-/// (`LogConfig`). `controller::configs::topic_config` creates it. A field without a comment is Kafka's setting of the same name.
+/// A topic's resolved configuration: the topic's own value, else the brokers' dynamic one, else
+/// their static one, else Kafka's default (`LogConfig`). `controller::configs::topic_config`
+/// creates it. A field without a comment is Kafka's setting of the same name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicConfig {
     pub min_insync_replicas: i32,

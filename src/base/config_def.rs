@@ -1,4 +1,5 @@
-//! The definition of a configuration: its type, scope, allowed values and synonyms (Kafka's `ConfigDef`).
+//! The definition of a configuration: its type, scope, allowed values and synonyms (Kafka's
+//! `ConfigDef`).
 
 /// The type of a value (`ConfigDef.Type`), with its number in DescribeConfigs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,7 +67,8 @@ pub enum ConfigValidator {
     MappingRules,
 }
 
-/// A broker configuration that a topic configuration falls back on, and the factor between their units.
+/// A broker configuration that a topic configuration falls back on, and the factor between their
+/// units.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BrokerConfigFallback {
     /// The broker's configuration.
@@ -90,7 +92,8 @@ pub struct ConfigDef {
     pub update: ConfigUpdateMode,
     /// Which values are allowed.
     pub validator: ConfigValidator,
-    /// For topics and groups: the configurations that they fall back on. The first that is set applies.
+    /// For topics and groups: the configurations that they fall back on. The first that is set
+    /// applies.
     pub synonyms: &'static [BrokerConfigFallback],
     pub doc: &'static str,
     /// False if it is only accepted and shown.

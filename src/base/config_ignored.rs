@@ -1,8 +1,10 @@
-//! The configurations of Kafka's brokers that have no effect here, such as threads, buffers, purgatories, tiered storage and Kerberos. Tools can read them,
-//! with Kafka's names, types and defaults (4.3).
+//! The configurations of Kafka's brokers that have no effect here, such as threads, buffers,
+//! purgatories, tiered storage and Kerberos. Tools can read them, with Kafka's names, types and
+//! defaults (4.3).
 //!
-//! Invariants: sorted by name, none of them in [`super::config_table::BROKER_CONFIGS`]. A start lists them as settings without effect
-//! (`StaticConfigError::NoEffect`). As in Kafka, those that can change while brokers run are kept and returned.
+//! Invariants: sorted by name, none of them in [`super::config_table::BROKER_CONFIGS`]. A start
+//! lists them as settings without effect (`StaticConfigError::NoEffect`). As in Kafka, those that
+//! can change while brokers run are kept and returned.
 
 use crate::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
 use ConfigType::{Boolean, Class, Double, Int, List, Long, Password, Short, String as Text};

@@ -1,16 +1,16 @@
-//! The table of configurations: all topic configurations of Kafka 4, those of groups, the broker configurations with an
-//! effect here, and others that tools read. Each has its name, type, default and allowed values, whether it can change
-//! while brokers run, and a description.
+//! The table of configurations: all topic configurations of Kafka 4, those of groups, the broker
+//! configurations with an effect here, and others that tools read. Each has its name, type, default
+//! and allowed values, whether it can change while brokers run, and a description.
 //!
-//! Invariants: names are unique within a scope and sorted. Every default is valid. Every synonym of a topic
-//! configuration is a broker configuration of the table.
+//! Invariants: names are unique within a scope and sorted. Every default is valid. Every synonym of
+//! a topic configuration is a broker configuration of the table.
 //!
-//! The defaults are Kafka's. Different values of this program (timeouts, replication factors) are static configuration,
-//! and reported as such. Most configurations for security and tiered storage are missing, because they would have no
-//! effect.
+//! The defaults are Kafka's. Different values of this program (timeouts, replication factors) are
+//! static configuration, and reported as such. Most configurations for security and tiered storage
+//! are missing, because they would have no effect.
 //!
-//! Deviation: `segment.bytes` can be as small as 14 bytes, as up to Kafka 3.9 (KIP-1030 raised it to 1 MiB), so that
-//! you can watch retention.
+//! Deviation: `segment.bytes` can be as small as 14 bytes, as up to Kafka 3.9 (KIP-1030 raised it
+//! to 1 MiB), so that you can watch retention.
 
 use crate::config_def::{
     BrokerConfigFallback, ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator,
@@ -641,7 +641,8 @@ pub static GROUP_CONFIGS: &[ConfigDef] = &[
         "After this long, a silent member is removed from the Streams group."),
 ];
 
-/// Every configuration of a subscription of clients' metrics (KIP-714; `ClientMetricsConfigs`), by name.
+/// Every configuration of a subscription of clients' metrics (KIP-714; `ClientMetricsConfigs`), by
+/// name.
 #[rustfmt::skip]
 pub static CLIENT_METRICS_CONFIGS: &[ConfigDef] = &[
     define_client_metrics_config("interval.ms", Int, "300000", Between(100, HOUR_MS),

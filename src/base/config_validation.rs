@@ -1,5 +1,6 @@
-//! The values that a configuration may have: by type, range and words, as in [`super::config_table`]. Conditions between
-//! configurations are checked in `engine/controller/configs.rs`.
+//! The values that a configuration may have: by type, range and words, as in
+//! [`super::config_table`]. Conditions between configurations are checked in
+//! `engine/controller/configs.rs`.
 
 use crate::acl::BrokerAuthConfig;
 use crate::config_def::ConfigValidator::{

@@ -1,12 +1,13 @@
 //! Formats durations, sizes, counts and tables for people.
 //!
-//! Some values have two forms. Replies and events use the exact one. The console uses the compact one, whose width changes
-//! little while the value changes.
+//! Some values have two forms. Replies and events use the exact one. The console uses the compact
+//! one, whose width changes little while the value changes.
 
 use std::fmt::Display;
 use unicode_width::UnicodeWidthStr;
 
-/// A duration for people: `500 ms`, `2.5 s`, `10 s`, `1 m 30 s`, `12 h`. Minutes have no fractions of a second, hours no seconds.
+/// A duration for people: `500 ms`, `2.5 s`, `10 s`, `1 m 30 s`, `12 h`. Minutes have no fractions
+/// of a second, hours no seconds.
 pub fn format_duration(milliseconds: u64) -> String {
     let seconds = milliseconds / 1_000;
     let rest = milliseconds % 1_000;
@@ -24,7 +25,8 @@ pub fn format_duration(milliseconds: u64) -> String {
     }
 }
 
-/// A duration of which only the bounds are known: `3.9 to 8.2 s`. Bounds that look the same are printed once.
+/// A duration of which only the bounds are known: `3.9 to 8.2 s`. Bounds that look the same are
+/// printed once.
 pub fn format_duration_range(least_ms: u64, most_ms: u64) -> String {
     let least = if least_ms == 0 && most_ms > 0 {
         "0".to_owned()
@@ -77,7 +79,8 @@ pub fn format_bytes_compact(value: u64) -> String {
     }
 }
 
-/// Two or three digits and a unit; `value` may be below 1000, which is then `0.x` of the first unit.
+/// Two or three digits and a unit; `value` may be below 1000, which is then `0.x` of the first
+/// unit.
 pub fn format_with_scaled_unit(value: u64, units: [&str; 4]) -> String {
     let mut scale = 1_000;
     let mut unit = 0;
@@ -106,7 +109,8 @@ pub fn format_thousands(number: i64) -> String {
     if number < 0 { format!("−{text}") } else { text }
 }
 
-/// A noun in the number that a count needs: `partition`, `partitions`. Only for nouns whose plural ends in a plain `s`.
+/// A noun in the number that a count needs: `partition`, `partitions`. Only for nouns whose plural
+/// ends in a plain `s`.
 pub fn inflect(noun: &str, is_singular: bool) -> String {
     if is_singular { noun.to_owned() } else { format!("{noun}s") }
 }

@@ -11,8 +11,8 @@ pub const STREAMS_GROUP_TYPE: &str = "streams";
 /// The types of groups, as in ListGroups, that are not consumer groups.
 pub const NON_CONSUMER_GROUP_TYPES: [&str; 2] = [SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE];
 
-/// A group's lag in a partition, in records: from its committed offset to the high watermark. 0 if the log was
-/// truncated below the committed offset.
+/// A group's lag in a partition, in records: from its committed offset to the high watermark. 0 if
+/// the log was truncated below the committed offset.
 pub fn lag(committed: i64, high_watermark: i64) -> u64 {
     u64::try_from(high_watermark.saturating_sub(committed)).unwrap_or(0)
 }

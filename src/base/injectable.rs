@@ -49,7 +49,8 @@ macro_rules! define_admin_apis {
 }
 for_each_admin_api!(define_admin_apis);
 
-/// The APIs that can get an injected error: those of producers and consumers, and those of the controller.
+/// The APIs that can get an injected error: those of producers and consumers, and those of the
+/// controller.
 pub fn injectable_apis() -> impl Iterator<Item = ApiKey> {
     TOPIC_APIS.into_iter().chain(OTHER_APIS).chain(ADMIN_APIS.iter().copied())
 }

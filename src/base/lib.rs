@@ -1,10 +1,11 @@
-//! The vocabulary that the broker shares with the console, the command language and the clients: time, random numbers, ACLs,
-//! settings, and formatting for people.
+//! The vocabulary that the broker shares with the console, the command language and the clients:
+//! time, random numbers, ACLs, settings, and formatting for people.
 //!
-//! Invariant: the code here is as pure as the engine, which builds on it. It uses no tokio, redb, files, sockets, threads, wall
-//! clocks or order of a hash table.
+//! Invariant: the code here is as pure as the engine, which builds on it. It uses no tokio, redb,
+//! files, sockets, threads, wall clocks or order of a hash table.
 //!
-//! Not here: anything that a broker decides. Crates that only show or control a cluster depend on this one, not on the engine.
+//! Not here: anything that a broker decides. Crates that only show or control a cluster depend on
+//! this one, not on the engine.
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 

@@ -1,4 +1,5 @@
-//! Summaries of the batches and producers of a log, as brokers report them and the console shows them.
+//! Summaries of the batches and producers of a log, as brokers report them and the console shows
+//! them.
 
 use kafkarium_protocol::batch::BatchHeader;
 use serde::{Deserialize, Serialize};

@@ -1,12 +1,13 @@
-//! Planted bugs from the history of Kafka and others: each value disables one rule, at the line that implements it.
-//! They prove that the simulator finds a broken rule, and lessons can show the old behaviour.
+//! Planted bugs from the history of Kafka and others: each value disables one rule, at the line
+//! that implements it. They prove that the simulator finds a broken rule, and lessons can show the
+//! old behaviour.
 //!
-//! Invariants: without a mutant this module has no effect. Each value disables one rule. `Mutant::ALL` has every
-//! value, with its effect, its source and the rules that have to find it.
+//! Invariants: without a mutant this module has no effect. Each value disables one rule.
+//! `Mutant::ALL` has every value, with its effect, its source and the rules that have to find it.
 //!
 //! A live host cannot plant a bug: only the simulator calls
-//! [`ClusterConfig::with_mutant`](crate::config::ClusterConfig::with_mutant), no setting does, and a live host
-//! refuses the command `plant`.
+//! [`ClusterConfig::with_mutant`](crate::config::ClusterConfig::with_mutant), no setting does, and
+//! a live host refuses the command `plant`.
 
 /// A planted bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -126,8 +127,8 @@ const fn define_mutant(
     MutantInfo { mutant, name, breaks, source, checkers }
 }
 
-/// The descriptions of all mutants: replication, ISR, acknowledgement and reading, producers, quorum and controller,
-/// storage, groups, transactions, share groups.
+/// The descriptions of all mutants: replication, ISR, acknowledgement and reading, producers,
+/// quorum and controller, storage, groups, transactions, share groups.
 pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::TruncateToHighWatermark,

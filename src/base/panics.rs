@@ -1,5 +1,6 @@
-//! Expected panics. A failed assertion of the engine ends only one history of a simulated cluster: the caller catches
-//! and reports it, so the panic hook that restores the terminal has to ignore it.
+//! Expected panics. A failed assertion of the engine ends only one history of a simulated cluster:
+//! the caller catches and reports it, so the panic hook that restores the terminal has to ignore
+//! it.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -15,7 +16,8 @@ pub fn is_expected() -> bool {
     DEPTH.get() > 0
 }
 
-/// Installs a panic hook that prints nothing for expected panics, because the caller that catches them reports them.
+/// Installs a panic hook that prints nothing for expected panics, because the caller that catches
+/// them reports them.
 pub fn silence_expected() {
     static SILENCED: Once = Once::new();
     SILENCED.call_once(|| {

@@ -1,5 +1,5 @@
-//! Regular expressions from clients: for topic names (KIP-848) and transactional ids (KIP-1152). An expression has to
-//! match a whole name, in a time that is linear in its length.
+//! Regular expressions from clients: for topic names (KIP-848) and transactional ids (KIP-1152). An
+//! expression has to match a whole name, in a time that is linear in its length.
 //!
 //! Deviation from Kafka, which uses RE2: no Unicode classes (`\p{...}`).
 
@@ -22,7 +22,8 @@ pub fn compile_full_match(expression: &str) -> Result<Regex, String> {
     build(&format!("^(?:{expression})$"))
 }
 
-/// The expression with the text between `\Q` and `\E` (or the end) escaped, because the library does not know these.
+/// The expression with the text between `\Q` and `\E` (or the end) escaped, because the library
+/// does not know these.
 fn escape_literal_sections(expression: &str) -> String {
     let mut result = String::with_capacity(expression.len());
     let mut rest = expression;

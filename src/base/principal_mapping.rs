@@ -1,7 +1,8 @@
 //! Maps certificates to users: `ssl.principal.mapping.rules` (KIP-371, `SslPrincipalMapper`).
 //!
-//! Rules are separated by commas, and the first match applies. `DEFAULT` uses the distinguished name,
-//! `RULE:PATTERN/REPLACEMENT/` the result of the replacement, followed by `L` or `U` in lower or upper case.
+//! Rules are separated by commas, and the first match applies. `DEFAULT` uses the distinguished
+//! name, `RULE:PATTERN/REPLACEMENT/` the result of the replacement, followed by `L` or `U` in lower
+//! or upper case.
 
 use crate::pattern;
 use regex_lite::Captures;
@@ -97,8 +98,8 @@ fn split_at_slash(text: &str) -> Option<(&str, &str)> {
     Some((&text[..at], &text[at + 1..]))
 }
 
-/// Inserts the groups of a match: `$1` is the first. A number without a group stays as text. A backslash escapes the
-/// next character, as in Java's `Matcher.replaceAll`.
+/// Inserts the groups of a match: `$1` is the first. A number without a group stays as text. A
+/// backslash escapes the next character, as in Java's `Matcher.replaceAll`.
 fn expand_captures(replacement: &str, captures: &Captures) -> String {
     let mut name = String::new();
     let mut rest = replacement;
@@ -112,7 +113,8 @@ fn expand_captures(replacement: &str, captures: &Captures) -> String {
             continue;
         }
         let digits = behind.bytes().take_while(u8::is_ascii_digit).count();
-        // Uses as many digits as form a group's number: with two groups, `$12` is the first group and a 2.
+        // Uses as many digits as form a group's number: with two groups, `$12` is the first group
+        // and a 2.
         let group = (1..=digits).rev().find_map(|length| {
             let number: usize = behind[..length].parse().ok()?;
             (number < captures.len()).then_some((length, number))

@@ -1,5 +1,6 @@
-//! The engine's pseudo-random numbers: xoshiro256** seeded by splitmix64. The sequence must never change, because a
-//! seed has to repeat the same run years later; so this is no dependency. Not for secrets.
+//! The engine's pseudo-random numbers: xoshiro256** seeded by splitmix64. The sequence must never
+//! change, because a seed has to repeat the same run years later; so this is no dependency. Not for
+//! secrets.
 
 use serde::{Deserialize, Serialize};
 
@@ -23,7 +24,8 @@ impl Prng {
         Prng { state: [next(), next(), next(), next()] }
     }
 
-    /// A stream of its own for a purpose: one more draw there does not shift the numbers here. Draws once from this stream.
+    /// A stream of its own for a purpose: one more draw there does not shift the numbers here.
+    /// Draws once from this stream.
     pub fn fork(&mut self, label: &str) -> Prng {
         Prng::new(self.next_u64() ^ fnv_1a(label.bytes()))
     }

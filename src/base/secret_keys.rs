@@ -1,7 +1,9 @@
-//! The secret keys in a configuration, and the values that no client may predict: SCRAM nonces, and the ids and HMACs of delegation tokens.
+//! The secret keys in a configuration, and the values that no client may predict: SCRAM nonces, and
+//! the ids and HMACs of delegation tokens.
 //!
-//! Clients see outputs of the [`Prng`] in member and topic ids, and can compute the next ones. So the `Prng` only makes
-//! each input unique, and an HMAC with the host's secret key makes the value unpredictable.
+//! Clients see outputs of the [`Prng`] in member and topic ids, and can compute the next ones. So
+//! the `Prng` only makes each input unique, and an HMAC with the host's secret key makes the value
+//! unpredictable.
 
 use crate::prng::Prng;
 use base64::Engine as _;
@@ -12,7 +14,8 @@ use std::fmt;
 use std::sync::Arc;
 use uuid::Uuid;
 
-/// A key from the operating system's random numbers. The default is all zeros, so that a seed repeats a simulated run.
+/// A key from the operating system's random numbers. The default is all zeros, so that a seed
+/// repeats a simulated run.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct SecureRandomKey(pub [u8; 32]);
 

@@ -1,10 +1,11 @@
 //! Recognises secret configurations, and hides their values.
 //!
-//! The rule is Kafka's (`KafkaConfig.maybeSensitive`): configurations of the type PASSWORD, and unknown broker
-//! configurations, because they could be a plugin's secret.
+//! The rule is Kafka's (`KafkaConfig.maybeSensitive`): configurations of the type PASSWORD, and
+//! unknown broker configurations, because they could be a plugin's secret.
 //!
-//! Invariant: only the broker that received a secret from a client has it. Brokers do not need these values, so they
-//! forward, store and report only that there is one. Passwords of users are no configurations (`engine/access/scram.rs`).
+//! Invariant: only the broker that received a secret from a client has it. Brokers do not need
+//! these values, so they forward, store and report only that there is one. Passwords of users are
+//! no configurations (`engine/access/scram.rs`).
 
 use crate::config_def::{ConfigScope, ConfigType};
 use crate::config_table;
@@ -65,7 +66,8 @@ pub fn strip_secrets(request: &Request) -> Option<Request> {
     has_any.then_some(request)
 }
 
-/// The request as displayed: also without the passwords and proofs that its broker needs. `None` if nothing is hidden.
+/// The request as displayed: also without the passwords and proofs that its broker needs. `None` if
+/// nothing is hidden.
 pub fn redact_request(request: &Request) -> Option<Request> {
     match request {
         Request::SaslAuthenticate(auth) => Some(Request::SaslAuthenticate(
@@ -102,7 +104,8 @@ pub fn redact_peer_request(request: &PeerRequest) -> Option<PeerRequest> {
     Some(PeerRequest::Forward(Box::new(ForwardRequest { request, ..(**forward).clone() })))
 }
 
-/// A response as displayed: without the HMACs of delegation tokens, which are passwords. `None` if it has none.
+/// A response as displayed: without the HMACs of delegation tokens, which are passwords. `None` if
+/// it has none.
 pub fn redact_response(response: &Response) -> Option<Response> {
     match response {
         Response::CreateDelegationToken(created) => {

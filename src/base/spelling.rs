@@ -13,8 +13,9 @@ pub fn nearest_name<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -
     nearest_within(typed, names, typos_max(&typed.to_lowercase()))
 }
 
-/// The name with the fewest edits from `typed`, if there are at most `edits_max`. Upper and lower case count as the same, and
-/// two swapped letters as one edit. Of equally near names, the first in the alphabet wins.
+/// The name with the fewest edits from `typed`, if there are at most `edits_max`. Upper and lower
+/// case count as the same, and two swapped letters as one edit. Of equally near names, the first in
+/// the alphabet wins.
 pub fn nearest_within<'a>(
     typed: &str,
     names: impl IntoIterator<Item = &'a str>,

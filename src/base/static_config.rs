@@ -1,7 +1,8 @@
-//! The static configuration by Kafka's names: `--set KEY=VALUE` writes it, and DescribeConfigs reads it. Some names
-//! have a typed field in [`ClusterConfig`]; the others are stored as text.
+//! The static configuration by Kafka's names: `--set KEY=VALUE` writes it, and DescribeConfigs
+//! reads it. Some names have a typed field in [`ClusterConfig`]; the others are stored as text.
 //!
-//! Invariant: every accepted value is valid by the table, and is read as it was set (numbers in their plain form).
+//! Invariant: every accepted value is valid by the table, and is read as it was set (numbers in
+//! their plain form).
 //!
 //! Not here: values of a single broker (its id, address, rack), which the cluster assigns.
 
@@ -280,7 +281,8 @@ fn find_number_field(name: &str) -> Option<&'static NumericBrokerConfigAccessor>
 /// Sets a broker configuration by Kafka's name for the whole cluster.
 ///
 /// # Errors
-/// If the name is unknown (with the nearest one there is), given by the cluster, or the value is not allowed.
+/// If the name is unknown (with the nearest one there is), given by the cluster, or the value is
+/// not allowed.
 pub fn set_static_config(
     config: &mut ClusterConfig,
     name: &str,
@@ -323,7 +325,8 @@ fn parse_number(def: &ConfigDef, value: &str) -> i64 {
     }
 }
 
-/// Whether a setting is accepted and has no effect: itself, or all topic settings whose default it is.
+/// Whether a setting is accepted and has no effect: itself, or all topic settings whose default it
+/// is.
 pub fn has_no_effect(def: &ConfigDef) -> bool {
     let is_default_of =
         |topic: &&ConfigDef| topic.synonyms.iter().any(|synonym| synonym.name == def.name);

@@ -1,12 +1,13 @@
-//! Times in the engine: values that the host passes in, printable and serialisable. No clock is read here.
+//! Times in the engine: values that the host passes in, printable and serialisable. No clock is
+//! read here.
 
 use serde::{Deserialize, Deserializer, Serialize};
 use std::fmt;
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
-/// A time on a broker's monotonic clock, in nanoseconds since its host's start. The host may slow or pause the clock,
-/// but it never runs backwards.
+/// A time on a broker's monotonic clock, in nanoseconds since its host's start. The host may slow
+/// or pause the clock, but it never runs backwards.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Instant(pub u64);
@@ -67,7 +68,8 @@ impl fmt::Display for Instant {
     }
 }
 
-/// Wall time in milliseconds since the Unix epoch, for record timestamps. It may be skewed, and may jump.
+/// Wall time in milliseconds since the Unix epoch, for record timestamps. It may be skewed, and may
+/// jump.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -77,7 +79,8 @@ pub struct WallTime(pub i64);
 /// A static text. (An alias, because serde treats a `&str` as borrowed from its input.)
 pub type StaticStr = &'static str;
 
-/// Reads such a text from a file. It stays allocated until the program ends: only for bounded files that are read once.
+/// Reads such a text from a file. It stays allocated until the program ends: only for bounded files
+/// that are read once.
 ///
 /// # Errors
 /// If the text cannot be read.

@@ -25,7 +25,8 @@ impl InputTemplates {
     /// Values from templates; without one, `{"id":"KEY"}` or an object with the key's field.
     ///
     /// # Errors
-    /// The first template that has no place for the key, or does not fit the schema, with its number.
+    /// The first template that has no place for the key, or does not fit the schema, with its
+    /// number.
     pub fn new(
         mut templates: Vec<String>,
         key_field: Option<String>,
@@ -69,7 +70,8 @@ impl InputTemplates {
     }
 }
 
-/// Sets a field to a key. A number stays a number. `None` if the path leads through something that is not an object.
+/// Sets a field to a key. A number stays a number. `None` if the path leads through something that
+/// is not an object.
 fn set_field(json: &mut Json, path: &str, key: &str) -> Option<()> {
     let mut place = json;
     for name in path.split('.') {
@@ -84,7 +86,8 @@ fn set_field(json: &mut Json, path: &str, key: &str) -> Option<()> {
     Some(())
 }
 
-/// Splits the text of a file into values: a line each, or JSON values that are indented over several lines.
+/// Splits the text of a file into values: a line each, or JSON values that are indented over
+/// several lines.
 ///
 /// # Errors
 /// If it starts like indented JSON, and is none.
@@ -136,7 +139,8 @@ impl InputValues {
 
 /// Turns an output record into texts, in which the keys of inputs are searched.
 pub struct OutputMatcher {
-    /// The path of the only JSON field that names the input, with dots; `None`: any part of a record does.
+    /// The path of the only JSON field that names the input, with dots; `None`: any part of a
+    /// record does.
     pub field: Option<String>,
     /// Decodes keys and values that have a schema.
     pub schemas: Arc<SchemaCache>,
@@ -145,7 +149,8 @@ pub struct OutputMatcher {
 /// An output record as text.
 #[derive(Debug, Default)]
 pub(crate) struct OutputText {
-    /// The field of `--match`, or else the record's key. If it names an input, the rest does not count.
+    /// The field of `--match`, or else the record's key. If it names an input, the rest does not
+    /// count.
     pub id: String,
     /// The key, the headers and the value.
     pub all: String,

@@ -102,7 +102,8 @@ pub(crate) struct RecordLedger {
 }
 
 impl RecordLedger {
-    /// The keys depend on the time, so that a database from an earlier check does not have them. They fit into 31 bits.
+    /// The keys depend on the time, so that a database from an earlier check does not have them.
+    /// They fit into 31 bits.
     pub(crate) fn new(wall_ms: i64) -> RecordLedger {
         let run = 1_000 + wall_ms.unsigned_abs() / 1_000 % 20_000;
         RecordLedger { first_key: run * KEYS_MAX, ..RecordLedger::default() }
@@ -139,7 +140,8 @@ impl RecordLedger {
         (index < self.records.len()).then_some(index)
     }
 
-    /// The inputs whose keys stand in an output. Binary formats put other digits beside a key, so it need not be a word.
+    /// The inputs whose keys stand in an output. Binary formats put other digits beside a key, so
+    /// it need not be a word.
     pub(crate) fn inputs_of(&self, text: &OutputText) -> BTreeSet<usize> {
         let length = self.first_key.to_string().len();
         let search = |text: &str| -> BTreeSet<usize> {
@@ -182,7 +184,8 @@ impl RecordLedger {
         }
     }
 
-    /// Adds lines that contain finished keys. It may repeat earlier lists; a key that stands twice in one has two outputs.
+    /// Adds lines that contain finished keys. It may repeat earlier lists; a key that stands twice
+    /// in one has two outputs.
     pub(crate) fn add_finished_keys(&mut self, lines: &str, at_ms: u64) {
         let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
         let to_text = |line: &str| OutputText { id: line.to_owned(), all: line.to_owned() };
@@ -203,7 +206,8 @@ impl RecordLedger {
         }
     }
 
-    /// The service reads this topic itself, so an output in it no longer finishes a record as a dead letter.
+    /// The service reads this topic itself, so an output in it no longer finishes a record as a
+    /// dead letter.
     pub(crate) fn add_step(&mut self, topic: &str) {
         if self.specification.as_mut().is_some_and(|known| known.steps.insert(topic.to_owned())) {
             (0..self.records.len()).for_each(|index| self.update(index));

@@ -1,8 +1,9 @@
-//! `kafkarium check`: runs a user's service against a live cluster, injects faults between its requests, and finds the
-//! causes of lost and duplicated records.
+//! `kafkarium check`: runs a user's service against a live cluster, injects faults between its
+//! requests, and finds the causes of lost and duplicated records.
 //!
-//! Invariants: a verdict rests on the service's output alone; its requests only trigger faults and explain the result.
-//! Each fault can happen with Kafka. No process of the service outlives the check.
+//! Invariants: a verdict rests on the service's output alone; its requests only trigger faults and
+//! explain the result. Each fault can happen with Kafka. No process of the service outlives the
+//! check.
 //!
 //! | file | content |
 //! |---|---|

@@ -21,7 +21,8 @@ pub enum Guarantee {
 pub enum InputSource {
     /// The topics that it reads; empty: the check finds them in its requests.
     Topics(Vec<String>),
-    /// A shell command passes one record to the service, and ends with 0 if the service has accepted it.
+    /// A shell command passes one record to the service, and ends with 0 if the service has
+    /// accepted it.
     Command(String),
     /// It only produces.
     None,
@@ -32,7 +33,8 @@ pub enum InputSource {
 pub enum OutputSource {
     /// Empty: every topic that it writes in the run without faults.
     Topics(Vec<String>),
-    /// A shell command prints the keys that the service has finished. The outputs in these topics count too.
+    /// A shell command prints the keys that the service has finished. The outputs in these topics
+    /// count too.
     Command(String, Vec<String>),
 }
 
@@ -59,8 +61,9 @@ pub enum Scenario {
 }
 
 impl Scenario {
-    /// Each scenario with its name and its fault. Those that lose records run first, so that the wait for late outputs
-    /// overlaps with the others. Those from which a service may not recover run last.
+    /// Each scenario with its name and its fault. Those that lose records run first, so that the
+    /// wait for late outputs overlaps with the others. Those from which a service may not recover
+    /// run last.
     pub const ALL: [(Scenario, &'static str, &'static str); 17] = [
         (Scenario::NoFaults, "no-faults", "a run without faults"),
         (Scenario::LeaderDies, "leader-dies", "a leader dies while its followers lag"),
@@ -108,7 +111,8 @@ impl Serialize for Scenario {
 
 /// The service, its topics, and what is expected of it.
 pub struct CheckOptions {
-    /// The program and its arguments, with the placeholders `{bootstrap}`, `{registry}`, `{instance}` and `{dir}`.
+    /// The program and its arguments, with the placeholders `{bootstrap}`, `{registry}`,
+    /// `{instance}` and `{dir}`.
     pub command: Vec<String>,
     pub source: InputSource,
     pub output: OutputSource,
@@ -125,7 +129,8 @@ pub struct CheckOptions {
     pub client: Option<ClientLibrary>,
     /// The time without progress after which a service is stuck, and an output is missing.
     pub stuck_after: Duration,
-    /// How long `kill-after-commit` holds output back while the service commits nothing past it. Several outputs share this time.
+    /// How long `kill-after-commit` holds output back while the service commits nothing past it.
+    /// Several outputs share this time.
     pub hold_for: Duration,
     pub input: InputValues,
     pub matcher: OutputMatcher,

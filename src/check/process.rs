@@ -1,8 +1,8 @@
 //! The processes of a check: instances of the service, and the user's shell commands.
 //!
-//! Invariant: each runs in a process group of its own, which is killed when its value is dropped or this process dies. A
-//! process that leaves the group, as `timeout` does, is found by a variable in its environment. Without Linux's `/proc`,
-//! only a group that the program itself leads is found.
+//! Invariant: each runs in a process group of its own, which is killed when its value is dropped or
+//! this process dies. A process that leaves the group, as `timeout` does, is found by a variable in
+//! its environment. Without Linux's `/proc`, only a group that the program itself leads is found.
 
 use crate::options::CheckError;
 use crate::service_log::ServiceLog;
@@ -16,7 +16,8 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::LazyLock;
 use std::thread::{self, JoinHandle};
 
-/// The variable whose value is the same for a program and all processes that it starts, and for no other.
+/// The variable whose value is the same for a program and all processes that it starts, and for no
+/// other.
 const MARKER: &str = "KAFKARIUM_CHECK_PROCESS";
 /// The most bytes that are read from a shell command.
 const OUTPUT_BYTES_MAX: u64 = 16 << 20;
@@ -45,9 +46,11 @@ pub(crate) fn overload_factor() -> f64 {
 pub(crate) struct ProcessGroup {
     id: Pid,
     child: Child,
-    /// `NAME=VALUE` in the environment of its processes; `None` for a shell command, which is too short to search for.
+    /// `NAME=VALUE` in the environment of its processes; `None` for a shell command, which is too
+    /// short to search for.
     marker: Option<String>,
-    /// Kills the group when its standard input closes, which also happens if this process is killed.
+    /// Kills the group when its standard input closes, which also happens if this process is
+    /// killed.
     watchdog: Child,
     /// Ends when no process of the group has its output open.
     log_reader: JoinHandle<()>,
@@ -68,7 +71,8 @@ impl ProcessGroup {
         let log_reader = thread::Builder::new()
             .name("output".to_owned())
             .spawn(move || log.read_lines(output))?;
-        // The group and its watchdog exist before the program, because this process may be killed at any moment.
+        // The group and its watchdog exist before the program, because this process may be killed
+        // at any moment.
         let mut leader = spawn_shell("read rest")?;
         let id = Pid::from_child(&leader);
         let value = format!("{}-{}-{}", std::process::id(), leader.id(), wall_ms());
@@ -100,7 +104,8 @@ impl ProcessGroup {
 
     pub(crate) fn signal(&self, signal: Signal) {
         let mut groups = HashSet::from([self.id, Pid::from_child(&self.child)]);
-        // The search misses a process that starts meanwhile, but the signal for the group of its parent reaches it.
+        // The search misses a process that starts meanwhile, but the signal for the group of its
+        // parent reaches it.
         let marked = self.marker.iter().flat_map(|marker| processes_with_variable(marker));
         groups.extend(marked.filter_map(|pid| getpgid(Some(pid)).ok()));
 

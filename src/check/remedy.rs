@@ -1,13 +1,16 @@
-//! What to change for each cause, with the settings of the service's library or framework. `tests/services` applies them.
+//! What to change for each cause, with the settings of the service's library or framework.
+//! `tests/services` applies them.
 
 use crate::client::ClientLibrary;
 use crate::report::Cause;
 use crate::traffic::Traffic;
 
-/// What a service did around the commit that has lost a record. That decides which advice it does not follow already.
+/// What a service did around the commit that has lost a record. That decides which advice it does
+/// not follow already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CommitTiming {
-    /// It committed, left its group and exited, as the `close` of a consumer with automatic commits does.
+    /// It committed, left its group and exited, as the `close` of a consumer with automatic commits
+    /// does.
     AtClose,
     /// It committed, wrote nothing more, and exited.
     BeforeExit,

@@ -33,7 +33,8 @@ pub enum Cause {
     ShutdownWithoutFlush,
     /// Records are skipped for another reason.
     SkippedInput,
-    /// An idempotent producer gives another record a sequence number that it has used, so the broker drops it.
+    /// An idempotent producer gives another record a sequence number that it has used, so the
+    /// broker drops it.
     ReusedSequence,
     /// It makes no progress. Its records are not lost, unless another finding has them.
     Stuck,
@@ -122,8 +123,8 @@ pub struct CheckReport {
     pub expect: Guarantee,
     /// The time without progress after which it counts as stuck, its start included.
     pub stuck_after_ms: u64,
-    /// The shortest time for which an output was held back without a commit past it; `None` if there was no such wait. A
-    /// service that commits after a longer timeout passes.
+    /// The shortest time for which an output was held back without a commit past it; `None` if
+    /// there was no such wait. A service that commits after a longer timeout passes.
     pub held_for_ms: Option<u64>,
     /// What the run without faults has shown of the service's outputs, in a few sentences.
     pub learned: Vec<String>,

@@ -99,7 +99,8 @@ fn without_colors(line: &str) -> String {
         .collect()
 }
 
-/// Whether a line is the message of an exception or a panic, and not a frame or the source code of its stack trace.
+/// Whether a line is the message of an exception or a panic, and not a frame or the source code of
+/// its stack trace.
 fn names_exception(line: &str) -> bool {
     let is_frame = line.starts_with([' ', '\t']) && !line.trim_start().starts_with('|');
     let ends_with_name = ["Exception", "Error"].iter().any(|name| line.ends_with(name));

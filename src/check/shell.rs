@@ -1,4 +1,5 @@
-//! Fills placeholders into a user's shell command. Libraries quote whole words, but a placeholder can stand within quotes.
+//! Fills placeholders into a user's shell command. Libraries quote whole words, but a placeholder
+//! can stand within quotes.
 
 /// Replaces each placeholder, so that the shell reads its value as literal text.
 pub(crate) fn fill_placeholders(line: &str, values: &[(&str, String)]) -> String {

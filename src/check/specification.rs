@@ -1,6 +1,7 @@
 //! [`Specification`]: the outputs that each input value has, as the run without faults shows them.
 //!
-//! Invariant: it expects only what all records with the same value have in common. So times and ids do not count.
+//! Invariant: it expects only what all records with the same value have in common. So times and ids
+//! do not count.
 
 use crate::ledger::{InputRecord, NO_TOPIC, Output};
 use kafkarium_base::format::format_counted_noun;
@@ -10,7 +11,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 /// How many words of an output are compared.
 const WORDS_MAX: usize = 500;
 
-/// The hashes of an output's pairs of neighbouring words, without the key of its input. A pair keeps a value with its name.
+/// The hashes of an output's pairs of neighbouring words, without the key of its input. A pair
+/// keeps a value with its name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct OutputWords(BTreeSet<u64>);
 
@@ -29,12 +31,14 @@ impl OutputWords {
     }
 }
 
-/// The outputs of an input in one topic: for each kind the words that tell it from the others, and how often it occurs.
+/// The outputs of an input in one topic: for each kind the words that tell it from the others, and
+/// how often it occurs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct ExpectedOutputs(BTreeMap<OutputWords, usize>);
 
 impl ExpectedOutputs {
-    /// From samples with the same number of outputs. They have one kind if their words do not repeat.
+    /// From samples with the same number of outputs. They have one kind if their words do not
+    /// repeat.
     fn learn(samples: &[Vec<&Output>]) -> ExpectedOutputs {
         let distinctive = |outputs: &Vec<&Output>| -> BTreeSet<u64> {
             let words = outputs.iter().flat_map(|output| &output.words.0).copied();
@@ -65,7 +69,8 @@ impl ExpectedOutputs {
         self.0.values().sum()
     }
 
-    /// How many outputs are missing. An output is of the kind with the most words in it, and of any kind in a tie.
+    /// How many outputs are missing. An output is of the kind with the most words in it, and of any
+    /// kind in a tie.
     fn missing<'a>(&self, outputs: impl Iterator<Item = &'a Output>) -> usize {
         let mut left: Vec<usize> = self.0.values().copied().collect();
         let mut unknown: usize = 0;
@@ -108,7 +113,8 @@ pub(crate) enum LearningError {
 pub(crate) struct Specification {
     /// The topics whose records are expected.
     pub checked: BTreeSet<String>,
-    /// The topics that get records without faults, and are not checked. All others hold dead letters.
+    /// The topics that get records without faults, and are not checked. All others hold dead
+    /// letters.
     unchecked: BTreeSet<String>,
     /// The topics that the service reads itself. They hold no dead letters.
     pub steps: BTreeSet<String>,
@@ -117,7 +123,8 @@ pub(crate) struct Specification {
 }
 
 impl Specification {
-    /// Learns from the records of the run without faults. `is_checked` selects the topics that count.
+    /// Learns from the records of the run without faults. `is_checked` selects the topics that
+    /// count.
     pub(crate) fn learn(
         records: &[&InputRecord],
         is_checked: impl Fn(&str) -> bool,
@@ -203,7 +210,8 @@ impl Specification {
         }
     }
 
-    /// How many outputs a record should have in a topic, and how many of those that it has are repeated.
+    /// How many outputs a record should have in a topic, and how many of those that it has are
+    /// repeated.
     pub(crate) fn expected_and_repeated(
         &self,
         record: &InputRecord,
@@ -233,7 +241,8 @@ impl Specification {
             || self.missing_topics(record).is_empty()
     }
 
-    /// A topic that gets all records of the run without faults, only later, holds no dead letters. Returns whether that is new.
+    /// A topic that gets all records of the run without faults, only later, holds no dead letters.
+    /// Returns whether that is new.
     pub(crate) fn note_late_topic<'a>(
         &mut self,
         topic: &str,
@@ -246,7 +255,8 @@ impl Specification {
             && self.unchecked.insert(topic.to_owned())
     }
 
-    /// What was learned, in a sentence for each input topic and one for the topics that are not checked.
+    /// What was learned, in a sentence for each input topic and one for the topics that are not
+    /// checked.
     pub(crate) fn describe(&self) -> Vec<String> {
         let mut values: BTreeMap<&str, BTreeMap<String, usize>> = BTreeMap::new();
         for ((topic, _), expectation) in &self.expectations {

@@ -1,6 +1,8 @@
-//! Records what the service sends and gets, and applies the current scenario's rule to each of its requests.
+//! Records what the service sends and gets, and applies the current scenario's rule to each of its
+//! requests.
 //!
-//! Invariant: the brokers' threads do no more here than to copy references; records are decoded later.
+//! Invariant: the brokers' threads do no more here than to copy references; records are decoded
+//! later.
 
 use crate::client::ClientLibrary;
 use bytes::Bytes;
@@ -24,7 +26,8 @@ use uuid::Uuid;
 
 /// The client ids of the check's own clients start with this.
 pub(crate) const OWN_CLIENT_PREFIX: &str = "kafkarium";
-/// The most bytes of the service's batches that are kept; further writes are recorded without their records.
+/// The most bytes of the service's batches that are kept; further writes are recorded without their
+/// records.
 const BATCH_BYTES_MAX: usize = 256 << 20;
 
 /// The most topics that the check creates because the service asks for them.
@@ -49,7 +52,8 @@ pub(crate) enum RequestKind {
     Heartbeat,
     /// A new member joins.
     Join,
-    /// A new member or producer has the id of an earlier one, which it would fence: the setting, and its value.
+    /// A new member or producer has the id of an earlier one, which it would fence: the setting,
+    /// and its value.
     ReusesId(&'static str, String),
     /// A Fetch that names an input topic.
     FetchInput,
@@ -162,7 +166,8 @@ pub(crate) struct Commit {
 }
 
 impl Commit {
-    /// Whether a write arrived first. Their times do not show this, since both can be in one millisecond.
+    /// Whether a write arrived first. Their times do not show this, since both can be in one
+    /// millisecond.
     pub(crate) fn follows(&self, write: &WriteAttempt) -> bool {
         write.index < self.writes_before
     }
@@ -199,7 +204,8 @@ pub(crate) struct Traffic {
     pub faulted_retry_topics: BTreeSet<String>,
     /// The partitions without a commit whose end it has requested since its last fetch.
     requested_ends: BTreeSet<TopicPartition>,
-    /// It has begun to read such a partition after its first record, as with `auto.offset.reset=latest`.
+    /// It has begun to read such a partition after its first record, as with
+    /// `auto.offset.reset=latest`.
     pub has_reset_to_latest: bool,
     /// Whether a request for the metadata of a missing topic waits until the check has created it.
     pub creates_topics: bool,
@@ -253,8 +259,8 @@ impl Traffic {
         self.trigger = None;
     }
 
-    /// Loses the requests that are still in flight on all connections so far. A commit that a coordinator has begun
-    /// takes effect without its response.
+    /// Loses the requests that are still in flight on all connections so far. A commit that a
+    /// coordinator has begun takes effect without its response.
     pub(crate) fn abandon_connections(&mut self) {
         self.abandoned.extend(&self.connections);
         let offsets = self.pending.values_mut().flat_map(|pending| match pending {
@@ -285,7 +291,8 @@ impl Traffic {
         self.writes.iter().filter(|write| self.output_topics.contains(&write.topic))
     }
 
-    /// Notes the missing topics that a request names. Returns whether it has to wait for one of them.
+    /// Notes the missing topics that a request names. Returns whether it has to wait for one of
+    /// them.
     fn wants_topics(&mut self, intercepted: &InterceptedRequest) -> bool {
         let names: Vec<&str> = match intercepted.request {
             _ if !self.creates_topics => return false,

@@ -1,7 +1,7 @@
 //! `kafkarium acls …`: the ACLs of any Kafka-compatible cluster.
 //!
-//! The subcommands are those of the command language. In a terminal, `remove` first shows the ACLs and asks; in a
-//! script it does not.
+//! The subcommands are those of the command language. In a terminal, `remove` first shows the ACLs
+//! and asks; in a script it does not.
 //!
 //! Not here: the requests (`kafkarium_admin::acls`).
 

@@ -45,7 +45,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Open the console on an existing cluster
 #[derive(Debug, Clone, Args)]
 pub(crate) struct AttachArgs {
-    /// The cluster: a name from `kafkarium clusters`, or bootstrap servers [default: choose one of the names]
+    /// The cluster: a name from `kafkarium clusters`, or bootstrap servers [default: choose one of
+    /// the names]
     #[arg(value_name = "CLUSTER")]
     which: Option<String>,
     #[command(flatten)]
@@ -53,11 +54,13 @@ pub(crate) struct AttachArgs {
     /// The title in the console [default: the name of the cluster, or its first address]
     #[arg(long, value_name = "NAME", help_heading = "Connection")]
     name: Option<String>,
-    /// Allow commands that change the cluster [default: only if clusters.toml has read-only = false]
+    /// Allow commands that change the cluster [default: only if clusters.toml has read-only =
+    /// false]
     #[arg(long, help_heading = "Connection")]
     operate: bool,
-    /// The shell command that stops and starts nodes, for `kill` and the other faults: {verb} is kill, stop, suspend, resume or start,
-    /// and {id} is the node; with {peer} it also gets cut and heal
+    /// The shell command that stops and starts nodes, for `kill` and the other faults: {verb} is
+    /// kill, stop, suspend, resume or start, and {id} is the node; with {peer} it also gets cut and
+    /// heal
     #[arg(long, value_name = "COMMAND", help_heading = "Connection")]
     node_command: Option<NodeCommand>,
     #[command(flatten)]
@@ -97,7 +100,8 @@ pub(crate) fn attach_cluster(
     attach_with_config(cluster, cluster.connection_config()?, name, budget, permission)
 }
 
-/// The command with ids for the brokers that it names by their role. Only such a command observes the cluster first.
+/// The command with ids for the brokers that it names by their role. Only such a command observes
+/// the cluster first.
 pub(crate) fn resolve_roles(
     connection: &ConnectionArgs,
     command: &Command,
@@ -129,7 +133,8 @@ fn attach_with_config(
 }
 
 impl AttachArgs {
-    /// The cluster that the options name. Without any, a person at a terminal chooses one of the names.
+    /// The cluster that the options name. Without any, a person at a terminal chooses one of the
+    /// names.
     fn choose_cluster(&self, is_line_output: bool) -> Result<ConnectionArgs, CliError> {
         let Some(default_servers) = self.cluster.default_servers().filter(|_| !is_line_output)
         else {
@@ -192,7 +197,8 @@ impl AttachArgs {
             .map(|listener| listener.serve_without_tls(cluster.enable_api()))
             .transpose()?;
         let url = http.as_ref().map(HttpServer::url);
-        // The console itself shows that no broker answers. Plain output starts with a complete view.
+        // The console itself shows that no broker answers. Plain output starts with a complete
+        // view.
         let has_responded = !is_line_output || cluster.wait_for_brokers(FIRST_VIEW_TIMEOUT);
         if self.output == OutputFormat::Json {
             return follow_events(&cluster, url, &signal.flag);

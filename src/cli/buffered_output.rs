@@ -1,8 +1,9 @@
-//! Standard output for a process that has to end on request, even if no program reads the pipe: a full pipe blocks a
-//! normal write.
+//! Standard output for a process that has to end on request, even if no program reads the pipe: a
+//! full pipe blocks a normal write.
 //!
-//! Invariants: output arrives in order. A writer blocks only while too much is unread, and no longer once the process
-//! is ending. The thread that writes may stay blocked in the pipe; it ends with the process.
+//! Invariants: output arrives in order. A writer blocks only while too much is unread, and no
+//! longer once the process is ending. The thread that writes may stay blocked in the pipe; it ends
+//! with the process.
 
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -45,7 +46,8 @@ impl SharedOutputBuffer {
     }
 }
 
-/// A writer with a buffer and a thread of its own, so that a full pipe cannot keep the process from ending.
+/// A writer with a buffer and a thread of its own, so that a full pipe cannot keep the process from
+/// ending.
 pub(crate) struct BackgroundOutputWriter {
     shared: Arc<SharedOutputBuffer>,
     shutdown: Arc<AtomicBool>,
@@ -74,8 +76,8 @@ impl BackgroundOutputWriter {
         state.error.is_none() && state.pending.len() < BUFFER_MAX
     }
 
-    /// Writes without waiting, whether or not there is space: for callers that have checked it, and for single
-    /// messages.
+    /// Writes without waiting, whether or not there is space: for callers that have checked it, and
+    /// for single messages.
     pub(crate) fn push(&self, bytes: &[u8]) {
         let mut state = self.shared.lock();
         if state.error.is_none() {

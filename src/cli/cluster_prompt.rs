@@ -1,4 +1,5 @@
-//! Lets a person at a terminal choose one of the clusters in `clusters.toml`, if the command line names none.
+//! Lets a person at a terminal choose one of the clusters in `clusters.toml`, if the command line
+//! names none.
 //!
 //! Not here: when to ask (`attach`).
 
@@ -7,7 +8,8 @@ use super::exit::{CliError, ExitStatus};
 use kafkarium_net::client_config::clusters::ClustersFile;
 use std::io::{self, BufRead, Write};
 
-/// The name of the cluster that is chosen; `None`: the one at the usual address, which is offered last. Where no cluster has a name nobody is asked.
+/// The name of the cluster that is chosen; `None`: the one at the usual address, which is offered
+/// last. Where no cluster has a name nobody is asked.
 ///
 /// # Errors
 /// If the input ends before.

@@ -1,6 +1,7 @@
 //! `kafkarium clusters …`: the names of clusters, and the test of a connection.
 //!
-//! Not here: the file (`kafkarium_net::client_config::clusters`) and the steps of a test (`kafkarium_net::connection_check`).
+//! Not here: the file (`kafkarium_net::client_config::clusters`) and the steps of a test
+//! (`kafkarium_net::connection_check`).
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
@@ -31,7 +32,8 @@ enum ClustersSubcommand {
     Add(AddSavedClusterArgs),
     /// List the names
     List,
-    /// Test the connection, and report which step fails: name, port, TLS, login, version, rights or brokers
+    /// Test the connection, and report which step fails: name, port, TLS, login, version, rights or
+    /// brokers
     Test(ConnectionTestArgs),
     /// Remove a name
     Remove {

@@ -1,8 +1,8 @@
-//! The common part of the commands for any Kafka-compatible cluster: which cluster, how to connect, and whether the
-//! cluster and the topic exist.
+//! The common part of the commands for any Kafka-compatible cluster: which cluster, how to connect,
+//! and whether the cluster and the topic exist.
 //!
-//! Not here: the commands (`topics`, `produce`, `consume`, `clusters`), and the meaning of a client configuration
-//! (`kafkarium_net::client_config`).
+//! Not here: the commands (`topics`, `produce`, `consume`, `clusters`), and the meaning of a client
+//! configuration (`kafkarium_net::client_config`).
 
 use super::attach;
 use super::exit::{CliError, CliResult, ExitStatus};
@@ -49,7 +49,8 @@ struct UnresolvedConnectionArgs {
     #[arg(long, short = 'c', value_name = "NAME", conflicts_with = "command_config")]
     #[arg(global = true, help_heading = "Connection")]
     cluster: Option<String>,
-    /// A client configuration with TLS and login settings: of Kafka's tools (client.properties), librdkafka or kcat
+    /// A client configuration with TLS and login settings: of Kafka's tools (client.properties),
+    /// librdkafka or kcat
     #[arg(long, value_name = "FILE", global = true, help_heading = "Connection")]
     command_config: Option<PathBuf>,
     /// Accept any certificate. Insecure: others on the network can read and change the traffic
@@ -61,7 +62,8 @@ struct UnresolvedConnectionArgs {
 #[derive(Debug, Clone)]
 pub(crate) struct ConnectionArgs {
     options: UnresolvedConnectionArgs,
-    /// The address was typed: it overrides a configuration, which overrides a variable and the default.
+    /// The address was typed: it overrides a configuration, which overrides a variable and the
+    /// default.
     is_explicit: bool,
     /// The address was typed, or is from a variable.
     has_servers: bool,
@@ -109,7 +111,8 @@ impl ConnectionArgs {
         self.is_explicit || self.options.cluster.is_some() || self.options.command_config.is_some()
     }
 
-    /// The cluster that an argument names, with a configuration if there is one: `HOST:PORT`, several with commas between, or a name in clusters.toml.
+    /// The cluster that an argument names, with a configuration if there is one: `HOST:PORT`,
+    /// several with commas between, or a name in clusters.toml.
     ///
     /// # Errors
     /// If it is a name and has a configuration as well.
@@ -190,7 +193,8 @@ impl ConnectionArgs {
         Ok(self.resolved_options()?.allows_changes)
     }
 
-    /// The node command of the cluster's entry in `clusters.toml`. It belongs to the servers of that entry, and to no others.
+    /// The node command of the cluster's entry in `clusters.toml`. It belongs to the servers of
+    /// that entry, and to no others.
     pub(crate) fn node_command(&self) -> Result<Option<&str>, CliError> {
         Ok(self
             .resolved_options()?
@@ -273,7 +277,8 @@ impl ConnectionArgs {
         Ok(self.open_transport()?.with_endless_retries())
     }
 
-    /// A connection to a cluster that answers, so that an unreachable cluster has its own exit code.
+    /// A connection to a cluster that answers, so that an unreachable cluster has its own exit
+    /// code.
     pub(crate) fn connect(&self) -> Result<TcpTransport, CliError> {
         let mut transport = self.open_transport()?;
         let response = transport
@@ -282,7 +287,8 @@ impl ConnectionArgs {
         Ok(transport)
     }
 
-    /// Executes a command of the language on the cluster, and waits for the moves that it has started.
+    /// Executes a command of the language on the cluster, and waits for the moves that it has
+    /// started.
     pub(crate) fn execute_command(&self, command: &Command, format: OutputFormat) -> CliResult {
         if !command.is_query() {
             self.check_writable()?;
@@ -333,7 +339,8 @@ impl ConnectionArgs {
         })
     }
 
-    /// The error if no broker answers. It names a running broker if the cluster is one of this user.
+    /// The error if no broker answers. It names a running broker if the cluster is one of this
+    /// user.
     pub(super) fn no_answer_error(&self, reason: String) -> CliError {
         let reason = own_clusters::with_running_brokers(
             reason,
@@ -369,8 +376,8 @@ impl ConnectionArgs {
         }
     }
 
-    /// Fails unless the cluster answers and has the topic. With `create`, a cluster that makes topics by itself does
-    /// so, and a message says it.
+    /// Fails unless the cluster answers and has the topic. With `create`, a cluster that makes
+    /// topics by itself does so, and a message says it.
     pub(crate) fn require_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
         let mut transport = self.open_transport()?;
         let mut is_creating = false;
@@ -425,7 +432,8 @@ impl ConnectionArgs {
 
 /// Waits until all moves have ended, and prints the progress to standard error.
 ///
-/// The process can end at any time. Moves in progress still complete, and the same command moves the rest.
+/// The process can end at any time. Moves in progress still complete, and the same command moves
+/// the rest.
 fn await_reassignment(
     mut reassigner: ReassignmentStateMachine,
     transport: &mut dyn Transport,

@@ -33,10 +33,12 @@ pub(crate) struct ConsoleArgs {
     /// Leave the mouse to the terminal, which can then select text
     #[arg(long)]
     no_mouse: bool,
-    /// Print lines instead of screens, for screen readers, logs and pipes; the default without a terminal
+    /// Print lines instead of screens, for screen readers, logs and pipes; the default without a
+    /// terminal
     #[arg(long)]
     plain: bool,
-    /// Record the screen: FILE.svg is an animated picture, and FILE.cast an asciicast with a marker at each command
+    /// Record the screen: FILE.svg is an animated picture, and FILE.cast an asciicast with a marker
+    /// at each command
     #[arg(long, value_name = "FILE", value_parser = clap::builder::PathBufValueParser::new().try_map(check_recording_path))]
     pub record: Option<PathBuf>,
     /// The version of asciicasts: 3, or 2 for asciinema 2 and svg-term [default: 3]
@@ -65,8 +67,8 @@ impl ConsoleArgs {
         self.plain || !std::io::stdout().is_terminal() || !std::io::stdin().is_terminal()
     }
 
-    /// The console as lines, until there is nothing more to read or the process is asked to end. Without any input it keeps printing events, unless the
-    /// world `is_paused`.
+    /// The console as lines, until there is nothing more to read or the process is asked to end.
+    /// Without any input it keeps printing events, unless the world `is_paused`.
     ///
     /// # Errors
     /// Also if a command from a script failed, so that the exit code shows it.
@@ -85,7 +87,8 @@ impl ConsoleArgs {
         let first: &'static [u8] = if is_paused { b"\n" } else { b"" };
         let is_interactive = std::io::stdin().is_terminal();
 
-        // The session reads on a thread of its own, which has to leave the terminal to a question after it.
+        // The session reads on a thread of its own, which has to leave the terminal to a question
+        // after it.
         let has_ended = Arc::new(AtomicBool::new(false));
         let input: Box<dyn Read + Send> = if is_in_background() {
             Box::new(std::io::empty())

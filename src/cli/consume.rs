@@ -1,8 +1,9 @@
 //! `kafkarium consume TOPIC`: prints the records of any Kafka-compatible cluster, one per line.
 //!
-//! Invariants: records of a partition are printed in the order of their offsets. Without `--follow` the command ends at
-//! the log end offsets that the leaders reported at the start. A closed pipe ends it without an error. A group member
-//! commits only offsets of records that were printed, and leaves its group unless it is killed.
+//! Invariants: records of a partition are printed in the order of their offsets. Without `--follow`
+//! the command ends at the log end offsets that the leaders reported at the start. A closed pipe
+//! ends it without an error. A group member commits only offsets of records that were printed, and
+//! leaves its group unless it is killed.
 //!
 //! Not here: the consumer and the group member (`client`), and the output format (`records`).
 

@@ -1,7 +1,7 @@
 //! `kafkarium ctl COMMAND …`: sends one command to a running kafkarium.
 //!
-//! Invariants: the commands are those of the command language. They are parsed here first, so that a mistake is reported without a cluster. The exit
-//! code is that of the reply.
+//! Invariants: the commands are those of the command language. They are parsed here first, so that
+//! a mistake is reported without a cluster. The exit code is that of the reply.
 //!
 //! Not here: the protocol of the control socket (`cluster::control_socket`).
 
@@ -28,7 +28,8 @@ pub(crate) struct CtlArgs {
     /// The control socket of the cluster [default: that of KAFKARIUM_SOCKET]
     #[arg(long, value_name = "PATH", global = true, help_heading = "Connection")]
     socket: Option<PathBuf>,
-    /// The data folder of the cluster [default: that of KAFKARIUM_DATA, or the only cluster that runs]
+    /// The data folder of the cluster [default: that of KAFKARIUM_DATA, or the only cluster that
+    /// runs]
     #[arg(long, value_name = "DIR", global = true, help_heading = "Connection")]
     data: Option<PathBuf>,
     /// A broker of the cluster

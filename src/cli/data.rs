@@ -1,7 +1,7 @@
 //! `kafkarium data`: prints the path of the data folder, compacts it, or deletes it.
 //!
-//! Invariants: nothing changes while another kafkarium uses the folder. Nothing is deleted without `--yes` or an answer
-//! at a terminal. With `--compose`, only the data of that project are deleted.
+//! Invariants: nothing changes while another kafkarium uses the folder. Nothing is deleted without
+//! `--yes` or an answer at a terminal. With `--compose`, only the data of that project are deleted.
 //!
 //! Not here: the format of the files.
 
@@ -26,7 +26,8 @@ pub(crate) struct DataDirCommandArgs {
     /// The data folder [default: kafkarium in the user's data folder]
     #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", global = true)]
     data: Option<PathBuf>,
-    /// Only the data of this compose file's project [default: the default folder and those of all projects]
+    /// Only the data of this compose file's project [default: the default folder and those of all
+    /// projects]
     #[arg(long, value_name = "FILE", global = true)]
     compose: Vec<PathBuf>,
     /// What to do.
@@ -191,13 +192,15 @@ fn delete_all_data(data_dirs: &[DataDir], is_confirmed: bool) -> CliResult {
         }
     }
 
-    // The default folder comes last: it may be empty, and need the space of the others for its mark.
+    // The default folder comes last: it may be empty, and need the space of the others for its
+    // mark.
     data_dirs.iter().rev().try_for_each(DataDir::reset)?;
     output::print_notice(&format!("Deleted {what}."));
     Ok(())
 }
 
-/// Compacts the store in each log directory, and prints the sizes. Fails at the end if a store could not be compacted.
+/// Compacts the store in each log directory, and prints the sizes. Fails at the end if a store
+/// could not be compacted.
 fn compact_stores(data_dirs: &[DataDir]) -> CliResult {
     let brokers = data_dirs.iter().flat_map(DataDir::broker_directories);
     let log_dirs = brokers.flat_map(|broker| used_log_dirs(&broker));

@@ -1,7 +1,8 @@
 //! The exit codes. Scripts and tests rely on the numbers.
 //!
-//! Invariants: each kind has one number, and `--help` and the manual get them from [`ExitStatus::ALL`]. The codes 1 to 4 are
-//! the result of a command and equal those of [`Reply`]; codes from 64 on follow BSD's `sysexits.h`.
+//! Invariants: each kind has one number, and `--help` and the manual get them from
+//! [`ExitStatus::ALL`]. The codes 1 to 4 are the result of a command and equal those of [`Reply`];
+//! codes from 64 on follow BSD's `sysexits.h`.
 //!
 //! Not here: which error has which code.
 

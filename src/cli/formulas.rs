@@ -1,4 +1,5 @@
-//! Puts `'` before CSV cells that a spreadsheet would run as formulas, and reports how many there are.
+//! Puts `'` before CSV cells that a spreadsheet would run as formulas, and reports how many there
+//! are.
 
 use super::output;
 use kafkarium_base::format::format_counted_noun;

@@ -1,7 +1,7 @@
 //! `kafkarium group …`: the consumer groups of any Kafka-compatible cluster.
 //!
-//! The subcommands are those of the command language. In addition, the offsets of a group can be exported to a file and
-//! reset from one.
+//! The subcommands are those of the command language. In addition, the offsets of a group can be
+//! exported to a file and reset from one.
 //!
 //! Not here: the requests (`kafkarium_admin::groups`) and the file (`offsets_file`).
 

@@ -1,4 +1,5 @@
-//! Help that lists commands in groups. clap has one flat list, and this module writes its own in the same style.
+//! Help that lists commands in groups. clap has one flat list, and this module writes its own in
+//! the same style.
 //!
 //! Invariant: each command of the program is in one group (tested).
 

@@ -1,9 +1,12 @@
-//! Translates the forms of Kafka's scripts, kcat and kubectl that an alias cannot express: an option for a subcommand
-//! (`--list`) or for an argument (`--topic orders`), and another order of words (`get topics`).
+//! Translates the forms of Kafka's scripts, kcat and kubectl that an alias cannot express: an
+//! option for a subcommand (`--list`) or for an argument (`--topic orders`), and another order of
+//! words (`get topics`).
 //!
-//! Invariant: only a command line that does not parse is translated, so no valid one changes its meaning.
+//! Invariant: only a command line that does not parse is translated, so no valid one changes its
+//! meaning.
 //!
-//! Not here: aliases of options (`kafkarium_command::add_common_flags`), and tips for what has no translation (`tips`).
+//! Not here: aliases of options (`kafkarium_command::add_common_flags`), and tips for what has no
+//! translation (`tips`).
 
 use clap::{Arg, Command};
 use kafkarium_command::values::ConsumeStartPosition;
@@ -11,7 +14,8 @@ use kafkarium_command::values::ConsumeStartPosition;
 /// kcat's modes, and the commands for them.
 const KCAT_MODES: [(&str, &str); 3] = [("-C", "consume"), ("-P", "produce"), ("-L", "topics")];
 
-/// An option of another tool, the option that a command needs for it, and the replacement. `None`: it is the default.
+/// An option of another tool, the option that a command needs for it, and the replacement. `None`:
+/// it is the default.
 const REPLACEMENTS: [(&str, &str, Option<&str>); 9] = [
     ("--format", "--output", Some("--output")),
     ("--json", "--output", Some("--output=json")),
@@ -56,7 +60,8 @@ pub(super) fn with_command_first(mut words: Vec<String>) -> Vec<String> {
     words
 }
 
-/// Translates the words after the name of `command`, which is built, so that it has its global options.
+/// Translates the words after the name of `command`, which is built, so that it has its global
+/// options.
 pub(super) fn translate(command: &Command, mut words: Vec<String>) -> Vec<String> {
     let mut at = 0;
     while let Some(word) = words.get(at) {

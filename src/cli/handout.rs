@@ -1,9 +1,10 @@
 //! `kafkarium handout`: lessons, incidents or a course as one HTML file for printing.
 //!
-//! Invariants: the file loads nothing. Its pictures come from playing the lesson. Answers, hints and solutions are only in
-//! the last section, which starts on a new page.
+//! Invariants: the file loads nothing. Its pictures come from playing the lesson. Answers, hints
+//! and solutions are only in the last section, which starts on a new page.
 //!
-//! No template engine: the page has few kinds of element, and every text goes through `escape_xml`. Addresses are text.
+//! No template engine: the page has few kinds of element, and every text goes through `escape_xml`.
+//! Addresses are text.
 
 use super::exit::{CliError, CliResult};
 use super::{incident, output, play};

@@ -1,7 +1,8 @@
-//! The options of the commands that start a cluster, and the [`ClusterOptions`] that result from them.
+//! The options of the commands that start a cluster, and the [`ClusterOptions`] that result from
+//! them.
 //!
-//! Invariants: every option has a heading and a default in `--help`. An option overrides its variable of the
-//! environment.
+//! Invariants: every option has a heading and a default in `--help`. An option overrides its
+//! variable of the environment.
 //!
 //! Not here: starting the cluster.
 
@@ -73,24 +74,27 @@ pub(crate) enum DurabilityArg {
 /// What a cluster is hosted with.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct LiveClusterArgs {
-    /// Number of brokers, 1 to 9 [default: the nodes in Kafka's settings, those of the data folder, or 3]
+    /// Number of brokers, 1 to 9 [default: the nodes in Kafka's settings, those of the data folder,
+    /// or 3]
     #[arg(long, value_name = "N", help_heading = "Cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=9))]
     pub brokers: Option<u8>,
-    /// Number of brokers that vote in the metadata quorum [default: 3, or 1 with fewer than 3 brokers]
+    /// Number of brokers that vote in the metadata quorum [default: 3, or 1 with fewer than 3
+    /// brokers]
     #[arg(long, value_name = "N", help_heading = "Cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=9))]
     pub controllers: Option<u8>,
-    /// Number of further nodes that are only controllers, with ids from 101 on: the quorum then survives the loss of any brokers
-    /// [default: 0, or those of the data folder]
+    /// Number of further nodes that are only controllers, with ids from 101 on: the quorum then
+    /// survives the loss of any brokers [default: 0, or those of the data folder]
     #[arg(long, value_name = "N", conflicts_with = "controllers", help_heading = "Cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(0..=i64::from(DEDICATED_CONTROLLERS_MAX)))]
     pub dedicated_controllers: Option<u8>,
-    /// The racks of the brokers, in turn, as a,b,c: replicas are spread over them, and consumers read from the replica
-    /// in theirs (client.rack) [default: those of the last start]
+    /// The racks of the brokers, in turn, as a,b,c: replicas are spread over them, and consumers
+    /// read from the replica in theirs (client.rack) [default: those of the last start]
     #[arg(long, value_name = "RACKS", help_heading = "Cluster")]
     pub racks: Option<Racks>,
-    /// Number of log directories of each broker (log.dirs), 1 to 8 [default: 1, or those of the last start]
+    /// Number of log directories of each broker (log.dirs), 1 to 8 [default: 1, or those of the
+    /// last start]
     #[arg(long, value_name = "N", help_heading = "Cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=8))]
     pub log_dirs: Option<u8>,
@@ -103,23 +107,24 @@ pub(crate) struct LiveClusterArgs {
     /// A broker setting, with Kafka's name; separate several with commas
     #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Cluster")]
     pub settings: Vec<KeyValueArg>,
-    /// Read the broker settings of a server.properties; variables and --set override them. Repeat the option for the
-    /// file of each node
+    /// Read the broker settings of a server.properties; variables and --set override them. Repeat
+    /// the option for the file of each node
     #[arg(long, value_name = "FILE", help_heading = "Cluster")]
     pub config: Vec<PathBuf>,
-    /// Start the brokers, schema registry and topics of a Docker Compose file, without Docker; repeat the option to merge
-    /// files. --set also takes a variable of the brokers
+    /// Start the brokers, schema registry and topics of a Docker Compose file, without Docker;
+    /// repeat the option to merge files. --set also takes a variable of the brokers
     #[arg(long, value_name = "FILE", help_heading = "Cluster")]
     #[arg(conflicts_with_all = ["brokers", "config", "port"])]
     pub compose: Vec<PathBuf>,
-    /// A broker of the cluster to start, if the compose file has several clusters [default: the first with ports]
+    /// A broker of the cluster to start, if the compose file has several clusters [default: the
+    /// first with ports]
     #[arg(long, value_name = "NAME", requires = "compose", help_heading = "Cluster")]
     pub compose_service: Option<String>,
     /// Read broker settings from the KAFKA_* variables of Kafka's container images
     #[arg(long, env = "KAFKARIUM_FROM_ENV", value_parser = BoolishValueParser::new(), help_heading = "Cluster")]
     pub from_env: bool,
-    /// Run the commands of this file before the cluster is ready: topics, records, users, schemas. Each runs once for a
-    /// data folder
+    /// Run the commands of this file before the cluster is ready: topics, records, users, schemas.
+    /// Each runs once for a data folder
     #[arg(long, value_name = "FILE", env = "KAFKARIUM_INIT", help_heading = "Cluster")]
     pub init: Option<PathBuf>,
     /// The port of the first broker; the others get the next ports. 0 takes free ports
@@ -131,16 +136,20 @@ pub(crate) struct LiveClusterArgs {
     /// The host name in advertised.listeners, for clients in containers
     #[arg(long, value_name = "HOST", value_parser = parse_advertised_host, help_heading = "Network")]
     pub advertise: Option<String>,
-    /// A second listener for each broker, from PORT on, that advertises HOST: for clients on the host and in containers
+    /// A second listener for each broker, from PORT on, that advertises HOST: for clients on the
+    /// host and in containers
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_second_listener, help_heading = "Network")]
     pub also_advertise: Option<ExtraAdvertisedListener>,
-    /// A second listener for each broker, from PORT on, with TLS, logins and ACLs [default: 1000 above --port]
+    /// A second listener for each broker, from PORT on, with TLS, logins and ACLs [default: 1000
+    /// above --port]
     #[arg(long, value_name = "PORT", num_args = 0..=1, help_heading = "Network")]
     pub secure: Option<Option<u16>>,
-    /// Keep the plain listener, which has no login, on 127.0.0.1: --listen and --advertise apply to the secured ones only
+    /// Keep the plain listener, which has no login, on 127.0.0.1: --listen and --advertise apply to
+    /// the secured ones only
     #[arg(long, help_heading = "Network")]
     pub plaintext_loopback: bool,
-    /// The data folder [default: kafkarium in the user's data folder; with --compose, one for the project]
+    /// The data folder [default: kafkarium in the user's data folder; with --compose, one for the
+    /// project]
     #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", help_heading = "Storage")]
     pub data: Option<PathBuf>,
     /// Keep no data after the end: a temporary folder and --durability memory
@@ -155,8 +164,8 @@ pub(crate) struct LiveClusterArgs {
     /// The control socket for `kafkarium ctl` [default: control.sock in the data folder]
     #[arg(long, value_name = "PATH", env = "KAFKARIUM_SOCKET", help_heading = "Control")]
     pub socket: Option<PathBuf>,
-    /// Write this file when the cluster accepts a produce request with acks=all: the bootstrap servers, then the
-    /// addresses of --http and --schema-registry, one per line
+    /// Write this file when the cluster accepts a produce request with acks=all: the bootstrap
+    /// servers, then the addresses of --http and --schema-registry, one per line
     #[arg(long, value_name = "FILE", help_heading = "Control")]
     pub ready_file: Option<PathBuf>,
     #[command(flatten)]
@@ -209,8 +218,9 @@ fn process_variables() -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Removes the variables that do not apply to a command line from the grammar, because clap would refuse them like options. An
-/// empty one counts as not set, and a simulated cluster or an incident has no use for those that describe the user's own cluster.
+/// Removes the variables that do not apply to a command line from the grammar, because clap would
+/// refuse them like options. An empty one counts as not set, and a simulated cluster or an incident
+/// has no use for those that describe the user's own cluster.
 pub(super) fn without_unused_variables(grammar: clap::Command, args: &[OsString]) -> clap::Command {
     let has_option =
         |name: &str| args.iter().any(|arg| arg.to_string_lossy().split('=').next() == Some(name));
@@ -265,7 +275,8 @@ impl LiveClusterArgs {
         server_config::read_config_files(&paths, add_variables, options).map_err(CliError::usage)
     }
 
-    /// The settings of `--compose`. What else the file has goes into the options, with the project's folder unless they name another.
+    /// The settings of `--compose`. What else the file has goes into the options, with the
+    /// project's folder unless they name another.
     fn import_compose(
         &self,
         environment: BTreeMap<String, String>,
@@ -359,7 +370,8 @@ impl LiveClusterArgs {
 
     /// The options without Kafka's settings.
     fn own_options(&self, demo_load: bool) -> ClusterOptions {
-        // `--ephemeral` wins over a folder, which may come from the environment: it keeps nothing wherever it is.
+        // `--ephemeral` wins over a folder, which may come from the environment: it keeps nothing
+        // wherever it is.
         let data_location = match &self.data {
             _ if self.ephemeral => DataDirLocation::Ephemeral,
             Some(folder) => DataDirLocation::Folder(folder.clone()),
@@ -407,7 +419,8 @@ mod tests {
     use crate::cli::exit::ExitStatus;
     use clap::FromArgMatches;
 
-    /// Parses options without the variables of the user who runs the tests, such as `KAFKARIUM_DATA`.
+    /// Parses options without the variables of the user who runs the tests, such as
+    /// `KAFKARIUM_DATA`.
     fn parse(line: &[&str]) -> Result<LiveClusterArgs, clap::Error> {
         let grammar =
             LiveClusterArgs::augment_args(clap::Command::new("test").no_binary_name(true));

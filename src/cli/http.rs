@@ -1,7 +1,7 @@
 //! `--http` starts the HTTP API of a cluster, `--schema-registry` its schema registry.
 //!
-//! Invariants: the address is bound before anything else starts, so a port in use is reported at once. An address that
-//! other machines can reach needs a token. The token is never printed.
+//! Invariants: the address is bound before anything else starts, so a port in use is reported at
+//! once. An address that other machines can reach needs a token. The token is never printed.
 //!
 //! Not here: the responses (`http`).
 
@@ -30,11 +30,12 @@ const REGISTRY_PORT: u16 = 8081;
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "HTTP")]
 pub(crate) struct HttpArgs {
-    /// Serve the HTTP API: commands, state, events and metrics for Prometheus [default address: 127.0.0.1:9308; port 0
-    /// takes a free port; https://ADDRESS with --secure]
+    /// Serve the HTTP API: commands, state, events and metrics for Prometheus [default address:
+    /// 127.0.0.1:9308; port 0 takes a free port; https://ADDRESS with --secure]
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_http_address)]
     http: Option<ListenAddress>,
-    /// The bearer token that HTTP clients have to send; required if the address is not a loopback address
+    /// The bearer token that HTTP clients have to send; required if the address is not a loopback
+    /// address
     #[arg(long, value_name = "TOKEN", env = "KAFKARIUM_HTTP_TOKEN", hide_env_values = true)]
     http_token: Option<Secret>,
 }
@@ -43,8 +44,8 @@ pub(crate) struct HttpArgs {
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "HTTP")]
 pub(crate) struct RegistryServerArgs {
-    /// Serve a schema registry for Confluent's serializers; --http-token applies to it too [default address:
-    /// 127.0.0.1:8081; port 0 takes a free port; https://ADDRESS with --secure]
+    /// Serve a schema registry for Confluent's serializers; --http-token applies to it too [default
+    /// address: 127.0.0.1:8081; port 0 takes a free port; https://ADDRESS with --secure]
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_registry_address)]
     schema_registry: Option<ListenAddress>,
 }
@@ -200,7 +201,8 @@ impl RegistryServerArgs {
         self.schema_registry.is_some()
     }
 
-    /// Takes the address of the option, or else the port of a compose file; `None`: nobody wants it.
+    /// Takes the address of the option, or else the port of a compose file; `None`: nobody wants
+    /// it.
     ///
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
@@ -236,7 +238,8 @@ impl HttpListener {
     /// Serves a live cluster.
     ///
     /// # Errors
-    /// If the address begins with `https://` and the cluster has no CA, or the operating system gives no thread.
+    /// If the address begins with `https://` and the cluster has no CA, or the operating system
+    /// gives no thread.
     pub(crate) fn serve_live_cluster(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
         let tls = self.resolve_tls_config(Some(cluster))?.map(|https| https.config);
         HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.api_with_recording())

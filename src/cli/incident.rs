@@ -1,4 +1,5 @@
-//! An incident without the console: as lines of text for one learner, or on a served cluster for a class.
+//! An incident without the console: as lines of text for one learner, or on a served cluster for a
+//! class.
 //!
 //! Not here: the rules of an incident (`cluster::player`).
 
@@ -122,7 +123,8 @@ fn print_explanation(sim: &mut InteractiveSim, focus: &LessonFocus) -> CliResult
 /// The options of `up` and `serve` for a class.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ClassArgs {
-    /// Run an incident for a class, by its name or file, on the brokers that it needs and with temporary data
+    /// Run an incident for a class, by its name or file, on the brokers that it needs and with
+    /// temporary data
     #[arg(long, value_name = "INCIDENT", help_heading = "Teaching")]
     #[arg(conflicts_with_all = ["data", "compose", "brokers", "controllers", "dedicated_controllers", "racks", "timing"])]
     incident: Option<String>,
@@ -161,8 +163,8 @@ pub(crate) fn cluster_options(
     Ok(ClusterOptions { timing: incident.timing, cluster_id, ..host.build_options(false)? })
 }
 
-/// Starts an incident on a live cluster that is ready, and publishes it when its symptom shows. `None` if `shutdown` is
-/// set before.
+/// Starts an incident on a live cluster that is ready, and publishes it when its symptom shows.
+/// `None` if `shutdown` is set before.
 ///
 /// # Errors
 /// If the cluster contradicts a line of it.

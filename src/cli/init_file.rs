@@ -1,11 +1,11 @@
 //! `--init FILE`: commands of this program that run before a cluster is ready.
 //!
-//! A line is a command line without the program's name, with the quotes and comments of a shell. `<<WORD` at its end makes
-//! the following lines, up to `WORD`, its standard input. Each command is a process of its own, so that its output does
-//! not mix with the events of `serve`.
+//! A line is a command line without the program's name, with the quotes and comments of a shell.
+//! `<<WORD` at its end makes the following lines, up to `WORD`, its standard input. Each command is
+//! a process of its own, so that its output does not mix with the events of `serve`.
 //!
-//! Invariants: every line is checked before the cluster starts. A command that has succeeded does not run again on the
-//! same data. No message contains a command's input, which may be a password.
+//! Invariants: every line is checked before the cluster starts. A command that has succeeded does
+//! not run again on the same data. No message contains a command's input, which may be a password.
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::init_progress::{CommandChecksums, CommandState, InitProgress};
@@ -28,7 +28,8 @@ use std::time::Duration;
 
 /// The file in the data folder with the checksums of the commands that have succeeded.
 const DONE_FILE: &str = "init.json";
-/// The commands that a file cannot have: they start a cluster, need a terminal, or have no use for one.
+/// The commands that a file cannot have: they start a cluster, need a terminal, or have no use for
+/// one.
 const REFUSED_COMMANDS: [&str; 13] = [
     "up",
     "serve",
@@ -215,7 +216,8 @@ impl InitFile {
         process.stdin(stdin).stdout(Stdio::from(printed.try_clone()?)).stderr(printed.try_clone()?);
         target.export(&mut process);
         if matches!(command.parsed, CliCommand::Ctl(_)) {
-            // The socket names the cluster. The servers may be those of an internal listener, which `ctl` does not know.
+            // The socket names the cluster. The servers may be those of an internal listener, which
+            // `ctl` does not know.
             process.env_remove("KAFKARIUM_BOOTSTRAP");
         }
         let mut child = process.spawn()?;
@@ -247,7 +249,8 @@ fn own_program() -> io::Result<PathBuf> {
 }
 
 impl InitTarget {
-    /// The exit status and the output of a `topics create` whose topic exists. `None`: the command has to run.
+    /// The exit status and the output of a `topics create` whose topic exists. `None`: the command
+    /// has to run.
     fn check_existing_topic(&self, command: &CliCommand) -> Option<(ExitStatus, String)> {
         let CliCommand::Topics(topics) = command else { return None };
         let create = (!topics.cluster.is_named()).then_some(&topics.verb)?;

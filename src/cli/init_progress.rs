@@ -33,7 +33,8 @@ pub(super) struct InitProgress {
     checksums: Vec<u32>,
     /// That of a command's input, by its index.
     inputs: BTreeMap<usize, u32>,
-    /// The indices of the commands that the last file did not have. A new command is no edit of those.
+    /// The indices of the commands that the last file did not have. A new command is no edit of
+    /// those.
     removed: BTreeSet<usize>,
 }
 
@@ -44,8 +45,9 @@ impl InitProgress {
         self.checksums.push(command.args);
     }
 
-    /// Returns the state of each command of a file, and records the present input of all that are not new. In a doubt,
-    /// `has_effect` says whether the cluster shows the effect of the command at an index.
+    /// Returns the state of each command of a file, and records the present input of all that are
+    /// not new. In a doubt, `has_effect` says whether the cluster shows the effect of the command
+    /// at an index.
     pub(super) fn reconcile(
         &mut self,
         commands: &[CommandChecksums],
@@ -102,7 +104,8 @@ impl InitProgress {
 mod tests {
     use super::*;
 
-    /// Starts with each file in turn, and returns the blocks that run. A letter is the input of a block.
+    /// Starts with each file in turn, and returns the blocks that run. A letter is the input of a
+    /// block.
     fn run(stored: &str, in_topic: &str, files: &[&str]) -> String {
         let mut progress: InitProgress = serde_json::from_str(stored).expect("JSON");
         let mut ran = String::new();

@@ -54,8 +54,8 @@ pub(crate) fn read_stdin_line() -> io::Result<Option<String>> {
     Ok(Some(line).filter(|line| !line.is_empty()))
 }
 
-/// The terminal on standard input, as a reader that ends when its function returns true. A blocked read of `io::stdin` cannot be
-/// ended, and would take the answer to a later question.
+/// The terminal on standard input, as a reader that ends when its function returns true. A blocked
+/// read of `io::stdin` cannot be ended, and would take the answer to a later question.
 pub(crate) struct TerminalInput<F>(pub(crate) F);
 
 impl<F: Fn() -> bool> Read for TerminalInput<F> {
@@ -116,7 +116,8 @@ pub(crate) fn read_stdin_text(limit: FileSizeLimit) -> Result<String, CliError> 
         .map_err(|error| read_error(Path::new(STDIN_NAME), &error))
 }
 
-/// The error for an input that cannot be read to its end. One that is too large was probably named by mistake.
+/// The error for an input that cannot be read to its end. One that is too large was probably named
+/// by mistake.
 pub(crate) fn read_error(path: &Path, error: &io::Error) -> CliError {
     let exit = if error.kind() == io::ErrorKind::FileTooLarge {
         ExitStatus::Usage

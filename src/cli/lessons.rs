@@ -26,7 +26,8 @@ pub(crate) struct LessonsArgs {
     /// List only the incidents
     #[arg(long, conflicts_with_all = ["terms", "course"])]
     incidents: bool,
-    /// Print a course for a class, of 45 minutes or three hours: what to show, what to ask, and the tempting wrong answers
+    /// Print a course for a class, of 45 minutes or three hours: what to show, what to ask, and the
+    /// tempting wrong answers
     #[arg(long, value_name = "LENGTH", value_parser = clap::builder::PossibleValuesParser::new(COURSES.each_ref().map(|course| course.name)))]
     course: Option<String>,
     /// The format of the list
@@ -174,8 +175,8 @@ fn wrapping_options(indent: &str) -> textwrap::Options<'_> {
         .subsequent_indent(indent)
 }
 
-/// Names, each with a text beside it. `width` is that of the longest name, `hanging_indent` the further indentation of
-/// following lines.
+/// Names, each with a text beside it. `width` is that of the longest name, `hanging_indent` the
+/// further indentation of following lines.
 fn format_definition_list<'a>(
     rows: impl Iterator<Item = (&'a str, String)>,
     width: usize,

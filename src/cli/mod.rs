@@ -1,6 +1,7 @@
 //! The command line: parses the arguments, runs a command and returns its exit code.
 //!
-//! Invariants: results go to standard output, messages to standard error. The commands of `ctl` are those of the command language.
+//! Invariants: results go to standard output, messages to standard error. The commands of `ctl` are
+//! those of the command language.
 //!
 //! Not here: what a command does. Each command has a file of its own, or is one of `remote_args`.
 
@@ -229,7 +230,8 @@ fn exit_codes_help() -> String {
     format!("Exit codes:{codes}")
 }
 
-/// The grammar of the whole command line, with the texts of the command language. The help of `ctl` names the commands that only a console has.
+/// The grammar of the whole command line, with the texts of the command language. The help of `ctl`
+/// names the commands that only a console has.
 pub(crate) fn build_clap_command() -> clap::Command {
     let hide = |verb: clap::Command| {
         let name = verb.get_name();
@@ -245,8 +247,8 @@ pub(crate) fn build_clap_command() -> clap::Command {
     )
 }
 
-/// Parses a command line, which starts with the program's name. Without a command it is `up`. A line that is not valid
-/// is tried in the forms of other tools, and then as a command of `ctl`.
+/// Parses a command line, which starts with the program's name. Without a command it is `up`. A
+/// line that is not valid is tried in the forms of other tools, and then as a command of `ctl`.
 ///
 /// # Errors
 /// Clap's own: what is wrong with it, or the help that it asks for.
@@ -348,7 +350,8 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
     };
     let after_ctl = args.iter().position(|arg| arg == "ctl").map(|at| &args[at + 1..]);
     if let (Some(unknown), Some(rest)) = (unknown, after_ctl) {
-        // The command language's own error suggests the nearest command. Options of `ctl` can come before it.
+        // The command language's own error suggests the nearest command. Options of `ctl` can come
+        // before it.
         let rest: Vec<String> = rest.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
         let language = kafkarium_command::build_grammar();
         let start =
@@ -364,11 +367,13 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
     if error.use_stderr()
         && args.iter().any(|arg| arg.to_string_lossy().contains(escape::is_control))
     {
-        // The error repeats arguments, and clap passes their sequences on together with its own colours.
+        // The error repeats arguments, and clap passes their sequences on together with its own
+        // colours.
         output::print_notice(error.render().to_string().trim_end());
         return ExitStatus::Usage;
     }
-    // Help goes to standard output, errors to standard error; a closed pipe changes nothing about either.
+    // Help goes to standard output, errors to standard error; a closed pipe changes nothing about
+    // either.
     let _ = error.print();
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => ExitStatus::Done,

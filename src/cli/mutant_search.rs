@@ -1,5 +1,5 @@
-//! `kafkarium sim --mutants`: plants each historical bug and runs seeds until its rule finds it; lists the bugs, or
-//! writes the table of `docs/mutants.md`.
+//! `kafkarium sim --mutants`: plants each historical bug and runs seeds until its rule finds it;
+//! lists the bugs, or writes the table of `docs/mutants.md`.
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::output;

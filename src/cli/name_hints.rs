@@ -1,4 +1,5 @@
-//! Explains the failure of a command by the names in it: a topic or group is misspelt, or the group is a share group.
+//! Explains the failure of a command by the names in it: a topic or group is misspelt, or the group
+//! is a share group.
 //!
 //! Invariant: the exit code and the start of the message stay.
 

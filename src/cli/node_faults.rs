@@ -1,7 +1,8 @@
-//! `--node-command` of `attach` and `play`: where the command comes from, and what happens to its faults when the user leaves.
+//! `--node-command` of `attach` and `play`: where the command comes from, and what happens to its
+//! faults when the user leaves.
 //!
-//! Invariants: the command comes from the command line or from `clusters.toml`, and from nowhere else. Every way out lists the faults
-//! that are still active.
+//! Invariants: the command comes from the command line or from `clusters.toml`, and from nowhere
+//! else. Every way out lists the faults that are still active.
 //!
 //! Not here: how it runs (`kafkarium_attached`).
 
@@ -17,7 +18,8 @@ use std::io::{IsTerminal, stderr, stdin};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::SignalKind;
 
-/// How long the question about healing waits after SIGTERM, whose sender expects the process to end.
+/// How long the question about healing waits after SIGTERM, whose sender expects the process to
+/// end.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What happens to the faults that are still active when the user leaves.
@@ -47,7 +49,8 @@ pub(super) fn choose_node_command(
     cluster.node_command()?.map(parse).transpose()
 }
 
-/// Asks for the cluster's name on standard input, before the first fault of a lesson without a console.
+/// Asks for the cluster's name on standard input, before the first fault of a lesson without a
+/// console.
 pub(super) fn confirm_on_stdin(cluster: &AttachedCluster) -> CliResult {
     let name = cluster.name();
     output::print_notice(&format!(
@@ -61,7 +64,8 @@ pub(super) fn confirm_on_stdin(cluster: &AttachedCluster) -> CliResult {
     Ok(())
 }
 
-/// Lets a signal end all further faults of a cluster, and a second one list what is left there before the process exits.
+/// Lets a signal end all further faults of a cluster, and a second one list what is left there
+/// before the process exits.
 pub(super) fn close_on_signal(cluster: &AttachedCluster, signal: &ShutdownSignal) {
     let closed = cluster.clone();
     signal.set_listener(move |urgency| {
@@ -96,7 +100,8 @@ pub(super) fn print_remaining_resources(cluster: &AttachedCluster) {
     }
 }
 
-/// Lists the active faults, and the nodes that are still starting. Returns whether there is a fault.
+/// Lists the active faults, and the nodes that are still starting. Returns whether there is a
+/// fault.
 fn print_active_faults(cluster: &AttachedCluster) -> bool {
     let faults = cluster.active_faults();
     if !faults.is_empty() {
@@ -117,8 +122,8 @@ fn print_active_faults(cluster: &AttachedCluster) -> bool {
     !faults.is_empty()
 }
 
-/// Ends all further faults, waits for the node commands that are running, lists the faults that are still active, and heals them as
-/// `policy` says. Returns whether none is left.
+/// Ends all further faults, waits for the node commands that are running, lists the faults that are
+/// still active, and heals them as `policy` says. Returns whether none is left.
 ///
 /// # Errors
 /// If healing fails.

@@ -1,13 +1,13 @@
-//! A file with the committed offsets of a group, as `kafka-consumer-groups` writes it with `--export` and reads it with
-//! `--from-file`.
+//! A file with the committed offsets of a group, as `kafka-consumer-groups` writes it with
+//! `--export` and reads it with `--from-file`.
 //!
 //! ```text
 //! orders,0,1200
 //! orders,1,1187
 //! ```
-//! If the file is about several groups, each line starts with the group's name. With a header line the columns can be
-//! in any order, and other columns are ignored. Commas and semicolons separate cells, and the files of editors and
-//! spreadsheets are accepted.
+//! If the file is about several groups, each line starts with the group's name. With a header line
+//! the columns can be in any order, and other columns are ignored. Commas and semicolons separate
+//! cells, and the files of editors and spreadsheets are accepted.
 //!
 //! Invariant: an empty or contradictory line is an error that names its number.
 

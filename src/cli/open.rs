@@ -1,4 +1,5 @@
-//! `kafkarium open FILE`: opens a recording in the console, and passes a lesson to `play` and a plan or link to `replay`.
+//! `kafkarium open FILE`: opens a recording in the console, and passes a lesson to `play` and a
+//! plan or link to `replay`.
 //!
 //! Not here: the file format (`observation::file`) and the display (`cluster::recorded`).
 
@@ -28,7 +29,8 @@ const RECORDING_HEADER_BYTES: u64 = 8;
 /// Arguments of `open`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct OpenArgs {
-    /// A recording from `keep` or a failed test, a lesson by file or name, a fault plan, or a link in quotes
+    /// A recording from `keep` or a failed test, a lesson by file or name, a fault plan, or a link
+    /// in quotes
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// Begin a recording at this time after the cluster's start [default: the end]

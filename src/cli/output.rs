@@ -1,7 +1,8 @@
 //! Results go to standard output, messages to standard error.
 //!
-//! Invariants: a terminal and a pipe get the same output, except that control characters are escaped for a terminal. A
-//! closed pipe ends the program without an error. JSON has one object per line.
+//! Invariants: a terminal and a pipe get the same output, except that control characters are
+//! escaped for a terminal. A closed pipe ends the program without an error. JSON has one object per
+//! line.
 //!
 //! Not here: the texts.
 
@@ -71,7 +72,8 @@ pub(crate) fn print_assumed_zone(
     }
 }
 
-/// Replaces the progress line if standard error is a terminal, and prints it as a message otherwise.
+/// Replaces the progress line if standard error is a terminal, and prints it as a message
+/// otherwise.
 pub(crate) fn print_progress(line: &str) {
     if !io::stderr().is_terminal() {
         return print_notice(line);

@@ -1,7 +1,8 @@
-//! Chooses the cluster of a command among those that this user runs, and finds its brokers through its control socket.
+//! Chooses the cluster of a command among those that this user runs, and finds its brokers through
+//! its control socket.
 //!
-//! Invariants: a command never falls back to another cluster than the one that is named. Another program that listens on
-//! the default port stays the default.
+//! Invariants: a command never falls back to another cluster than the one that is named. Another
+//! program that listens on the default port stays the default.
 
 use super::exit::{CliError, ExitStatus};
 use super::{output, progress};
@@ -30,7 +31,8 @@ pub(super) fn print_cluster(cluster: &str) {
     output::print_notice(&format!("{CLUSTER_NOTICE}{cluster}"));
 }
 
-/// The control socket of the cluster that `--socket`, `--data` or their variables name, in this order. `None`: none is named.
+/// The control socket of the cluster that `--socket`, `--data` or their variables name, in this
+/// order. `None`: none is named.
 ///
 /// # Errors
 /// If no cluster runs in the named folder.

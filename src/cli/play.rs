@@ -1,7 +1,7 @@
 //! `kafkarium play`: plays and checks lessons.
 //!
-//! Invariants: with `--check` no question is asked, and the output is one line per lesson. The exit code is 1 if a
-//! lesson fails.
+//! Invariants: with `--check` no question is asked, and the output is one line per lesson. The exit
+//! code is 1 if a lesson fails.
 //!
 //! Not here: the format of a lesson (`kafkarium_lessons`) and the player (`cluster::player`).
 
@@ -53,13 +53,15 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Arguments of `play`.
 #[derive(Debug, Args)]
 pub(crate) struct PlayLessonArgs {
-    /// Lessons or incidents, by name (see `kafkarium lessons`) or by file [default with --check: all]
+    /// Lessons or incidents, by name (see `kafkarium lessons`) or by file [default with --check:
+    /// all]
     #[arg(value_name = "LESSON", required_unless_present_any = ["check", "course"])]
     lessons: Vec<String>,
     /// Test the lesson: play it without pauses, and check every claim in it
     #[arg(long, conflicts_with_all = ["record", "asciicast_version"])]
     check: bool,
-    /// The seed of an incident, which varies its brokers and names; with --check also of a lesson [default: a new one; with --check the lesson's, or 1]
+    /// The seed of an incident, which varies its brokers and names; with --check also of a lesson
+    /// [default: a new one; with --check the lesson's, or 1]
     #[arg(long, value_name = "N", conflicts_with_all = ["update", "course"])]
     seed: Option<u64>,
     /// With --check, test each named lesson, and each incident, with this many seeds in a row
@@ -68,23 +70,27 @@ pub(crate) struct PlayLessonArgs {
     /// Write the cluster's output into the file, after `----`
     #[arg(long, conflicts_with_all = ["check", "live", "record", "asciicast_version"])]
     update: bool,
-    /// Play on real brokers instead of a simulated cluster; --check without a name takes the lessons with `live: true`
+    /// Play on real brokers instead of a simulated cluster; --check without a name takes the
+    /// lessons with `live: true`
     #[arg(long)]
     live: bool,
-    /// With --live, the port of the first broker; the others get the next ports [default: free ports]
+    /// With --live, the port of the first broker; the others get the next ports [default: free
+    /// ports]
     #[arg(long, value_name = "PORT", requires = "live")]
     port: Option<u16>,
     /// With --live, the defaults of timeouts and intervals [default: those of the lesson]
     #[arg(long, value_enum, requires = "live")]
     timing: Option<TimingArg>,
-    /// Play on an existing cluster, such as Apache Kafka: a lesson changes and deletes only the topics and groups that it creates
+    /// Play on an existing cluster, such as Apache Kafka: a lesson changes and deletes only the
+    /// topics and groups that it creates
     #[arg(long, conflicts_with_all = ["live", "update", "course", "screenshots", "sandbox", "seed", "seeds", "size"])]
     attached: bool,
-    /// With --attached, also allow changes of what the lesson has not created; they are not reverted
+    /// With --attached, also allow changes of what the lesson has not created; they are not
+    /// reverted
     #[arg(long, requires = "attached")]
     operate: bool,
-    /// With --attached, the shell command that stops and starts nodes: {verb} is kill, stop, suspend, resume or start,
-    /// and {id} is the node; with {peer} it also gets cut and heal
+    /// With --attached, the shell command that stops and starts nodes: {verb} is kill, stop,
+    /// suspend, resume or start, and {id} is the node; with {peer} it also gets cut and heal
     #[arg(long, value_name = "COMMAND", requires = "attached")]
     node_command: Option<NodeCommand>,
     #[command(flatten)]
@@ -92,7 +98,8 @@ pub(crate) struct PlayLessonArgs {
     /// Show the lesson to a class: large letters, and only the presenter's keys
     #[arg(long, conflicts_with_all = ["check", "update"])]
     present: bool,
-    /// Show only the picture, with the lesson's sentence as its caption: for --record and --screenshots
+    /// Show only the picture, with the lesson's sentence as its caption: for --record and
+    /// --screenshots
     #[arg(long, conflicts_with_all = ["check", "update", "sandbox"])]
     picture: bool,
     /// Present the lessons of a course, one after the other
@@ -102,10 +109,12 @@ pub(crate) struct PlayLessonArgs {
     /// Play without a terminal, and write the file of each `screenshot` line into this folder
     #[arg(long, value_name = "DIR", conflicts_with_all = ["check", "update", "live"])]
     screenshots: Option<PathBuf>,
-    /// The size of screenshots and recordings; the lesson then plays without a terminal [default: 132x32]
+    /// The size of screenshots and recordings; the lesson then plays without a terminal [default:
+    /// 132x32]
     #[arg(long, value_name = "COLUMNSxROWS", value_parser = play_recorder::parse_size, conflicts_with_all = ["check", "update", "live"])]
     size: Option<(u16, u16)>,
-    /// Let the reader change the lesson's cluster at every pause; the lesson then continues from its own state
+    /// Let the reader change the lesson's cluster at every pause; the lesson then continues from
+    /// its own state
     #[arg(long, conflicts_with_all = ["check", "update", "live", "screenshots"])]
     sandbox: bool,
     #[command(flatten)]
@@ -129,7 +138,8 @@ impl PlayLessonArgs {
         self.validate_options(&lessons)?;
 
         if self.check {
-            // An incident takes half a minute on real brokers, so it is checked there only if it is named.
+            // An incident takes half a minute on real brokers, so it is checked there only if it is
+            // named.
             let all = lessons_and_incidents()
                 .filter(|lesson| !self.live || lesson.is_live && lesson.incident.is_none());
             let lessons = if lessons.is_empty() {
@@ -207,7 +217,8 @@ impl PlayLessonArgs {
         }
     }
 
-    /// Writes screenshots, and a recording that no terminal can make. Returns whether the options have requested either.
+    /// Writes screenshots, and a recording that no terminal can make. Returns whether the options
+    /// have requested either.
     fn record_without_terminal(&self, lessons: &[Lesson]) -> Result<bool, CliError> {
         let has_screenshots = lessons
             .iter()
@@ -236,7 +247,8 @@ impl PlayLessonArgs {
         recorder.record(lessons).map(|()| true)
     }
 
-    /// Whether the recorder plays the lessons, in place of a user at a terminal. It can do that only in the simulator.
+    /// Whether the recorder plays the lessons, in place of a user at a terminal. It can do that
+    /// only in the simulator.
     fn needs_recorder(&self, lessons: &[Lesson]) -> bool {
         let is_simulated =
             !self.live && !self.attached && lessons.iter().all(|lesson| lesson.incident.is_none());
@@ -360,7 +372,8 @@ impl PlayLessonArgs {
             timing.apply(&mut options);
         }
 
-        // Other commands find the cluster of a talk, as they find that of `up`. A check is over too soon for that.
+        // Other commands find the cluster of a talk, as they find that of `up`. A check is over too
+        // soon for that.
         let mut data = DataDir::open(&options.data_location).map_err(CliError::from)?;
         let socket = (!self.check).then(|| data.default_socket_path());
         if let Some(socket) = &socket {

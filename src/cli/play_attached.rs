@@ -1,8 +1,11 @@
-//! `kafkarium play --attached`: plays and checks lessons on an existing cluster, such as Apache Kafka.
+//! `kafkarium play --attached`: plays and checks lessons on an existing cluster, such as Apache
+//! Kafka.
 //!
-//! Invariant: however a lesson ends, its faults are healed or listed, and what it has created is removed or listed.
+//! Invariant: however a lesson ends, its faults are healed or listed, and what it has created is
+//! removed or listed.
 //!
-//! Not here: what a lesson does there (`kafkarium_player`), and what it may change (`kafkarium_attached`).
+//! Not here: what a lesson does there (`kafkarium_player`), and what it may change
+//! (`kafkarium_attached`).
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
@@ -25,7 +28,8 @@ use std::time::{Duration, Instant};
 
 /// The timeout for the brokers of an attached cluster.
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(15);
-/// The limit of requests per second to an attached cluster, because a lesson waits for what it observes.
+/// The limit of requests per second to an attached cluster, because a lesson waits for what it
+/// observes.
 const REQUEST_BUDGET: u32 = 100;
 /// How often it is checked whether a signal has ended the lesson.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -61,7 +65,8 @@ impl<'a> AttachedLessonCluster<'a> {
         })
     }
 
-    /// Attaches anew, so that the ledger counts from the beginning of a lesson. `has_terminal`: no console opens.
+    /// Attaches anew, so that the ledger counts from the beginning of a lesson. `has_terminal`: no
+    /// console opens.
     fn attach(&self, has_terminal: bool) -> Result<AttachedCluster, CliError> {
         let cluster =
             attach::attach_cluster(self.connection, None, REQUEST_BUDGET, self.permission)?;
@@ -184,7 +189,8 @@ impl<'a> AttachedLessonCluster<'a> {
         exit.map(drop).map_err(CliError::from)
     }
 
-    /// Plays a lesson without a console, and cleans up however it ends. After a signal it does not return.
+    /// Plays a lesson without a console, and cleans up however it ends. After a signal it does not
+    /// return.
     ///
     /// The lesson has a thread of its own, because one of its lines can wait for minutes.
     fn play_and_clean_up<T: Send + 'static>(
@@ -225,7 +231,8 @@ impl<'a> AttachedLessonCluster<'a> {
         cleaned.and(result)
     }
 
-    /// Heals the faults of a lesson, removes what it has created, and says what it has removed and what stays.
+    /// Heals the faults of a lesson, removes what it has created, and says what it has removed and
+    /// what stays.
     fn clean_up(&self, cluster: &AttachedCluster, policy: HealPolicy) -> CliResult {
         cluster.stop_clients();
         let healed = node_faults::leave_cluster(cluster, &self.signal, policy);

@@ -1,6 +1,8 @@
-//! `play --record` and `play --screenshots` without a terminal: draws the console while the simulator plays a lesson.
+//! `play --record` and `play --screenshots` without a terminal: draws the console while the
+//! simulator plays a lesson.
 //!
-//! Invariants: the wall clock has no influence. A lesson writes files only into the folder that the command line names.
+//! Invariants: the wall clock has no influence. A lesson writes files only into the folder that the
+//! command line names.
 //!
 //! Not here: the formats (`kafkarium_tui::terminal::animation`).
 

@@ -1,6 +1,7 @@
 //! Names the process that uses a port, and finds free ports.
 //!
-//! Invariants: only what the operating system shows this user is reported. An unknown process is no error.
+//! Invariants: only what the operating system shows this user is reported. An unknown process is no
+//! error.
 //!
 //! Not here: what the user chooses then.
 
@@ -8,7 +9,8 @@ use kafkarium_live::bind_port;
 use kafkarium_live::procfs;
 use std::net::IpAddr;
 
-/// The next range of `count` free ports after `first`: first and last. Another process can take one at any time.
+/// The next range of `count` free ports after `first`: first and last. Another process can take one
+/// at any time.
 pub(crate) fn find_free_range(listen: IpAddr, first: u16, count: u8) -> Option<(u16, u16)> {
     let count = u16::from(count.max(1));
     // In steps of ten, so that 9092 becomes 9102, which is easy to remember.

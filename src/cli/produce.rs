@@ -1,8 +1,9 @@
-//! `kafkarium produce TOPIC`: writes records from a file, standard input or a generator to any Kafka-compatible
-//! cluster.
+//! `kafkarium produce TOPIC`: writes records from a file, standard input or a generator to any
+//! Kafka-compatible cluster.
 //!
-//! Invariants: with acks=all the producer is idempotent, so no record is written twice. The number of records in memory
-//! is bounded, however fast the input is. The exit code is 0 only if every record was acknowledged.
+//! Invariants: with acks=all the producer is idempotent, so no record is written twice. The number
+//! of records in memory is bounded, however fast the input is. The exit code is 0 only if every
+//! record was acknowledged.
 //!
 //! Not here: the producer (`client::producer`) and the input format (`records`).
 
@@ -49,7 +50,8 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(800);
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a row of CSV from a pipe waits for the rows that show its decimal sign.
 const LOOKAHEAD_TIMEOUT: Duration = Duration::from_secs(2);
-/// The longest line that is read, in bytes; no topic takes such a record unless its own limit was raised, and the limit bounds memory.
+/// The longest line that is read, in bytes; no topic takes such a record unless its own limit was
+/// raised, and the limit bounds memory.
 const LINE_BYTES_MAX: u64 = 64 << 20;
 
 /// `--compression`.
@@ -132,7 +134,8 @@ pub(crate) struct ProduceArgs {
     /// The separator of CSV [default: comma, semicolon or tab, as in the header]
     #[arg(long, value_name = "CHARACTER", value_parser = parse_separator, help_heading = "Input")]
     separator: Option<u8>,
-    /// The decimal sign of numbers in CSV [default: with semicolons or tabs that of each column, else point]
+    /// The decimal sign of numbers in CSV [default: with semicolons or tabs that of each column,
+    /// else point]
     #[arg(long, value_enum, value_name = "SIGN", help_heading = "Input")]
     decimal_sign: Option<DecimalSign>,
     /// Treat the CSV column `value` as a field of the JSON object, like other columns
@@ -248,8 +251,8 @@ impl ProduceArgs {
         self.file.as_deref().filter(|path| path.as_os_str() != "-")
     }
 
-    /// The largest batch that the topic accepts, if it is known and limits the size of a record: compression makes
-    /// batches smaller.
+    /// The largest batch that the topic accepts, if it is known and limits the size of a record:
+    /// compression makes batches smaller.
     fn fetch_max_message_bytes(&self) -> Result<Option<usize>, CliError> {
         if self.compression != CompressionArg::None {
             return Ok(None);
@@ -258,7 +261,8 @@ impl ProduceArgs {
             std::slice::from_ref(&self.topic),
             &mut self.cluster.open_transport()?,
         );
-        // A producer need not have the right to read settings. Then the leader reports records that are too large.
+        // A producer need not have the right to read settings. Then the leader reports records that
+        // are too large.
         Ok(settings.ok().and_then(|settings| {
             settings.get(&self.topic).map(|settings| settings.max_message_bytes)
         }))
@@ -456,7 +460,8 @@ impl ProduceArgs {
                         if let Some(rate) = self.records.rate {
                             next_at += rate.interval();
                         }
-                        // Waiting records go into the same batches; one record per turn would fill none.
+                        // Waiting records go into the same batches; one record per turn would fill
+                        // none.
                         self.send_available_records(&mut driver, &mut source, &mut stats);
                     }
                     Some(Err(failure)) => ended = Some(Err(failure)),
@@ -464,7 +469,8 @@ impl ProduceArgs {
                 },
                 () = driver.step(Duration::from_millis(100)) => {}
             }
-            // With waiting input, each further window would take another timeout. A steady load outlasts an outage.
+            // With waiting input, each further window would take another timeout. A steady load
+            // outlasts an outage.
             if self.collect_results(&mut driver, &mut stats)?
                 && !has_capacity
                 && self.records.rate.is_none()
@@ -757,7 +763,8 @@ fn read_lines(input: impl Read, parser: &InputRecordParser, send: &RecordChannel
     Ok(())
 }
 
-/// Whether a time looks like seconds since 1970: as milliseconds it is in the first months of that year, as seconds between 2001 and 2286.
+/// Whether a time looks like seconds since 1970: as milliseconds it is in the first months of that
+/// year, as seconds between 2001 and 2286.
 fn looks_like_epoch_seconds(timestamp_ms: i64) -> bool {
     (1_000_000_000..10_000_000_000).contains(&timestamp_ms)
 }

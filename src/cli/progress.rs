@@ -67,8 +67,8 @@ pub(crate) fn with_wait_notice<T>(
     })
 }
 
-/// Records per second for progress messages. A build without optimisation is marked, because it is several times
-/// slower.
+/// Records per second for progress messages. A build without optimisation is marked, because it is
+/// several times slower.
 pub(crate) fn format_rate(records_per_s: f64) -> String {
     format!("{records_per_s:.0}/s{}", if cfg!(debug_assertions) { " (debug build)" } else { "" })
 }

@@ -1,9 +1,12 @@
-//! The ready file: it appears when a produce request with acks=all would succeed, and is removed with the cluster.
+//! The ready file: it appears when a produce request with acks=all would succeed, and is removed
+//! with the cluster.
 //!
-//! Invariants: the file appears complete (written under another name, then renamed). The first line has the bootstrap
-//! servers; the addresses of `--http` and `--schema-registry` follow in this order, if these options are used. A file
-//! of an earlier run is removed before the cluster starts, but not that of a running cluster, which holds a lock on it. A
-//! secured cluster also has `NAME.secure`, which appears first: the folder with the client settings, and the secured bootstrap servers.
+//! Invariants: the file appears complete (written under another name, then renamed). The first line
+//! has the bootstrap servers; the addresses of `--http` and `--schema-registry` follow in this
+//! order, if these options are used. A file of an earlier run is removed before the cluster starts,
+//! but not that of a running cluster, which holds a lock on it. A secured cluster also has
+//! `NAME.secure`, which appears first: the folder with the client settings, and the secured
+//! bootstrap servers.
 //!
 //! Not here: when the cluster is ready.
 
@@ -31,7 +34,8 @@ impl ReadyFile {
         }
         file.remove_unless_locked().map_err(|error| file.io_error(&error))?;
         if let Some(path) = regular_file_path(path) {
-            // Better now than once everything runs. Nothing stays: the folder may be the data's, and a new one has to be empty.
+            // Better now than once everything runs. Nothing stays: the folder may be the data's,
+            // and a new one has to be empty.
             let folder = path.parent().unwrap_or(Path::new("."));
             let probe = tempfile::Builder::new().make_in(folder, |path| File::create_new(path));
             probe.map_err(|error| file.io_error(&error))?;
@@ -39,8 +43,8 @@ impl ReadyFile {
         Ok(file)
     }
 
-    /// Writes the addresses, the bootstrap servers first, a line each. `secured`: the secured bootstrap servers, and the folder with the settings of
-    /// clients.
+    /// Writes the addresses, the bootstrap servers first, a line each. `secured`: the secured
+    /// bootstrap servers, and the folder with the settings of clients.
     pub(crate) fn write(
         &self,
         addresses: &[String],

@@ -1,4 +1,5 @@
-//! `kafkarium drain` and `spread`: move partitions of any Kafka-compatible cluster, and wait until all have moved.
+//! `kafkarium drain` and `spread`: move partitions of any Kafka-compatible cluster, and wait until
+//! all have moved.
 //!
 //! Not here: where partitions go, and the next step (`kafkarium_admin::reassignment`).
 

@@ -1,8 +1,9 @@
 //! Records as text: the input of `produce` and the output of `consume`.
 //!
-//! Invariants: a record that was written as JSON is read as the same record. Bytes that are not UTF-8 are written
-//! unchanged in text, and as hexadecimal in JSON (`value_hex`). A value, key or header that is JSON keeps its numbers,
-//! order and white space. A line of JSON that is not a record is an error.
+//! Invariants: a record that was written as JSON is read as the same record. Bytes that are not
+//! UTF-8 are written unchanged in text, and as hexadecimal in JSON (`value_hex`). A value, key or
+//! header that is JSON keeps its numbers, order and white space. A line of JSON that is not a
+//! record is an error.
 //!
 //! Not here: tables (`csv_input`), encodings (`input`), sending and fetching.
 
@@ -28,7 +29,8 @@ pub(crate) enum ProduceInputFormat {
     Text,
     /// Each line is an object: {"key":…,"value":…,"headers":{…},"partition":…,"timestamp":…}
     Json,
-    /// A table with a header line. Other columns than key, value, headers, partition and timestamp are fields of a JSON value
+    /// A table with a header line. Other columns than key, value, headers, partition and timestamp
+    /// are fields of a JSON value
     Csv,
 }
 
@@ -52,13 +54,15 @@ pub(crate) struct InputRecordParser {
     pub separator: Option<u8>,
     /// In a table, the decimal sign; by default that of each column.
     pub decimal_sign: Option<DecimalSign>,
-    /// How long a row of a table may wait for later rows, which show its decimal sign. `None` for a file, which never pauses.
+    /// How long a row of a table may wait for later rows, which show its decimal sign. `None` for a
+    /// file, which never pauses.
     pub lookahead_timeout: Option<Duration>,
     /// In a table, a column `value` is a field as any other.
     pub is_object: bool,
     /// The encoders for keys and values with schemas.
     pub encoders: KeyValueSerializers,
-    /// How many bytes a batch of the topic may have (`max.message.bytes`), where records are sent as they are.
+    /// How many bytes a batch of the topic may have (`max.message.bytes`), where records are sent
+    /// as they are.
     pub bytes_max: Option<usize>,
 }
 
@@ -95,7 +99,8 @@ pub(crate) fn substitute_record_number(text: &str, number: u64) -> Bytes {
 }
 
 impl InputRecordParser {
-    /// The defaults for the record with this number. `timestamp_ms` is the time of records without a timestamp.
+    /// The defaults for the record with this number. `timestamp_ms` is the time of records without
+    /// a timestamp.
     pub(crate) fn default_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
         ProducerRecord {
             topic: self.topic.clone(),
@@ -296,7 +301,8 @@ pub(crate) enum PrintedRecordField {
     Headers,
 }
 
-/// A record as a line of text: the parts asked for, in that order, and the value. Without its newline.
+/// A record as a line of text: the parts asked for, in that order, and the value. Without its
+/// newline.
 pub(crate) fn record_to_text(
     record: &ConsumerRecord,
     parts: &[PrintedRecordField],

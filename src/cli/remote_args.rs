@@ -1,5 +1,6 @@
-//! Commands of `kafkarium` whose subcommands are those of the command language, for any Kafka-compatible cluster:
-//! `topics`, `config`, `reassign`, `elect`, `quorum`, `transaction`, `quotas`.
+//! Commands of `kafkarium` whose subcommands are those of the command language, for any
+//! Kafka-compatible cluster: `topics`, `config`, `reassign`, `elect`, `quorum`, `transaction`,
+//! `quotas`.
 //!
 //! Not here: the requests (`kafkarium_admin`).
 

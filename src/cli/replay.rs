@@ -1,7 +1,7 @@
 //! `kafkarium replay`: opens a simulated run in the console.
 //!
-//! Invariant: if the run panics, the panic is reported after the console has closed, with the command that repeats the
-//! run.
+//! Invariant: if the run panics, the panic is reported after the console has closed, with the
+//! command that repeats the run.
 //!
 //! Not here: the simulated cluster and its time (`kafkarium_sim`).
 
@@ -157,8 +157,9 @@ pub(super) fn random_seed() -> u64 {
     RandomState::new().build_hasher().finish() % RANDOM_SEED_MAX
 }
 
-/// Shows a simulated cluster until the user quits, and reports a panic of the run. `socket` is for `kafkarium ctl`,
-/// `http` for other programs, and `repro_command` is the command that repeats the run.
+/// Shows a simulated cluster until the user quits, and reports a panic of the run. `socket` is for
+/// `kafkarium ctl`, `http` for other programs, and `repro_command` is the command that repeats the
+/// run.
 pub(super) fn run_sim_console(
     mut sim: InteractiveSim,
     console: &ConsoleArgs,

@@ -49,7 +49,8 @@ pub(crate) struct DeadLetterResendArgs {
     topic: String,
     #[command(flatten)]
     cluster: ConnectionArgs,
-    /// Send only records that match a filter of the Records screen: header.kafka_dlt-exception-message ~ timeout
+    /// Send only records that match a filter of the Records screen:
+    /// header.kafka_dlt-exception-message ~ timeout
     #[arg(long = "where", value_name = "CONDITION")]
     condition: Option<String>,
     /// Send all records to this topic instead of their original topics

@@ -16,8 +16,9 @@ const VALUE_NAME: &str = "[TOPIC=]FILE[:MESSAGE]";
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
 pub(crate) struct SchemaFileArgs {
-    /// Decode and encode values without a registry: with a .proto, a descriptor set, an .avsc or a JSON schema (.json).
-    /// 'orders-*' matches a prefix; repeat the option for more topics [default topic: all]
+    /// Decode and encode values without a registry: with a .proto, a descriptor set, an .avsc or a
+    /// JSON schema (.json). 'orders-*' matches a prefix; repeat the option for more topics [default
+    /// topic: all]
     #[arg(long, value_name = VALUE_NAME, value_parser = parse_schema_file, help_heading = "Schema files")]
     schema_file: Vec<SchemaFileArg>,
     /// Decode and encode keys with such a file
@@ -31,7 +32,8 @@ pub(crate) struct SchemaFileArgs {
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
 pub(crate) struct SchemaPathArgs {
-    /// Search this folder first for the imports, types and references of a schema file; repeat the option for more
+    /// Search this folder first for the imports, types and references of a schema file; repeat the
+    /// option for more
     #[arg(
         long,
         visible_alias = "schema-path",
@@ -142,7 +144,8 @@ impl SchemaFileArgs {
     /// Reads the files for a command with one topic.
     ///
     /// # Errors
-    /// Also if an option names only other topics: its records would be written without their schema.
+    /// Also if an option names only other topics: its records would be written without their
+    /// schema.
     pub(crate) fn load_for_topic(&self, topic: &str) -> Result<Vec<TopicSchemaFile>, CliError> {
         let files = self.load()?;
         for (part, args) in

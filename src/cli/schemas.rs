@@ -1,6 +1,7 @@
 //! The option `--schema-registry` of the commands that read and write records.
 //!
-//! Not here: encoding and decoding (`kafkarium_schemas::cache`), and the registry of a hosted cluster (`http`).
+//! Not here: encoding and decoding (`kafkarium_schemas::cache`), and the registry of a hosted
+//! cluster (`http`).
 
 use super::connection::ConnectionArgs;
 use super::exit::CliError;
@@ -17,8 +18,8 @@ const DEFAULT_URL: &str = "http://localhost:8081";
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
 pub(crate) struct RegistryUrlArgs {
-    /// Decode and encode records with the schemas of this registry [default: schema.registry.url of the cluster's
-    /// configuration; without URL: http://localhost:8081]
+    /// Decode and encode records with the schemas of this registry [default: schema.registry.url of
+    /// the cluster's configuration; without URL: http://localhost:8081]
     #[arg(long, value_name = "URL", num_args = 0..=1, default_missing_value = DEFAULT_URL)]
     #[arg(
         env = "KAFKARIUM_SCHEMA_REGISTRY",
@@ -66,7 +67,8 @@ impl RegistryUrlArgs {
         SchemaCache::for_cluster(&self.config_with_registry(cluster)?).map_err(CliError::config)
     }
 
-    /// The schemas of a cluster's records: those of its registry, and `files`. `None`: it has neither.
+    /// The schemas of a cluster's records: those of its registry, and `files`. `None`: it has
+    /// neither.
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.

@@ -1,8 +1,9 @@
-//! How many bytes of records `produce` sends ahead of their acknowledgements: what the network carries in a second or
-//! two. The timeout of a record starts when it is read from the input, so with a slow network most records would time
-//! out if the whole input were read at once.
+//! How many bytes of records `produce` sends ahead of their acknowledgements: what the network
+//! carries in a second or two. The timeout of a record starts when it is read from the input, so
+//! with a slow network most records would time out if the whole input were read at once.
 //!
-//! Invariant: the window grows only while acknowledgements arrive quickly, by the acknowledged bytes.
+//! Invariant: the window grows only while acknowledgements arrive quickly, by the acknowledged
+//! bytes.
 
 use std::time::Duration;
 
@@ -56,7 +57,8 @@ impl ProduceInFlightLimit {
 mod tests {
     use super::*;
 
-    /// Fills the window again and again with records of 1 KiB over a line of so many bytes a second.
+    /// Fills the window again and again with records of 1 KiB over a line of so many bytes a
+    /// second.
     fn settled_size(bytes_per_s: usize) -> usize {
         let mut window = ProduceInFlightLimit::default();
         for _ in 0..20 {

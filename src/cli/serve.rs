@@ -1,6 +1,6 @@
-//! `kafkarium serve`: runs a cluster without the console, and prints events as JSON, one object per line. SIGTERM,
-//! SIGINT and, with an option, the end of standard input stop the cluster cleanly within a second, whether or not a
-//! program reads the events.
+//! `kafkarium serve`: runs a cluster without the console, and prints events as JSON, one object per
+//! line. SIGTERM, SIGINT and, with an option, the end of standard input stop the cluster cleanly
+//! within a second, whether or not a program reads the events.
 //!
 //! Not here: the format of events (`kafkarium_live::events`) and the console (`up`).
 
@@ -45,7 +45,8 @@ const CHUNK_BYTES: usize = 1 << 16;
 pub(crate) struct ServeArgs {
     #[command(flatten)]
     host: LiveClusterArgs,
-    /// Stop when standard input closes, so that the cluster ends with the process that has started it
+    /// Stop when standard input closes, so that the cluster ends with the process that has started
+    /// it
     #[arg(long, help_heading = "Control")]
     end_with_stdin: bool,
     #[command(flatten)]
@@ -70,8 +71,9 @@ pub(crate) struct LiveClusterWithServers {
 }
 
 impl LiveClusterWithServers {
-    /// Creates the users and topics, and runs the commands of `--init` unless `shutdown` is set meanwhile. The brokers have to be ready.
-    /// Returns the warnings about topics, which are events of the cluster too.
+    /// Creates the users and topics, and runs the commands of `--init` unless `shutdown` is set
+    /// meanwhile. The brokers have to be ready. Returns the warnings about topics, which are events
+    /// of the cluster too.
     ///
     /// # Errors
     /// Why a user cannot be created, or which command has failed.
@@ -409,7 +411,8 @@ impl EventPrinter<'_> {
         self.output.push(format!("{line}\n").as_bytes());
     }
 
-    /// Prints the new events. Without a reader they stay in the history, which drops the oldest ones.
+    /// Prints the new events. Without a reader they stay in the history, which drops the oldest
+    /// ones.
     fn print_new_events(&mut self) {
         if !self.output.has_capacity() {
             return;

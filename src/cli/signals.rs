@@ -1,7 +1,7 @@
 //! The signals that end the process.
 //!
-//! Invariants: the first signal asks for a clean end, the second ends the process at once. With `nohup` the
-//! process continues after its terminal has closed.
+//! Invariants: the first signal asks for a clean end, the second ends the process at once. With
+//! `nohup` the process continues after its terminal has closed.
 //!
 //! Not here: the clean end itself.
 
@@ -12,7 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Wrappers forward a signal that the terminal has already sent: a second one within this time is a duplicate.
+/// Wrappers forward a signal that the terminal has already sent: a second one within this time is a
+/// duplicate.
 const DUPLICATE_WINDOW: Duration = Duration::from_millis(300);
 
 /// How urgently the process is asked to end.
@@ -120,7 +121,8 @@ impl ShutdownSignal {
         self.lock_state().received
     }
 
-    /// Sets whether the user has asked to end by other means, such as the key `q`. Then the next signal counts as the second.
+    /// Sets whether the user has asked to end by other means, such as the key `q`. Then the next
+    /// signal counts as the second.
     pub(crate) fn set_ending(&self, is_ending: bool) {
         let mut state = self.lock_state();
         if state.received.is_none() {

@@ -1,5 +1,5 @@
-//! `kafkarium sim`: runs seeds of the simulator without a display, and prints for each failure the command that repeats
-//! it.
+//! `kafkarium sim`: runs seeds of the simulator without a display, and prints for each failure the
+//! command that repeats it.
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::progress::CliProgressPrinter;
@@ -45,7 +45,8 @@ pub(crate) struct SimArgs {
     /// Run each seed twice, and compare the hashes of both runs
     #[arg(long)]
     pub twice: bool,
-    /// Check the console's findings and values against the simulated cluster, and count them by kind
+    /// Check the console's findings and values against the simulated cluster, and count them by
+    /// kind
     #[arg(long, conflicts_with_all = ["mutants", "plan", "shrink", "emit_plan", "emit_demo"])]
     pub assess: bool,
     /// Number of seeds to run at the same time [default: the number of cores]
@@ -66,7 +67,8 @@ pub(crate) struct SimArgs {
     /// Write the fault plan of the first failing run, or of the only run, to this file
     #[arg(long, value_name = "FILE")]
     pub emit_plan: Option<PathBuf>,
-    /// Write the first failing run, or the only run, to this file as a lesson, for `play` and `play --check`
+    /// Write the first failing run, or the only run, to this file as a lesson, for `play` and
+    /// `play --check`
     #[arg(long = "emit-lesson", alias = "emit-demo", value_name = "FILE")]
     pub emit_demo: Option<PathBuf>,
     /// List the planted bugs (mutants); with --write, find a failing seed for each

@@ -8,7 +8,8 @@ use kafkarium_base::time::Instant;
 use std::cell::RefCell;
 
 thread_local! {
-    /// The running line, and its printer. A timeline can be copied, so it takes a function without state.
+    /// The running line, and its printer. A timeline can be copied, so it takes a function without
+    /// state.
     static RUNNING: RefCell<Option<(String, CliProgressPrinter)>> = const { RefCell::new(None) };
 }
 

@@ -1,6 +1,7 @@
 //! `kafkarium schemas …`: lists, shows and registers the schemas of a schema registry.
 //!
-//! Not here: the requests (`kafkarium_schemas::cache`), and the option that names the registry (`schemas`).
+//! Not here: the requests (`kafkarium_schemas::cache`), and the option that names the registry
+//! (`schemas`).
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
@@ -54,8 +55,8 @@ enum SchemasCommand {
         /// The schema's format [default: by the file's extension: .avsc, .json or .proto]
         #[arg(long = "type", value_enum, value_name = "TYPE")]
         kind: Option<SchemaTypeArg>,
-        /// A schema that it imports, by its name there; repeat the option for more [default: the files that it names are
-        /// registered too; default version: the latest]
+        /// A schema that it imports, by its name there; repeat the option for more [default: the
+        /// files that it names are registered too; default version: the latest]
         #[arg(long = "reference", value_name = "NAME=SUBJECT[:VERSION]", value_parser = parse_reference)]
         references: Vec<ReferenceArg>,
         #[command(flatten)]

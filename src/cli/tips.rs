@@ -5,7 +5,8 @@
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use kafkarium_command::CommandParseError;
 
-/// A command, the starts of words that other tools take there, and the command line for their purpose.
+/// A command, the starts of words that other tools take there, and the command line for their
+/// purpose.
 const TIPS: &[(&str, &[&str], &str)] = &[
     ("consume", &["--property", "--formatter", "%", "-K"], "consume TOPIC --with key,offset"),
     ("consume", &["--isolation-level"], "consume TOPIC --read-committed"),
@@ -55,7 +56,8 @@ pub(super) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error 
             nearest
         }
         _ => {
-            // clap advises `--` before an unknown option. That helps only a value, such as SQL that starts with a comment.
+            // clap advises `--` before an unknown option. That helps only a value, such as SQL that
+            // starts with a comment.
             if error.kind() == ErrorKind::UnknownArgument && !wrong.contains(char::is_whitespace) {
                 error.remove(ContextKind::Suggested);
             }
@@ -74,7 +76,8 @@ pub(super) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error 
     error
 }
 
-/// The error for a command that also exists in `ctl`, if each of the two forms refuses an option that the other has.
+/// The error for a command that also exists in `ctl`, if each of the two forms refuses an option
+/// that the other has.
 pub(super) fn conflict_of_forms(
     own: &clap::Error,
     of_ctl: &clap::Error,

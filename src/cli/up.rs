@@ -61,7 +61,8 @@ const SIM_CONFLICTS: [&str; 19] = [
 pub(crate) struct UpArgs {
     #[command(flatten)]
     host: LiveClusterArgs,
-    /// Simulate the cluster: virtual time, network and disks, without ports and files. For `ctl` use --socket
+    /// Simulate the cluster: virtual time, network and disks, without ports and files. For `ctl`
+    /// use --socket
     #[arg(long, help_heading = "Simulation", conflicts_with_all = SIM_CONFLICTS)]
     sim: bool,
     /// The seed of the simulation or of the incident [default: a new one each time]
@@ -78,8 +79,8 @@ pub(crate) struct UpArgs {
     schema_files: SchemaFileArgs,
 }
 
-/// Initializes the cluster, writes the ready file and starts the demo, beside the console when the brokers serve: they may take long to recover their
-/// logs, or have a slow clock.
+/// Initializes the cluster, writes the ready file and starts the demo, beside the console when the
+/// brokers serve: they may take long to recover their logs, or have a slow clock.
 fn announce_when_ready(
     hosted: &LiveClusterWithServers,
     ready: Option<&ReadyFile>,
@@ -90,7 +91,8 @@ fn announce_when_ready(
     while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         if cluster.wait_ready(Duration::ZERO).err().is_none_or(|error| error.has_serving_brokers())
         {
-            // The console shows why users cannot log in. Commands of `--init` have run before it opened.
+            // The console shows why users cannot log in. Commands of `--init` have run before it
+            // opened.
             let _ = hosted.initialize(&AtomicBool::new(false));
             // That it can be written was tried before.
             let _ = ready

@@ -1,7 +1,7 @@
 //! `kafkarium users …`: the users with a SCRAM password.
 //!
-//! Invariant: a password comes from standard input or a file, never from the command line, which other users of the
-//! machine can read.
+//! Invariant: a password comes from standard input or a file, never from the command line, which
+//! other users of the machine can read.
 //!
 //! Not here: the requests (`kafkarium_net::scram_users`).
 

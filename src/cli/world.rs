@@ -1,5 +1,5 @@
-//! The options of a simulated cluster besides the seed. `sim` and `replay` share them, so `replay` opens every run that
-//! `sim` reports.
+//! The options of a simulated cluster besides the seed. `sim` and `replay` share them, so `replay`
+//! opens every run that `sim` reports.
 //!
 //! Not here: the seed and the fault plan, which each command defines itself.
 
@@ -20,7 +20,8 @@ pub(crate) struct SimWorldArgs {
     /// Number of brokers, 3 to 9 [default: chosen by the seed]
     #[arg(long, value_name = "N", value_parser = parse_broker_count, help_heading = "Simulated cluster")]
     pub brokers: Option<i32>,
-    /// Number of further nodes that are only controllers [default: chosen by the seed; 0 with --brokers]
+    /// Number of further nodes that are only controllers [default: chosen by the seed; 0 with
+    /// --brokers]
     #[arg(long, value_name = "N", help_heading = "Simulated cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(0..=i64::from(DEDICATED_CONTROLLERS_MAX)))]
     pub dedicated_controllers: Option<u8>,
@@ -33,13 +34,15 @@ pub(crate) struct SimWorldArgs {
     /// Run clients that read as a share group with every seed, not only with some
     #[arg(long, help_heading = "Simulated cluster")]
     pub shares: bool,
-    /// Give each broker several log directories (JBOD) with every seed, not only with some, and move replicas between them
+    /// Give each broker several log directories (JBOD) with every seed, not only with some, and
+    /// move replicas between them
     #[arg(long, help_heading = "Simulated cluster")]
     pub jbod: bool,
     /// Encode and decode every client message; the hashes stay the same
     #[arg(long, help_heading = "Simulated cluster")]
     pub codec: bool,
-    /// Plant a historical bug in every broker; without --seed, `sim` runs seeds until a rule finds it
+    /// Plant a historical bug in every broker; without --seed, `sim` runs seeds until a rule finds
+    /// it
     #[arg(long, value_name = "NAME", value_parser = mutant_search::parse_mutant, help_heading = "Simulated cluster")]
     pub mutant: Option<Mutant>,
 }

@@ -1,8 +1,8 @@
-//! Dead letters: the original topic of a record that an application could not process, and which records were already
-//! sent back.
+//! Dead letters: the original topic of a record that an application could not process, and which
+//! records were already sent back.
 //!
-//! The application stores the original topic and the error in headers. Each framework has its own names, and Spring
-//! Kafka writes numbers as big-endian integers.
+//! The application stores the original topic and the error in headers. Each framework has its own
+//! names, and Spring Kafka writes numbers as big-endian integers.
 //!
 //! Not here: reading and sending the records.
 
@@ -16,8 +16,9 @@ struct DeadLetterHeaderNames {
     prefixes: &'static [&'static str],
 }
 
-/// In this order: Kafka Connect (and Debezium, which runs in it), Kafka Streams (KIP-1034), Spring Kafka's retry topics and its others, Quarkus
-/// (SmallRye), Spring Cloud Stream and many consumers' own. Retry topics come before the others: they name the first topic of all.
+/// In this order: Kafka Connect (and Debezium, which runs in it), Kafka Streams (KIP-1034), Spring
+/// Kafka's retry topics and its others, Quarkus (SmallRye), Spring Cloud Stream and many consumers'
+/// own. Retry topics come before the others: they name the first topic of all.
 const FRAMEWORK_HEADERS: [DeadLetterHeaderNames; 6] = [
     DeadLetterHeaderNames {
         topic: "__connect.errors.topic",
@@ -65,7 +66,8 @@ pub struct DeadLetterOrigin {
 }
 
 impl DeadLetterOrigin {
-    /// The origin in a record's headers. The first match counts, because it was there before a later failure.
+    /// The origin in a record's headers. The first match counts, because it was there before a
+    /// later failure.
     pub fn from_headers<'a>(
         headers: impl Iterator<Item = (&'a str, &'a [u8])> + Clone,
     ) -> Option<DeadLetterOrigin> {
@@ -94,7 +96,8 @@ impl DeadLetterOrigin {
 /// A partition, as digits or as an integer of four bytes.
 fn parse_partition(value: &[u8]) -> Option<i32> {
     let digits = std::str::from_utf8(value).ok().and_then(|text| text.parse().ok());
-    // No topic has so many partitions that the first byte is used, so four letters are not a number.
+    // No topic has so many partitions that the first byte is used, so four letters are not a
+    // number.
     let integer =
         || value.try_into().ok().filter(|bytes: &[u8; 4]| bytes[0] == 0).map(i32::from_be_bytes);
     digits.or_else(integer).filter(|partition| *partition >= 0)
@@ -105,7 +108,8 @@ pub fn is_error_header(name: &str) -> bool {
     FRAMEWORK_HEADERS.iter().flat_map(|names| names.prefixes).any(|prefix| name.starts_with(prefix))
 }
 
-/// The processed records of a partition, also if earlier ones are missing: an offset, and ranges after it.
+/// The processed records of a partition, also if earlier ones are missing: an offset, and ranges
+/// after it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ResentDeadLetterOffsets {
     /// All records before this offset are processed.
@@ -115,7 +119,8 @@ pub struct ResentDeadLetterOffsets {
 }
 
 impl ResentDeadLetterOffsets {
-    /// Everything before an offset, and the ranges in commit metadata; `None` if the text is other metadata.
+    /// Everything before an offset, and the ranges in commit metadata; `None` if the text is other
+    /// metadata.
     pub fn new(before: i64, metadata: &str) -> Option<ResentDeadLetterOffsets> {
         let Some(metadata) = metadata.strip_prefix(METADATA_PREFIX) else {
             return metadata.is_empty().then(|| ResentDeadLetterOffsets::all_before(before));

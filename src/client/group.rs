@@ -1,9 +1,10 @@
-//! A consumer that is a member of a group: it reads its assigned partitions, and commits the offsets of processed
-//! records.
+//! A consumer that is a member of a group: it reads its assigned partitions, and commits the
+//! offsets of processed records.
 //!
-//! Invariants: a record is returned only while its partition is assigned. A commit never exceeds the records that the
-//! caller has reported as processed ([`GroupConsumer::mark_processed`]), so a record can be read twice but is never skipped.
-//! A start position without a committed offset is committed too, so that the next member starts there as well.
+//! Invariants: a record is returned only while its partition is assigned. A commit never exceeds
+//! the records that the caller has reported as processed ([`GroupConsumer::mark_processed`]), so a
+//! record can be read twice but is never skipped. A start position without a committed offset is
+//! committed too, so that the next member starts there as well.
 //!
 //! Not here: the group protocol (`member`) and reading (`consumer`).
 
@@ -17,7 +18,8 @@ use crate::metadata::TopicPartition;
 use crate::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
 use std::collections::{BTreeMap, VecDeque};
 
-/// A consumer in a group: it fetches the partitions that are assigned to its member, and commits processed offsets.
+/// A consumer in a group: it fetches the partitions that are assigned to its member, and commits
+/// processed offsets.
 #[derive(Debug, Clone)]
 pub struct GroupConsumer {
     member: GroupMember,
@@ -25,7 +27,8 @@ pub struct GroupConsumer {
     reset: OffsetResetStrategy,
     /// Read, and not handed out yet.
     buffered: VecDeque<ConsumerRecord>,
-    /// The positions after the records that the caller has taken, to commit them when they are processed.
+    /// The positions after the records that the caller has taken, to commit them when they are
+    /// processed.
     returned_positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
     events: Vec<GroupMemberClientEvent>,
     errors: Vec<ConsumerError>,
@@ -33,7 +36,8 @@ pub struct GroupConsumer {
 }
 
 impl GroupConsumer {
-    /// A member of a group that reads with these options; `options.start` and `options.partitions` do not count.
+    /// A member of a group that reads with these options; `options.start` and `options.partitions`
+    /// do not count.
     pub fn new(member: GroupMemberClientOptions, options: ConsumerOptions) -> GroupConsumer {
         GroupConsumer {
             reset: options.reset,
@@ -47,13 +51,14 @@ impl GroupConsumer {
         }
     }
 
-    /// While paused, it requests no more records, but stays a member. Earlier requests still return records.
+    /// While paused, it requests no more records, but stays a member. Earlier requests still return
+    /// records.
     pub fn set_paused(&mut self, is_paused: bool) {
         self.is_paused = is_paused;
     }
 
-    /// Returns records up to a limit, in order within a partition. Call [`GroupConsumer::mark_processed`] for earlier
-    /// ones first.
+    /// Returns records up to a limit, in order within a partition. Call
+    /// [`GroupConsumer::mark_processed`] for earlier ones first.
     pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
         self.buffered.extend(self.consumer.take_records());
         let records: Vec<ConsumerRecord> =
@@ -110,7 +115,8 @@ impl GroupConsumer {
         self.consumer.positions()
     }
 
-    /// Whether the assigned partitions were read to their last known end, and all records were returned.
+    /// Whether the assigned partitions were read to their last known end, and all records were
+    /// returned.
     pub fn is_at_end(&self) -> bool {
         let known = self.consumer.positions().count();
         self.buffered.is_empty()
@@ -119,8 +125,8 @@ impl GroupConsumer {
             && self.consumer.is_at_end()
     }
 
-    /// Whether the leaders of all assigned partitions have reported, since a time in milliseconds, that no transaction
-    /// is open.
+    /// Whether the leaders of all assigned partitions have reported, since a time in milliseconds,
+    /// that no transaction is open.
     pub fn is_transaction_free_since(&self, at_ms: u64) -> bool {
         self.consumer.is_transaction_free_since(at_ms)
     }

@@ -1,7 +1,9 @@
-//! Clients as pure state machines: producer, consumer, group member and admin calls, without sockets and clocks. A driver passes responses and the
-//! time to a client, and sends the requests that it returns. The same clients run over TCP (`net/driver.rs`) and in the simulator.
+//! Clients as pure state machines: producer, consumer, group member and admin calls, without
+//! sockets and clocks. A driver passes responses and the time to a client, and sends the requests
+//! that it returns. The same clients run over TCP (`net/driver.rs`) and in the simulator.
 //!
-//! Not here: API versions. A client uses the newest version without topic ids; the driver converts to a version that both sides support.
+//! Not here: API versions. A client uses the newest version without topic ids; the driver converts
+//! to a version that both sides support.
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
@@ -35,8 +37,9 @@ pub enum DestinationBroker {
     Any,
     /// This one.
     Broker(BrokerId),
-    /// This broker on a separate connection, for requests that it may hold: responses on one connection keep their order. A JoinGroup
-    /// waits until all members have joined, and a forwarded request until the controller answers.
+    /// This broker on a separate connection, for requests that it may hold: responses on one
+    /// connection keep their order. A JoinGroup waits until all members have joined, and a
+    /// forwarded request until the controller answers.
     Coordinator(BrokerId),
 }
 
@@ -123,13 +126,16 @@ impl<P> InFlightRequests<P> {
 
 /// A client that is driven from outside.
 pub trait Client {
-    /// Advances the client. The driver calls it at the start, at the returned wake time, and after any input.
+    /// Advances the client. The driver calls it at the start, at the returned wake time, and after
+    /// any input.
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput;
     /// Handles the result of the request with this id.
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult);
-    /// The connection to a broker has closed, or could not be opened. Requests without a response have no other sign of that.
+    /// The connection to a broker has closed, or could not be opened. Requests without a response
+    /// have no other sign of that.
     fn on_disconnect(&mut self, _broker: BrokerId) {}
-    /// A connection to a broker has opened. `versions` has the oldest and the newest version of each API key that the broker supports.
+    /// A connection to a broker has opened. `versions` has the oldest and the newest version of
+    /// each API key that the broker supports.
     fn on_api_versions(
         &mut self,
         _broker: BrokerId,

@@ -1,8 +1,9 @@
-//! Logs a client in at a broker: Kafka's requests around a SASL exchange (`SaslHandshake`, `SaslAuthenticate`: KIP-43,
-//! KIP-152), as a state machine. The caller sends the frames on the connection, and no other request until the login
-//! has ended.
+//! Logs a client in at a broker: Kafka's requests around a SASL exchange (`SaslHandshake`,
+//! `SaslAuthenticate`: KIP-43, KIP-152), as a state machine. The caller sends the frames on the
+//! connection, and no other request until the login has ended.
 //!
-//! If a session can expire (KIP-368), the client logs in again on the same connection before it does.
+//! If a session can expire (KIP-368), the client logs in again on the same connection before it
+//! does.
 //!
 //! Not here: the mechanisms (`sasl`), and when a login is due.
 
@@ -84,7 +85,8 @@ impl fmt::Debug for SaslClientExchange {
 }
 
 impl SaslClientExchange {
-    /// Starts a login. `newest_version` is the broker's latest version of `SaslAuthenticate`; `nonce` is as for [`SaslClient::new`].
+    /// Starts a login. `newest_version` is the broker's latest version of `SaslAuthenticate`;
+    /// `nonce` is as for [`SaslClient::new`].
     ///
     /// # Errors
     /// If the mechanism needs another type of credentials.

@@ -1,6 +1,8 @@
-//! A client's metadata: brokers and partition leaders. It is refreshed when an error shows that it is outdated.
+//! A client's metadata: brokers and partition leaders. It is refreshed when an error shows that it
+//! is outdated.
 //!
-//! The hash of keys (murmur2) is here too. It is no dependency, because a key has to keep its partition for years.
+//! The hash of keys (murmur2) is here too. It is no dependency, because a key has to keep its
+//! partition for years.
 
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{MetadataRequest, TopicName};
@@ -51,7 +53,8 @@ pub struct ClientMetadataCache {
 }
 
 impl ClientMetadataCache {
-    /// An empty cache. With `pins_topic_ids`, it ignores a later topic that has the name of a deleted one.
+    /// An empty cache. With `pins_topic_ids`, it ignores a later topic that has the name of a
+    /// deleted one.
     pub(crate) fn new(pins_topic_ids: bool) -> ClientMetadataCache {
         ClientMetadataCache { pins_topic_ids, ..ClientMetadataCache::default() }
     }
@@ -91,7 +94,8 @@ impl ClientMetadataCache {
                     (partition.leader_id.0 >= 0).then_some(BrokerId(partition.leader_id.0));
                 let key = TopicPartition::new(&name, partition.partition_index);
                 let known = self.leaders.get(&key).map_or(-1, |(_, epoch)| *epoch);
-                // A broker that is cut off has old metadata: a leader epoch never decreases (KIP-320).
+                // A broker that is cut off has old metadata: a leader epoch never decreases
+                // (KIP-320).
                 if partition.leader_epoch < 0 || partition.leader_epoch >= known {
                     self.leaders.insert(key, (leader, partition.leader_epoch));
                 }
@@ -158,7 +162,8 @@ impl ClientMetadataCache {
     }
 }
 
-/// The partition of a key: Kafka's default (murmur2 of the key, without its sign, by the number of partitions).
+/// The partition of a key: Kafka's default (murmur2 of the key, without its sign, by the number of
+/// partitions).
 pub fn partition_for_key(key: &[u8], partitions: i32) -> i32 {
     let hash = murmur2(key) & 0x7FFF_FFFF;
     i32::try_from(hash % u32::try_from(partitions.max(1)).expect("a positive count"))

@@ -1,4 +1,5 @@
-//! The client's side of SASL, as a state machine: messages of the server go in, messages for the server come out.
+//! The client's side of SASL, as a state machine: messages of the server go in, messages for the
+//! server come out.
 //!
 //! | mechanism | source |
 //! |---|---|
@@ -6,10 +7,11 @@
 //! | SCRAM-SHA-256, SCRAM-SHA-512 | RFC 5802, RFC 7677; like Kafka's clients without SASLprep |
 //! | OAUTHBEARER | RFC 7628, with Kafka's extensions (KIP-342) |
 //!
-//! Invariants: the client refuses a server that does not prove that it knows the password. No output contains a secret.
+//! Invariants: the client refuses a server that does not prove that it knows the password. No
+//! output contains a secret.
 //!
-//! Not here: Kafka's requests (`login`), the source of passwords and tokens, and randomness: the caller provides the
-//! nonce.
+//! Not here: Kafka's requests (`login`), the source of passwords and tokens, and randomness: the
+//! caller provides the nonce.
 
 use super::secret::Secret;
 use base64::Engine as _;
@@ -20,7 +22,8 @@ use ring::hmac;
 use std::fmt;
 use std::num::NonZeroU32;
 
-/// The iteration limit: Kafka's brokers store at most 16,384, and a server must not keep a client busy for minutes.
+/// The iteration limit: Kafka's brokers store at most 16,384, and a server must not keep a client
+/// busy for minutes.
 const ITERATIONS_MAX: u32 = 1_000_000;
 
 /// What a client authenticates with.
@@ -110,7 +113,8 @@ impl fmt::Debug for SaslClient {
 }
 
 impl SaslClient {
-    /// Starts an exchange. `nonce` has to be unpredictable, printable, without commas, and new each time.
+    /// Starts an exchange. `nonce` has to be unpredictable, printable, without commas, and new each
+    /// time.
     ///
     /// # Errors
     /// If the mechanism needs another type of credentials.
@@ -159,7 +163,8 @@ impl SaslClient {
         &self.first_message
     }
 
-    /// Handles a message from the server. Returns the next message; `None` if the authentication has succeeded.
+    /// Handles a message from the server. Returns the next message; `None` if the authentication
+    /// has succeeded.
     ///
     /// # Errors
     /// Why the authentication failed.
@@ -172,7 +177,8 @@ impl SaslClient {
                 Ok(None)
             }
             SaslClientState::TokenSent => {
-                // RFC 7628, 3.2.3: the client answers the reason with one byte, and then gets the refusal.
+                // RFC 7628, 3.2.3: the client answers the reason with one byte, and then gets the
+                // refusal.
                 self.state =
                     SaslClientState::TokenRejected(String::from_utf8_lossy(challenge).into_owned());
                 Ok(Some(vec![1]))

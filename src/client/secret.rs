@@ -1,5 +1,5 @@
-//! A secret text: a password, a token, a passphrase. `Debug` hides it, and it has no `Display`. Code that needs the
-//! text calls a method for it.
+//! A secret text: a password, a token, a passphrase. `Debug` hides it, and it has no `Display`.
+//! Code that needs the text calls a method for it.
 
 use std::fmt;
 

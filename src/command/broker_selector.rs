@@ -1,7 +1,7 @@
 //! BROKER: the brokers that a command applies to.
 //!
-//! Invariants: `FromStr` and `Display` are inverse. The words of a line are joined before parsing, so
-//! `kill leader of orders-0` needs no quotes.
+//! Invariants: `FromStr` and `Display` are inverse. The words of a line are joined before parsing,
+//! so `kill leader of orders-0` needs no quotes.
 //!
 //! Not here: the broker at this moment, which the host finds when the command runs.
 
@@ -35,7 +35,8 @@ pub enum BrokerSelector {
     Controller,
     /// `controllers`: every voter of the metadata quorum.
     Controllers,
-    /// `coordinator of NAME`: the coordinator of a group or a transactional id when the command runs.
+    /// `coordinator of NAME`: the coordinator of a group or a transactional id when the command
+    /// runs.
     CoordinatorOf(String),
     /// `rack a`, `outside rack a`.
     Rack(RackBrokersArg),
@@ -57,7 +58,8 @@ pub enum CoordinatorLookup {
     Known(BrokerId),
 }
 
-/// The broker that `coordinator of NAME` means. A name is that of a group, unless only a transaction coordinator knows it.
+/// The broker that `coordinator of NAME` means. A name is that of a group, unless only a
+/// transaction coordinator knows it.
 ///
 /// # Errors
 /// If there is no such coordinator, or only a missing leader could say which kind of name it is.
@@ -84,7 +86,8 @@ pub enum ReplicaSelector {
     Followers,
     /// A place in the list of replicas, from 1. A failover does not change its broker.
     Position(NonZeroUsize),
-    /// The leader that the metadata names, also if it does not answer: see [`BrokerSelector::for_resume`].
+    /// The leader that the metadata names, also if it does not answer: see
+    /// [`BrokerSelector::for_resume`].
     MetadataLeader,
 }
 
@@ -144,7 +147,8 @@ impl BrokerSelector {
         }
     }
 
-    /// What it means after `resume`. A suspended leader does not answer, so other commands wait for its successor.
+    /// What it means after `resume`. A suspended leader does not answer, so other commands wait for
+    /// its successor.
     #[must_use]
     pub fn for_resume(&self) -> BrokerSelector {
         match self {
@@ -155,7 +159,8 @@ impl BrokerSelector {
         }
     }
 
-    /// The broker, if the selector is exactly one id. That holds for `--broker` after [`resolve_selector`].
+    /// The broker, if the selector is exactly one id. That holds for `--broker` after
+    /// [`resolve_selector`].
     pub fn single_id(&self) -> Option<BrokerId> {
         self.ids().filter(|ids| ids.len() == 1).map(|ids| ids[0])
     }
@@ -292,7 +297,8 @@ fn link_selector_mut(command: &mut LinkFaultCommand) -> &mut LinkSelector {
     }
 }
 
-/// Replaces the command's selector with broker ids, so that a later undo applies to the same brokers.
+/// Replaces the command's selector with broker ids, so that a later undo applies to the same
+/// brokers.
 ///
 /// # Errors
 /// The error of `resolve`.
@@ -318,7 +324,8 @@ pub fn resolve_selector(
             .ok_or_else(|| format!("--broker takes one broker, not `{selector}`"))?
             .into();
     }
-    // These commands take ids that the host does not know: Kafka decides whether it has such a broker.
+    // These commands take ids that the host does not know: Kafka decides whether it has such a
+    // broker.
     let mut resolve_role = |selector: &BrokerSelector| match selector {
         BrokerSelector::Ids(ids) => Ok(ids.clone()),
         role => resolve(role),

@@ -1,5 +1,5 @@
-//! Faults that are aimed at clients: errors in responses, closed connections, rebalances and evictions. The counts of
-//! clients' requests are here too.
+//! Faults that are aimed at clients: errors in responses, closed connections, rebalances and
+//! evictions. The counts of clients' requests are here too.
 //!
 //! Not here: the state that an error leaves (`engine/injection`).
 

@@ -1,6 +1,7 @@
 //! The letters and the hidden names of options, which are the same in every command.
 //!
-//! Invariant: an alias never replaces an option that a command has under that name, such as `serve --config FILE`.
+//! Invariant: an alias never replaces an option that a command has under that name, such as
+//! `serve --config FILE`.
 //!
 //! Not here: forms of other tools that need more than an alias (`cli`).
 

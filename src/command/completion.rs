@@ -1,7 +1,7 @@
 //! Completes an unfinished line: commands, options, and names in the cluster.
 //!
-//! Invariants: each completion starts with the typed text, ignoring ASCII case; ranking and fuzzy search belong to the
-//! console. For an empty or invalid line the result can be empty, never wrong.
+//! Invariants: each completion starts with the typed text, ignoring ASCII case; ranking and fuzzy
+//! search belong to the console. For an empty or invalid line the result can be empty, never wrong.
 //!
 //! Not here: the names in the cluster, which the host provides ([`CommandCompletionSource`]).
 
@@ -19,7 +19,8 @@ use kafkarium_protocol::error::ErrorCode;
 pub struct LineCompletion {
     /// Byte offset in the line from which a value replaces the text.
     pub from: usize,
-    /// Name of the argument that stands there: `BROKER`. Empty while a command's own words are typed.
+    /// Name of the argument that stands there: `BROKER`. Empty while a command's own words are
+    /// typed.
     pub argument: String,
     /// The values, best first.
     pub values: Vec<CompletionCandidate>,
@@ -80,7 +81,8 @@ pub fn complete(line: &str, names: &dyn CommandCompletionSource) -> LineCompleti
     LineCompletion { from, argument, values, allows_other }
 }
 
-/// The name of the argument that `typed` begins, and everything that can stand there after the words `before`.
+/// The name of the argument that `typed` begins, and everything that can stand there after the
+/// words `before`.
 fn line_candidates(
     before: &[&str],
     typed: &str,

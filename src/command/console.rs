@@ -1,13 +1,15 @@
 //! Commands that only a console executes: they change what it shows, and not the cluster.
 //!
-//! Not here: the names of themes, lessons and pictures, which only the console knows (`tui/commands.rs`).
+//! Not here: the names of themes, lessons and pictures, which only the console knows
+//! (`tui/commands.rs`).
 
 use super::subcommands::OnOff;
 use super::{Command, PartitionArg};
 use clap::{Subcommand, ValueEnum};
 use std::path::PathBuf;
 
-/// A command that only a console carries out. The comments of the verbs are their summaries in every help text.
+/// A command that only a console carries out. The comments of the verbs are their summaries in
+/// every help text.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum ConsoleCommand {
     /// Change the console's colours
@@ -164,7 +166,8 @@ impl Command {
             .is_some()
     }
 
-    /// Whether `ctl` has this console command too. It writes the file of `keep` where it is called, and prints what `xray` shows.
+    /// Whether `ctl` has this console command too. It writes the file of `keep` where it is called,
+    /// and prints what `xray` shows.
     pub fn is_shared_with_ctl(verb: &str) -> bool {
         matches!(verb, "keep" | "xray")
     }
@@ -174,7 +177,8 @@ impl Command {
         matches!(self, Command::Console(command) if !matches!(command, ConsoleCommand::Xray { .. }))
     }
 
-    /// The error for a command of the console that is sent to a cluster, with what does the same elsewhere.
+    /// The error for a command of the console that is sent to a cluster, with what does the same
+    /// elsewhere.
     pub fn console_only_error(&self) -> String {
         let elsewhere = match self {
             Command::Console(ConsoleCommand::Sql { .. }) => ", and in a shell use `kafkarium sql`",

@@ -1,5 +1,5 @@
-//! `consume`: reads records once, or starts a group member in the background; `consume stop` and similar commands
-//! control it.
+//! `consume`: reads records once, or starts a group member in the background; `consume stop` and
+//! similar commands control it.
 //!
 //! Invariant: each background member has a unique name for these commands.
 //!
@@ -12,7 +12,8 @@ use super::values::RecordRate;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand, ValueEnum};
 use serde_json::json;
 
-/// `consume TOPIC …`, or what is done to a member that stays. A topic called `stop` (or as another of the verbs) is read by other means.
+/// `consume TOPIC …`, or what is done to a member that stays. A topic called `stop` (or as another
+/// of the verbs) is read by other means.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConsumeCommand {
     /// Read records.

@@ -1,11 +1,13 @@
-//! Decimal numbers with all their digits. 64-bit ids and amounts of money have more digits than a float can store.
+//! Decimal numbers with all their digits. 64-bit ids and amounts of money have more digits than a
+//! float can store.
 //!
 //! Invariant: the time for a comparison depends on the number of digits, not on the exponents.
 
 use std::cmp::Ordering;
 use std::fmt;
 
-/// A number in JSON's notation. Two are equal if they are written alike; [`compare`](Decimal::compare) says which is larger.
+/// A number in JSON's notation. Two are equal if they are written alike;
+/// [`compare`](Decimal::compare) says which is larger.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Decimal(Box<str>);
 
@@ -83,7 +85,8 @@ impl Decimal {
         if one.is_negative { sizes.reverse() } else { sizes }
     }
 
-    /// Whether it is a whole multiple of another one. `None`: they have too many digits to say it for sure.
+    /// Whether it is a whole multiple of another one. `None`: they have too many digits to say it
+    /// for sure.
     pub fn is_multiple_of(&self, step: &Decimal) -> Option<bool> {
         let value = self.split_digits();
         let step = step.split_digits();

@@ -1,6 +1,7 @@
 //! Formats commands as lines of the language.
 //!
-//! Invariant: the line parses to the same command. Defaults are left out, and words are quoted where a shell needs it.
+//! Invariant: the line parses to the same command. Defaults are left out, and words are quoted
+//! where a shell needs it.
 //!
 //! Not here: the format of values (`values.rs`, `broker_selector.rs`, `predicate/`).
 
@@ -29,8 +30,8 @@ pub(super) struct CommandLine {
     flags: Vec<String>,
 }
 
-/// Quotes a word if our parser or a shell needs it. The operators of predicates stay unquoted for readability: a
-/// shell is given `'alive >= 2'`.
+/// Quotes a word if our parser or a shell needs it. The operators of predicates stay unquoted for
+/// readability: a shell is given `'alive >= 2'`.
 pub fn quote_word(text: &str) -> String {
     let sign = matches!(text, "=" | "!=" | "<" | "<=" | ">" | ">=");
     let bare = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:,=+@%{}".contains(&byte);

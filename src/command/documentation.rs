@@ -36,7 +36,8 @@ pub(super) struct ExtendedCommandHelp {
     pub name: &'static str,
     /// Its effect on a cluster, in a few sentences.
     pub effect: &'static str,
-    /// Lines that parse, the most useful first. They work in a shell too: `<` and `>` are in quotes.
+    /// Lines that parse, the most useful first. They work in a shell too: `<` and `>` are in
+    /// quotes.
     pub examples: &'static [&'static str],
     /// Related commands.
     pub see_also: &'static [&'static str],

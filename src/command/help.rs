@@ -1,9 +1,12 @@
-//! Builds the help of the command language from `help_texts` and the grammar, which has the summaries and the arguments.
-//! `?`, `--help`, the manual pages and the console's `:` prompt print these texts.
+//! Builds the help of the command language from `help_texts` and the grammar, which has the
+//! summaries and the arguments. `?`, `--help`, the manual pages and the console's `:` prompt print
+//! these texts.
 //!
-//! Invariants: each command of the grammar has one text, and each text belongs to a command (tested); each example parses to its command.
+//! Invariants: each command of the grammar has one text, and each text belongs to a command
+//! (tested); each example parses to its command.
 //!
-//! Not here: the effect of a command on the cluster in its present state (the host's `consequence`).
+//! Not here: the effect of a command on the cluster in its present state (the host's
+//! `consequence`).
 
 use super::help_texts::COMMAND_HELP;
 use super::manual::conditions_help;
@@ -12,7 +15,8 @@ use crate::documentation::{ArgumentDoc, CommandDoc, ExtendedCommandHelp};
 use clap::{FromArgMatches, Subcommand};
 use std::sync::LazyLock;
 
-/// The help of all commands, including those for ACLs, users, quotas and clients, in the order of the manual.
+/// The help of all commands, including those for ACLs, users, quotas and clients, in the order of
+/// the manual.
 fn help_entries() -> impl Iterator<Item = &'static ExtendedCommandHelp> {
     let at = COMMAND_HELP
         .iter()
@@ -39,8 +43,8 @@ pub fn build_grammar() -> clap::Command {
     add_help_texts(add_common_flags(Command::augment_subcommands(command)))
 }
 
-/// Adds the effect and the examples to the help of every subcommand of a clap tree that contains the command
-/// language.
+/// Adds the effect and the examples to the help of every subcommand of a clap tree that contains
+/// the command language.
 pub fn add_help_texts(command: clap::Command) -> clap::Command {
     add_subcommand_help_texts(command, "")
 }
@@ -79,8 +83,8 @@ pub(super) fn command_names(tree: &clap::Command) -> Vec<String> {
     names
 }
 
-/// Visits every command that can run by itself: the leaves, and commands with both arguments and subcommands
-/// (`produce`).
+/// Visits every command that can run by itself: the leaves, and commands with both arguments and
+/// subcommands (`produce`).
 pub(super) fn visit_commands(
     command: &clap::Command,
     path: &str,

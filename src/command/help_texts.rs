@@ -1,4 +1,5 @@
-//! The effect, the examples and the related commands of each command. `access` and `client_faults` have those of their own commands.
+//! The effect, the examples and the related commands of each command. `access` and `client_faults`
+//! have those of their own commands.
 
 use crate::documentation::{ExtendedCommandHelp, define_help};
 

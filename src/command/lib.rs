@@ -1,12 +1,16 @@
-//! The command language: every command that a user, a lesson, a program or a test can send to a cluster.
+//! The command language: every command that a user, a lesson, a program or a test can send to a
+//! cluster.
 //!
 //! There is one type, [`Command`], one parser (for lines and for words) and one source of
-//! documentation ([`command_docs`]): `?`, `--help`, the manual pages and the console's `:` prompt print the same texts.
+//! documentation ([`command_docs`]): `?`, `--help`, the manual pages and the console's `:` prompt
+//! print the same texts.
 //!
-//! Invariants: a [`Command`] written with `Display` parses to the same command; each command has a summary, an effect and an example that parses
-//! (tested); the error for an unknown command names the most similar one.
+//! Invariants: a [`Command`] written with `Display` parses to the same command; each command has a
+//! summary, an effect and an example that parses (tested); the error for an unknown command names
+//! the most similar one.
 //!
-//! Not here: the effect of a command on a cluster (`cluster`), and the arguments of the program itself (`cli`).
+//! Not here: the effect of a command on a cluster (`cluster`), and the arguments of the program
+//! itself (`cli`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
@@ -139,7 +143,8 @@ pub enum Command {
         #[command(flatten)]
         who: BrokerSelector,
     },
-    /// Restart brokers one after the other, and wait until each is back in its ISRs; start those that are down
+    /// Restart brokers one after the other, and wait until each is back in its ISRs; start those
+    /// that are down
     Restart {
         /// Which brokers.
         #[command(flatten)]
@@ -163,7 +168,8 @@ pub enum Command {
         /// Step back
         #[arg(long, conflicts_with = "message")]
         back: bool,
-        /// Continue until a message arrives that matches WORDS, as the filter of the Wire screen does
+        /// Continue until a message arrives that matches WORDS, as the filter of the Wire screen
+        /// does
         #[arg(long, value_name = "WORDS", num_args = 0..=1, default_missing_value = "")]
         message: Option<String>,
     },
@@ -237,7 +243,8 @@ pub enum Command {
     },
     /// Inject random faults for a while, one at a time
     Chaos {
-        /// The seed of the random faults: the same seed injects the same faults. The default is a new seed, which is printed
+        /// The seed of the random faults: the same seed injects the same faults. The default is a
+        /// new seed, which is printed
         #[arg(long, value_name = "N")]
         seed: Option<u64>,
         /// How long to inject faults
@@ -248,7 +255,8 @@ pub enum Command {
     Heal,
     /// Undo the last fault or change
     Undo {
-        /// End only this fault, given as its command; `fault` means the last one, and leaves loads and readers running
+        /// End only this fault, given as its command; `fault` means the last one, and leaves loads
+        /// and readers running
         #[arg(value_name = "FAULT", trailing_var_arg = true)]
         fault: Vec<String>,
     },
@@ -371,7 +379,8 @@ impl Command {
         self.reassign_options().is_some_and(|options| options.plan)
     }
 
-    /// Whether the command has to wait for the cluster to do something, and so fails while time is paused.
+    /// Whether the command has to wait for the cluster to do something, and so fails while time is
+    /// paused.
     pub fn needs_running_clock(&self) -> bool {
         match self {
             planned if planned.is_dry_run() => false,
@@ -431,7 +440,8 @@ impl Command {
         }
     }
 
-    /// Whether the command is for the viewer of a simulated cluster, and not for the cluster: it controls time, or names a moment.
+    /// Whether the command is for the viewer of a simulated cluster, and not for the cluster: it
+    /// controls time, or names a moment.
     pub fn is_for_sim_viewer(&self) -> bool {
         use Command::{Branch, Break, Pause, Rewind, Run, Speed, Step, Url};
         matches!(
@@ -459,7 +469,8 @@ impl Command {
         }
     }
 
-    /// Whether the command destroys something that no other command restores. The console asks for confirmation.
+    /// Whether the command destroys something that no other command restores. The console asks for
+    /// confirmation.
     pub fn is_destructive(&self) -> bool {
         match self {
             Command::Powerloss { .. } | Command::Wipe { .. } => true,
@@ -483,7 +494,8 @@ impl Command {
         }
     }
 
-    /// The resource whose settings the command changes, the new values, and the names of the overrides that it removes.
+    /// The resource whose settings the command changes, the new values, and the names of the
+    /// overrides that it removes.
     pub fn config_changes(&self) -> Option<(ConfigResourceArg, &[values::KeyValueArg], &[String])> {
         match self {
             Command::Config(ConfigCommand::Alter { entity, set, delete }) => {
@@ -496,8 +508,8 @@ impl Command {
         }
     }
 
-    /// Whether the command changes a retention setting, so that records may be deleted. Whether they are depends
-    /// on the present values: see [`retention::Retention`].
+    /// Whether the command changes a retention setting, so that records may be deleted. Whether
+    /// they are depends on the present values: see [`retention::Retention`].
     pub fn may_expire_records(&self) -> bool {
         let shortens = |setting: &values::KeyValueArg| {
             is_retention_key(&setting.key) && setting.value.trim() != "-1"
@@ -511,13 +523,14 @@ impl Command {
         }
     }
 
-    /// Whether the command destroys something, at once or by a retention. The command line names its cluster.
+    /// Whether the command destroys something, at once or by a retention. The command line names
+    /// its cluster.
     pub fn deletes_data(&self) -> bool {
         self.is_destructive() || self.may_expire_records()
     }
 
-    /// Whether no command can revert this one: it destroys data, may expire records, adds partitions or discards
-    /// history. The console asks for confirmation; piped lines do not.
+    /// Whether no command can revert this one: it destroys data, may expire records, adds
+    /// partitions or discards history. The console asks for confirmation; piped lines do not.
     pub fn is_irreversible(&self) -> bool {
         let grows = matches!(self, Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }));
         grows || self.deletes_data() || matches!(self, Command::Branch)
@@ -559,8 +572,8 @@ impl Command {
         }
     }
 
-    /// The opposite of this command, if it follows from the command alone. Only the host knows earlier settings,
-    /// replica lists and faults.
+    /// The opposite of this command, if it follows from the command alone. Only the host knows
+    /// earlier settings, replica lists and faults.
     pub fn undo_command(&self) -> Option<Command> {
         match self {
             Command::Stop { who: brokers }
@@ -568,7 +581,8 @@ impl Command {
             | Command::Powerloss { who: brokers, .. } => {
                 match brokers {
                     BrokerSelector::Ids(_) => Some(Command::Start { who: brokers.clone() }),
-                    // The leader or controller has changed since: only the host knows which broker to start.
+                    // The leader or controller has changed since: only the host knows which broker
+                    // to start.
                     BrokerSelector::LeaderOf(_)
                     | BrokerSelector::ReplicasOf(..)
                     | BrokerSelector::Nodes

@@ -1,8 +1,11 @@
-//! The limits of the sizes, counts, rates and durations in commands. Parsers, hosts and the manual read them here.
+//! The limits of the sizes, counts, rates and durations in commands. Parsers, hosts and the manual
+//! read them here.
 //!
-//! Invariant: each argument of the grammar that takes a quantity is in [`LIMITS`], and refuses more (tested on the grammar).
+//! Invariant: each argument of the grammar that takes a quantity is in [`LIMITS`], and refuses more
+//! (tested on the grammar).
 //!
-//! Not here: ids, offsets and seeds, whose value costs nothing, and settings, which the brokers check.
+//! Not here: ids, offsets and seeds, whose value costs nothing, and settings, which the brokers
+//! check.
 
 use crate::values::{ByteSize, format_duration_arg, parse_duration};
 use crate::{Command, ProduceRecordsCommandArgs, RunCommandDuration};

@@ -1,6 +1,8 @@
-//! What help texts and the manual say beyond single commands: the groups of commands, and every condition.
+//! What help texts and the manual say beyond single commands: the groups of commands, and every
+//! condition.
 //!
-//! Invariants: each command belongs to one group; each condition parses, and each subject of a condition has a row (tested).
+//! Invariants: each command belongs to one group; each condition parses, and each subject of a
+//! condition has a row (tested).
 
 use std::fmt::Write as _;
 

@@ -1,5 +1,5 @@
-//! Values of several words without quotes, as clap arguments: BROKER, LINK, CONDITION, MESSAGE, ENTITY and RESOURCE;
-//! and the two forms of `produce`.
+//! Values of several words without quotes, as clap arguments: BROKER, LINK, CONDITION, MESSAGE,
+//! ENTITY and RESOURCE; and the two forms of `produce`.
 //!
 //! Invariant: the words are joined with single spaces and parsed by the `FromStr` of the type.
 //!

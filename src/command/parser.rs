@@ -1,7 +1,8 @@
 //! Parses a line or a list of words into a [`Command`].
 //!
-//! Invariants: a line is split as in a POSIX shell (quotes, backslashes, comments after `#`). The error for an unknown
-//! command suggests the most similar one, or else lists all. An error is one sentence, with the usage if it helps.
+//! Invariants: a line is split as in a POSIX shell (quotes, backslashes, comments after `#`). The
+//! error for an unknown command suggests the most similar one, or else lists all. An error is one
+//! sentence, with the usage if it helps.
 //!
 //! Not here: the commands.
 
@@ -71,7 +72,8 @@ pub fn parse_words(words: &[String]) -> Result<Command, CommandParseError> {
     Ok(command)
 }
 
-/// A line as it may be kept and shown, in a history, a recording or a saved lesson: without a broker's secrets.
+/// A line as it may be kept and shown, in a history, a recording or a saved lesson: without a
+/// broker's secrets.
 pub fn redact_line(line: &str) -> String {
     let Ok(command) = parse_line(line) else {
         // A line with a mistyped command may still contain a password.
@@ -166,8 +168,9 @@ fn unknown_command_hint(verb: &str, nearest: &str) -> String {
     format!("`{noun}` has {}", verbs.collect::<Vec<_>>().join(", "))
 }
 
-/// The command that is probably meant: a synonym, or the one with the most similar spelling. The last word alone
-/// counts too, so `cut` finds `link cut`. After a known noun only its subcommands count. Empty if none is similar.
+/// The command that is probably meant: a synonym, or the one with the most similar spelling. The
+/// last word alone counts too, so `cut` finds `link cut`. After a known noun only its subcommands
+/// count. Empty if none is similar.
 fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> String {
     let typed_last = typed.rsplit(' ').next().unwrap_or(typed);
     let with_next = next.map(|next| format!("{typed} {next}"));

@@ -1,7 +1,7 @@
 //! The racks of a cluster's brokers (`broker.rack`): `--racks` assigns them in turn.
 //!
-//! Not here: their use. Replicas are spread over racks (`engine/controller/placement.rs`), and consumers read from the
-//! replica in theirs (`engine/api/fetch.rs`).
+//! Not here: their use. Replicas are spread over racks (`engine/controller/placement.rs`), and
+//! consumers read from the replica in theirs (`engine/api/fetch.rs`).
 
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::Value;

@@ -1,4 +1,5 @@
-//! Records in the command language: those to write, their acknowledgement, and those that were read.
+//! Records in the command language: those to write, their acknowledgement, and those that were
+//! read.
 
 use serde::{Deserialize, Serialize};
 
@@ -32,7 +33,8 @@ pub struct ProduceFormInput {
     /// A partition, or by key and else in turn.
     pub partition: Option<i32>,
     pub record: RawRecordFields,
-    /// Whether the key is typed text, which a schema file encodes, and not the bytes of a record that is sent again.
+    /// Whether the key is typed text, which a schema file encodes, and not the bytes of a record
+    /// that is sent again.
     pub is_key_typed: bool,
     /// The same for the value.
     pub is_value_typed: bool,
@@ -56,7 +58,8 @@ pub struct DisplayRecord {
     pub headers: Vec<(String, String)>,
     /// The leader epoch of its batch; −1 if the response has none.
     pub leader_epoch: i32,
-    /// Its bytes, if the text above is not the same: it has invalid UTF-8, a null header, or a schema.
+    /// Its bytes, if the text above is not the same: it has invalid UTF-8, a null header, or a
+    /// schema.
     pub original: Option<Box<RawRecordFields>>,
     pub transaction: RecordTransaction,
 }
@@ -100,7 +103,8 @@ impl DisplayRecord {
 /// A null header value, with `produce --escapes`.
 pub const NULL_ESCAPE: &str = r"\N";
 
-/// Bytes as `produce --escapes` reads them. `%` and `=` are escaped too: they have a meaning in its options.
+/// Bytes as `produce --escapes` reads them. `%` and `=` are escaped too: they have a meaning in its
+/// options.
 pub(crate) fn encode_byte_escapes(bytes: &[u8]) -> String {
     let escape = |byte: &u8| match byte {
         b' '..=b'~' if !br"\%=".contains(byte) => char::from(*byte).to_string(),

@@ -1,7 +1,7 @@
 //! The reply to a command.
 //!
-//! Invariants: a reply has a text and JSON with the same content. `exit_code` is the exit code of `kafkarium ctl`: 0,
-//! or one of [`Reply`]'s constants.
+//! Invariants: a reply has a text and JSON with the same content. `exit_code` is the exit code of
+//! `kafkarium ctl`: 0, or one of [`Reply`]'s constants.
 //!
 //! Not here: the execution of commands.
 

@@ -1,6 +1,8 @@
-//! Several settings in one argument, as `kafka-configs --add-config` takes them: `retention.ms=1,cleanup.policy=[compact,delete]`.
+//! Several settings in one argument, as `kafka-configs --add-config` takes them:
+//! `retention.ms=1,cleanup.policy=[compact,delete]`.
 //!
-//! Invariant: unlike in Kafka's tool, a value with commas needs brackets only if the name of a setting and `=` follow a comma.
+//! Invariant: unlike in Kafka's tool, a value with commas needs brackets only if the name of a
+//! setting and `=` follow a comma.
 
 use crate::values::KeyValueArg;
 use crate::{Command, ConfigCommand, TopicCommand};

@@ -1,7 +1,8 @@
-//! The commands with two words (`topic create`, `link cut`), and the arguments of `produce` and `consume`.
+//! The commands with two words (`topic create`, `link cut`), and the arguments of `produce` and
+//! `consume`.
 //!
-//! Invariants: the comment of a command is its summary, and that of an argument its help, in every help text. A command
-//! has the same arguments in every interface.
+//! Invariants: the comment of a command is its summary, and that of an argument its help, in every
+//! help text. A command has the same arguments in every interface.
 //!
 //! Not here: values of several words (`multiword_args.rs`), descriptions and examples (`help.rs`).
 
@@ -271,7 +272,8 @@ pub enum GroupCommand {
         /// Reset only this partition of the topic
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
         partition: Option<i32>,
-        /// earliest, latest, an offset, +1 (skip one record), -10 (the last ten records of each partition), 5m (five minutes ago) or a timestamp
+        /// earliest, latest, an offset, +1 (skip one record), -10 (the last ten records of each
+        /// partition), 5m (five minutes ago) or a timestamp
         #[arg(long, value_name = "WHERE", allow_hyphen_values = true)]
         to: ResetPosition,
         /// Reset the group; without this option its offsets stay
@@ -297,7 +299,8 @@ impl GroupCommand {
         }
     }
 
-    /// The partition that a reset names, if it is not for a whole topic. A topic whose name looks like that of a partition comes first.
+    /// The partition that a reset names, if it is not for a whole topic. A topic whose name looks
+    /// like that of a partition comes first.
     pub fn partition_to_reset(&self, is_topic: impl Fn(&str) -> bool) -> Option<PartitionArg> {
         match self {
             GroupCommand::Reset { topic, partition: Some(partition), .. } => {
@@ -355,7 +358,8 @@ pub enum TopicCommand {
     /// Create a topic
     Create {
         /// The name of the topic
-        // Not `TOPIC`: the names of those that exist would be offered, and one of them taken for what is typed.
+        // Not `TOPIC`: the names of those that exist would be offered, and one of them taken for
+        // what is typed.
         #[arg(value_name = "NEW-TOPIC")]
         name: String,
         /// Number of partitions [default: the brokers' num.partitions]
@@ -570,7 +574,8 @@ pub enum ProduceOrStopCommand {
     },
 }
 
-/// What a command can do to a load, besides stopping it. These are options, because verbs would take the names of topics.
+/// What a command can do to a load, besides stopping it. These are options, because verbs would
+/// take the names of topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LoadControlAction {
     /// It sends no new records.
@@ -615,10 +620,12 @@ pub struct ProduceRecordsCommandArgs {
     #[arg(long, value_name = "TRANSACTIONAL-ID", conflicts_with_all = ["acks", "rate", "no_idempotence", "retries", "max_in_flight"])]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub open_transaction: Option<String>,
-    /// The time after which the coordinator aborts the open transaction (transaction.timeout.ms) [default: 1m]
+    /// The time after which the coordinator aborts the open transaction (transaction.timeout.ms)
+    /// [default: 1m]
     #[arg(long, value_name = "DURATION", requires = "open_transaction", value_parser = limits::CLIENT_TIMEOUT.duration_parser())]
     pub transaction_timeout: Option<Duration>,
-    /// Fail if the records are not acknowledged within this time [default: after 30s without progress]
+    /// Fail if the records are not acknowledged within this time [default: after 30s without
+    /// progress]
     #[arg(long, value_name = "DURATION", conflicts_with = "rate", value_parser = limits::DURATION.duration_parser())]
     pub within: Option<Duration>,
 }
@@ -706,7 +713,8 @@ pub struct ProduceRecordOptions {
     /// Give up a batch after this many retries [default: at its timeout]
     #[arg(long, value_name = "N", value_parser = limits::COUNTER.count_parser::<u32>(0))]
     pub retries: Option<u32>,
-    /// Without idempotence, send this many requests to a broker before the first response; a retry can then change the order [default: 1]
+    /// Without idempotence, send this many requests to a broker before the first response; a retry
+    /// can then change the order [default: 1]
     #[arg(long, value_name = "N", value_parser = limits::IN_FLIGHT.count_parser::<u32>(1))]
     pub max_in_flight: Option<u32>,
 }
@@ -726,7 +734,8 @@ pub fn parse_acks(text: &str) -> Result<Acks, String> {
 pub struct ConsumeOptions {
     /// The topic
     pub topic: String,
-    /// The first record: earliest, latest, an offset, -10 (the last ten of each partition), 5m (the last five minutes) or a timestamp
+    /// The first record: earliest, latest, an offset, -10 (the last ten of each partition), 5m (the
+    /// last five minutes) or a timestamp
     #[arg(long, value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true)]
     pub from: ConsumeStartPosition,
     /// Read this partition only; repeat the option for more
@@ -765,13 +774,14 @@ impl ConsumeOptions {
         )
     }
 
-    /// How many fetched records to take if `needed` are missing. A member commits what it takes, so it takes no more. Without a
-    /// group the rest would be dropped, and the filter may need it.
+    /// How many fetched records to take if `needed` are missing. A member commits what it takes, so
+    /// it takes no more. Without a group the rest would be dropped, and the filter may need it.
     pub fn records_to_take(&self, needed: usize) -> usize {
         if needed > 0 && self.membership.group.is_none() { usize::MAX } else { needed }
     }
 
-    /// What the group itself decides, where it is a share group: an option for it would have no effect.
+    /// What the group itself decides, where it is a share group: an option for it would have no
+    /// effect.
     ///
     /// # Errors
     /// If such an option is set, or the condition is invalid.

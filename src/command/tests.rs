@@ -1,4 +1,5 @@
-//! The language as a table: lines and what they mean, invalid lines and their errors, and the round trip.
+//! The language as a table: lines and what they mean, invalid lines and their errors, and the round
+//! trip.
 
 use super::access::{AclChangeArgs, AclOperations, AclResource, QuotaTarget};
 use super::predicate::{

@@ -1,7 +1,9 @@
-//! The one parser of times that people type: in options, in conditions and in the console's prompts.
+//! The one parser of times that people type: in options, in conditions and in the console's
+//! prompts.
 //!
-//! Invariants: a time without a zone is UTC in commands, because scripts rely on that, and local in the console's prompts. A time
-//! without a date, or without a year, is the last one that has passed.
+//! Invariants: a time without a zone is UTC in commands, because scripts rely on that, and local in
+//! the console's prompts. A time without a date, or without a year, is the last one that has
+//! passed.
 //!
 //! Not here: timestamps in files (`values::parse_timestamp`).
 
@@ -32,7 +34,8 @@ impl Default for LocalTimeZone {
 impl LocalTimeZone {
     pub const UTC: LocalTimeZone = LocalTimeZone(TimeZone::UTC);
 
-    /// The local time of milliseconds since 1970 UTC. A time beyond the year 9999 becomes the last one of that year.
+    /// The local time of milliseconds since 1970 UTC. A time beyond the year 9999 becomes the last
+    /// one of that year.
     pub fn to_zoned(&self, epoch_ms: i64) -> ZonedDateTime {
         let limit = if epoch_ms < 0 { Timestamp::MIN } else { Timestamp::MAX };
         Timestamp::from_millisecond(epoch_ms).unwrap_or(limit).to_zoned_datetime(self.0.clone())
@@ -69,7 +72,8 @@ pub enum TimeArg {
 }
 
 impl TimeArg {
-    /// The milliseconds since 1970 UTC. They are never negative, because Kafka's protocol gives those other meanings.
+    /// The milliseconds since 1970 UTC. They are never negative, because Kafka's protocol gives
+    /// those other meanings.
     pub fn to_epoch_ms(self, now_ms: i64, zone: &LocalTimeZone) -> i64 {
         let today = zone.to_zoned(now_ms).date();
         let epoch_ms = match self {
@@ -98,7 +102,8 @@ impl TimeArg {
         self.to_epoch_ms(now_ms, &LocalTimeZone::UTC)
     }
 
-    /// The sentence with which a command names the zone that it has assumed; `None` if the time needs no zone.
+    /// The sentence with which a command names the zone that it has assumed; `None` if the time
+    /// needs no zone.
     pub fn assumed_zone_notice(self, now_ms: i64) -> Option<String> {
         if matches!(self, TimeArg::Ago(_) | TimeArg::Timestamp(_)) {
             return None;
@@ -140,8 +145,8 @@ impl fmt::Display for TimeArg {
     }
 }
 
-/// Parses a time that is typed in a zone, and returns milliseconds since 1970 UTC. It may end in the zone's name, as the screen
-/// shows it, or in `UTC`.
+/// Parses a time that is typed in a zone, and returns milliseconds since 1970 UTC. It may end in
+/// the zone's name, as the screen shows it, or in `UTC`.
 ///
 /// # Errors
 /// If the text is no time.

@@ -1,4 +1,5 @@
-//! Timeouts that are shorter here than in Kafka, shown with Kafka's value, so that readers do not learn the wrong one.
+//! Timeouts that are shorter here than in Kafka, shown with Kafka's value, so that readers do not
+//! learn the wrong one.
 //!
 //! Not here: the timeouts (`base::config`).
 

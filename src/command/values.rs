@@ -1,10 +1,11 @@
 //! The values of the command language, each with a parser (`FromStr`) and a format (`Display`).
 //!
-//! Invariants: `FromStr` parses the output of `Display` to the same value, without rounding. Durations have the format
-//! of humantime without spaces (`1s500ms`), sizes the largest unit that divides them (`64MiB`).
+//! Invariants: `FromStr` parses the output of `Display` to the same value, without rounding.
+//! Durations have the format of humantime without spaces (`1s500ms`), sizes the largest unit that
+//! divides them (`64MiB`).
 //!
-//! Not here: whether a broker, topic or partition exists (the host knows), and valid topic names (the broker returns
-//! Kafka's error).
+//! Not here: whether a broker, topic or partition exists (the host knows), and valid topic names
+//! (the broker returns Kafka's error).
 
 use crate::time::TimeArg;
 use crate::{BrokerSelector, limits};
@@ -18,7 +19,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The end of a broker's links to all its clients. In Kafka's protocol the replica id -1 is a client's too.
+/// The end of a broker's links to all its clients. In Kafka's protocol the replica id -1 is a
+/// client's too.
 pub const CLIENTS: BrokerId = BrokerId(-1);
 
 /// A partition as people write it: `orders-0`.
@@ -82,8 +84,9 @@ pub fn format_duration_arg(duration: Duration) -> String {
     humantime::format_duration(duration).to_string().replace(' ', "")
 }
 
-/// Reads a moment as programs write it (ISO 8601): `2026-01-31T12:00:00+02:00`, also with a blank for the `T` and before the offset from UTC.
-/// Without an offset it is UTC. In milliseconds since 1970 UTC; `None` before that, and if it is no moment.
+/// Reads a moment as programs write it (ISO 8601): `2026-01-31T12:00:00+02:00`, also with a blank
+/// for the `T` and before the offset from UTC. Without an offset it is UTC. In milliseconds since
+/// 1970 UTC; `None` before that, and if it is no moment.
 pub fn parse_timestamp(text: &str) -> Option<i64> {
     let text = text.trim();
     // `git log --date=iso` has a blank there.
@@ -94,7 +97,8 @@ pub fn parse_timestamp(text: &str) -> Option<i64> {
     Some(at.as_millisecond()).filter(|since| *since >= 0)
 }
 
-/// Text with the escapes that shells leave in it: `\t`, `\n`, `\r`, `\0` and `\\`. Any other backslash is one.
+/// Text with the escapes that shells leave in it: `\t`, `\n`, `\r`, `\0` and `\\`. Any other
+/// backslash is one.
 pub fn unescape(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     let mut rest = text.chars();
@@ -187,8 +191,9 @@ pub(crate) fn split_rack<'a>(words: &'a [&'a str]) -> Option<(RackBrokersArg, &'
     }
 }
 
-/// Links between brokers, and between brokers and their clients: both ways (`1 2`) or one way (`1>2`, in a shell
-/// `1 to 2`). Each side may name several ends, or a rack. A rack alone means its links to all other brokers.
+/// Links between brokers, and between brokers and their clients: both ways (`1 2`) or one way
+/// (`1>2`, in a shell `1 to 2`). Each side may name several ends, or a rack. A rack alone means its
+/// links to all other brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkSelector {
     /// The ends on one side; the senders, if it is one way. [`CLIENTS`] stands for the clients.
@@ -197,7 +202,8 @@ pub struct LinkSelector {
     pub to: Vec<BrokerId>,
     /// Only what `from` sends to `to`.
     pub one_way: bool,
-    /// What `from` or `to` stands for, such as a rack. That side is empty until a host has resolved it.
+    /// What `from` or `to` stands for, such as a rack. That side is empty until a host has resolved
+    /// it.
     pub selectors: [Option<BrokerSelector>; 2],
 }
 
@@ -409,7 +415,8 @@ impl fmt::Display for ByteRate {
     }
 }
 
-/// Reads a decimal with at most `places` places as an integer of that scale: `0.25` with 3 places is 250.
+/// Reads a decimal with at most `places` places as an integer of that scale: `0.25` with 3 places
+/// is 250.
 fn parse_fixed_point(text: &str, places: usize) -> Option<u32> {
     let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
@@ -576,7 +583,8 @@ impl fmt::Display for KeyValueArg {
     }
 }
 
-/// Replicas by hand, as Kafka's own tools write them: `1:2:3,2:3:1` is two partitions, the first replica preferred.
+/// Replicas by hand, as Kafka's own tools write them: `1:2:3,2:3:1` is two partitions, the first
+/// replica preferred.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaAssignmentArg(pub Vec<Vec<BrokerId>>);
 

@@ -1,6 +1,7 @@
-//! The active controller on this broker. Its decisions are appended to the metadata log, and responses wait until they
-//! are committed (Kafka's `ControllerWriteEvent` and its purgatory). It exists only while this broker leads the quorum.
-//! When it stops leading, every waiting response becomes NOT_CONTROLLER, and the sender asks the next controller.
+//! The active controller on this broker. Its decisions are appended to the metadata log, and
+//! responses wait until they are committed (Kafka's `ControllerWriteEvent` and its purgatory). It
+//! exists only while this broker leads the quorum. When it stops leading, every waiting response
+//! becomes NOT_CONTROLLER, and the sender asks the next controller.
 
 use crate::api::ControllerAdminRequestHandler;
 use crate::config::BrokerConfig;
@@ -71,8 +72,8 @@ struct WaitingReply {
     reply: ControllerDecisionResponse,
 }
 
-/// Runs the controller while this broker leads the quorum: appends its records to the metadata log, and holds each
-/// response until its records are committed.
+/// Runs the controller while this broker leads the quorum: appends its records to the metadata log,
+/// and holds each response until its records are committed.
 #[derive(Debug, Clone)]
 pub(crate) struct ActiveControllerDriver {
     controller: Controller,
@@ -81,7 +82,8 @@ pub(crate) struct ActiveControllerDriver {
 }
 
 impl ActiveControllerDriver {
-    /// Starts the controller when this broker leads the quorum and has committed a record of its epoch.
+    /// Starts the controller when this broker leads the quorum and has committed a record of its
+    /// epoch.
     pub(crate) fn activate(
         cx: &mut Ctx,
         quorum: &mut Quorum,
@@ -96,7 +98,8 @@ impl ActiveControllerDriver {
         active
     }
 
-    /// The metadata log has lost records permanently: creates topics again whose logs this broker still has.
+    /// The metadata log has lost records permanently: creates topics again whose logs this broker
+    /// still has.
     pub(crate) fn recreate_orphan_topics(
         &mut self,
         cx: &mut Ctx,
@@ -148,7 +151,8 @@ impl ActiveControllerDriver {
         }
     }
 
-    /// Reports a decision's events, appends its records, and queues its response for `origin`, if there is one.
+    /// Reports a decision's events, appends its records, and queues its response for `origin`, if
+    /// there is one.
     fn apply_decision(
         &mut self,
         cx: &mut Ctx,
@@ -169,8 +173,8 @@ impl ActiveControllerDriver {
             self.append_records(cx, quorum, decision.records);
         }
 
-        // Even a decision without records may rest on earlier ones that are not committed, so its response waits for the
-        // end of the log.
+        // Even a decision without records may rest on earlier ones that are not committed, so its
+        // response waits for the end of the log.
         let (Some(origin), Some(reply)) = (origin, decision.reply) else { return };
         let responds_at_once =
             decision.responds_at_once || cx.has_mutant(Mutant::ControllerAnswersBeforeCommit);
@@ -178,16 +182,19 @@ impl ActiveControllerDriver {
         self.queue_reply(required_end, origin, reply);
     }
 
-    /// Appends records to the metadata log, and applies them to the controller's image before they are committed.
+    /// Appends records to the metadata log, and applies them to the controller's image before they
+    /// are committed.
     fn append_records(&mut self, cx: &mut Ctx, quorum: &mut Quorum, records: Vec<MetadataRecord>) {
-        // The append fails only for a former leader, which decides nothing: `resign` follows in the same step.
+        // The append fails only for a former leader, which decides nothing: `resign` follows in the
+        // same step.
         if let Ok(offsets) = quorum.append(cx, &records) {
             self.controller.apply_records(offsets.start, quorum.epoch(), &records);
             quorum.cache_records(offsets.start, records);
         }
     }
 
-    /// Holds the response to a client until the metadata log is committed and applied up to an offset.
+    /// Holds the response to a client until the metadata log is committed and applied up to an
+    /// offset.
     pub(crate) fn defer_response(
         &mut self,
         required_end: i64,

@@ -1,9 +1,10 @@
-//! The broker: one pure state machine that consists of the metadata quorum, the active controller (on one broker at a
-//! time), the replicas and the APIs. It only routes inputs to these parts. A dedicated controller is the same machine, in
-//! which only the first two get input.
+//! The broker: one pure state machine that consists of the metadata quorum, the active controller
+//! (on one broker at a time), the replicas and the APIs. It only routes inputs to these parts. A
+//! dedicated controller is the same machine, in which only the first two get input.
 //!
-//! Invariants: a request gets exactly one response. The metadata image only moves forward along the committed log. No
-//! response depends on a write that is not safe yet. There are no sockets, threads or files here.
+//! Invariants: a request gets exactly one response. The metadata image only moves forward along the
+//! committed log. No response depends on a write that is not safe yet. There are no sockets,
+//! threads or files here.
 
 use crate::access::BrokerAccessControl;
 use crate::access::login::ANONYMOUS;
@@ -48,8 +49,8 @@ use kafkarium_protocol::peer::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The state machine of one broker. It owns the quorum, the controller, the replicas and the coordinators, and routes
-/// each input to them.
+/// The state machine of one broker. It owns the quorum, the controller, the replicas and the
+/// coordinators, and routes each input to them.
 #[derive(Debug, Clone)]
 pub struct Broker {
     pub(crate) config: BrokerConfig,
@@ -93,8 +94,9 @@ pub struct Broker {
     apply_more_at: Option<Instant>,
     /// A controlled shutdown has completed.
     is_stopped: bool,
-    /// Whether clients are served: from when the metadata shows this start of the broker as unfenced. Earlier responses would show a
-    /// cluster without brokers or topics, and clients would drop theirs (`BrokerServer.startup` opens its ports when it has caught up).
+    /// Whether clients are served: from when the metadata shows this start of the broker as
+    /// unfenced. Earlier responses would show a cluster without brokers or topics, and clients
+    /// would drop theirs (`BrokerServer.startup` opens its ports when it has caught up).
     is_serving: bool,
     /// Clients' requests that arrived before that.
     early_requests: Vec<(RequestContext, Request)>,
@@ -222,7 +224,8 @@ impl Broker {
         self.finish_step(&mut cx);
         self.start_serving_if_ready(&mut cx);
 
-        // These change the responses of the whole step, so they come after everything that responds.
+        // These change the responses of the whole step, so they come after everything that
+        // responds.
         self.topic_errors.apply(&mut cx);
         if let Some(access) = &mut self.access {
             access.filter_responses(&mut cx, &self.image, &self.config.cluster);
@@ -257,8 +260,8 @@ impl Broker {
         }
     }
 
-    /// Starts to serve clients once the metadata shows this start of the broker as unfenced, and handles the requests
-    /// that have waited.
+    /// Starts to serve clients once the metadata shows this start of the broker as unfenced, and
+    /// handles the requests that have waited.
     fn start_serving_if_ready(&mut self, cx: &mut Ctx) {
         if self.is_serving {
             return;
@@ -275,7 +278,8 @@ impl Broker {
         self.finish_step(cx);
     }
 
-    /// Handles a client's request if the client may send it. Without restrictions this costs the check of an option.
+    /// Handles a client's request if the client may send it. Without restrictions this costs the
+    /// check of an option.
     fn authorize_and_handle(&mut self, cx: &mut Ctx, caller: RequestContext, request: Request) {
         if !self.is_serving {
             return self.early_requests.push((caller, request));
@@ -317,12 +321,14 @@ impl Broker {
         principal_of(self.access.as_deref(), connection)
     }
 
-    /// Whether a connection to a secured listener has completed its login. The host limits the time until then.
+    /// Whether a connection to a secured listener has completed its login. The host limits the time
+    /// until then.
     pub fn is_logged_in(&self, connection: ConnectionId) -> bool {
         self.access.as_ref().is_some_and(|access| access.is_logged_in(connection))
     }
 
-    /// Whether a quota limits the time of requests: then the host has to report it with [`Broker::record_request_time`].
+    /// Whether a quota limits the time of requests: then the host has to report it with
+    /// [`Broker::record_request_time`].
     pub fn needs_request_times(&self) -> bool {
         self.quotas.as_ref().is_some_and(|quotas| quotas.has_request_quota())
     }
@@ -414,7 +420,8 @@ impl Broker {
         }
     }
 
-    /// The snapshot of a group that it coordinates. The costs do not depend on the number of groups.
+    /// The snapshot of a group that it coordinates. The costs do not depend on the number of
+    /// groups.
     pub fn group_snapshot(&self, group: &str) -> Option<GroupSnapshot> {
         self.groups.group_snapshot(group, &self.image, &self.config.cluster)
     }
@@ -431,7 +438,8 @@ impl Broker {
         self.share_coordinators.stored_progress()
     }
 
-    /// A copy with an authorizer that only allows what ACLs allow, to find out the responses to clients without rights.
+    /// A copy with an authorizer that only allows what ACLs allow, to find out the responses to
+    /// clients without rights.
     #[must_use]
     pub fn clone_with_authorizer(mut self) -> Broker {
         self.config.cluster.has_authorizer = true;
@@ -455,12 +463,14 @@ impl Broker {
         self.controller.is_some()
     }
 
-    /// Whether clients are served: the metadata shows this start of the broker as registered and unfenced.
+    /// Whether clients are served: the metadata shows this start of the broker as registered and
+    /// unfenced.
     pub fn serves_clients(&self) -> bool {
         self.is_serving
     }
 
-    /// Whether this start of the node has joined the cluster: a broker serves clients, and a dedicated controller has the committed metadata.
+    /// Whether this start of the node has joined the cluster: a broker serves clients, and a
+    /// dedicated controller has the committed metadata.
     pub fn has_joined(&self) -> bool {
         let has_metadata = || {
             self.quorum.leader().is_some()
@@ -474,7 +484,8 @@ impl Broker {
         self.lifecycle.is_fenced()
     }
 
-    /// Whether it is fenced, or has not applied the record that unfences it, which clients have to wait for.
+    /// Whether it is fenced, or has not applied the record that unfences it, which clients have to
+    /// wait for.
     pub fn is_fenced_or_starting(&self) -> bool {
         let is_starting = !self.is_serving && !self.config.is_dedicated_controller;
         self.is_fenced() || is_starting
@@ -582,7 +593,8 @@ impl Broker {
         self.continue_due_fences(cx);
     }
 
-    /// Handles another node's request or response. A response that no request waits for any more is dropped.
+    /// Handles another node's request or response. A response that no request waits for any more is
+    /// dropped.
     fn on_peer_message(&mut self, cx: &mut Ctx, from: BrokerId, message: PeerMessage) {
         match message.body {
             PeerMessageBody::Request(request) => {
@@ -676,7 +688,8 @@ impl Broker {
         }
     }
 
-    /// Passes a request to the controller on this broker; without one the response is NOT_CONTROLLER.
+    /// Passes a request to the controller on this broker; without one the response is
+    /// NOT_CONTROLLER.
     pub(crate) fn send_to_local_controller(
         &mut self,
         cx: &mut Ctx,
@@ -745,8 +758,8 @@ impl Broker {
         }
     }
 
-    /// Ends each step: applies committed metadata, starts or stops the controller, and sends responses that are ready
-    /// and new requests.
+    /// Ends each step: applies committed metadata, starts or stops the controller, and sends
+    /// responses that are ready and new requests.
     fn finish_step(&mut self, cx: &mut Ctx) {
         if !self.apply_committed_metadata(cx) {
             // The process ends with this step, and must not continue with unreadable metadata.
@@ -764,7 +777,8 @@ impl Broker {
         self.send_controller_requests(cx);
         self.flush_coordinators(cx);
 
-        // The controller learns of lost records from a heartbeat, which does not wait for its interval.
+        // The controller learns of lost records from a heartbeat, which does not wait for its
+        // interval.
         if self.replicas.damages.take_has_new_damage() {
             self.lifecycle.heartbeat_now(cx.now);
             self.send_controller_requests(cx);
@@ -779,7 +793,8 @@ impl Broker {
         }
     }
 
-    /// Applies a portion of the committed metadata, and passes the changes to the other parts. False if it cannot be read.
+    /// Applies a portion of the committed metadata, and passes the changes to the other parts.
+    /// False if it cannot be read.
     fn apply_committed_metadata(&mut self, cx: &mut Ctx) -> bool {
         self.apply_more_at = None;
         let committed = match self

@@ -1,7 +1,8 @@
 //! Holds back the events of a controller's decisions until their records are committed.
 //!
-//! A controller reports a decision when it makes it, because a later controller may be the one that commits it. Hosts pass the
-//! events of all brokers through one [`CommittedEventFilter`] before anything shows them.
+//! A controller reports a decision when it makes it, because a later controller may be the one that
+//! commits it. Hosts pass the events of all brokers through one [`CommittedEventFilter`] before
+//! anything shows them.
 
 use crate::observe::{BrokerEvent, EventKind};
 use kafkarium_protocol::ids::BrokerId;
@@ -46,14 +47,16 @@ impl PendingDecision {
     }
 }
 
-/// Selects the state changes among the events of a cluster, and delays those of the controller until their commit.
+/// Selects the state changes among the events of a cluster, and delays those of the controller
+/// until their commit.
 #[derive(Debug, Clone, Default)]
 pub struct CommittedEventFilter {
     pending: VecDeque<PendingDecision>,
 }
 
 impl CommittedEventFilter {
-    /// Takes the next event of a broker, and passes on the state changes that hold now. A delayed one gets the time of its commit.
+    /// Takes the next event of a broker, and passes on the state changes that hold now. A delayed
+    /// one gets the time of its commit.
     pub fn accept(&mut self, event: BrokerEvent, mut pass: impl FnMut(BrokerEvent)) {
         let reporter = event.id.broker;
         match event.kind {
@@ -101,7 +104,8 @@ mod tests {
     use crate::observe::CausalEventId;
     use kafkarium_base::time::Instant;
 
-    /// The deleted topics that a filter reports, with their times. Each event has its index as its time.
+    /// The deleted topics that a filter reports, with their times. Each event has its index as its
+    /// time.
     fn reported(events: Vec<(i32, EventKind)>) -> Vec<(String, u64)> {
         let mut filter = CommittedEventFilter::default();
         let mut passed = Vec::new();

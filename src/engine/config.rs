@@ -1,4 +1,5 @@
-//! The configuration of one node, which its host passes to it at the start. The settings that all brokers share are in `kafkarium_base::config`.
+//! The configuration of one node, which its host passes to it at the start. The settings that all
+//! brokers share are in `kafkarium_base::config`.
 
 use crate::access::jwt::JwtValidator;
 use kafkarium_base::config::ClusterConfig;
@@ -17,13 +18,16 @@ pub struct BrokerConfig {
     pub host: String,
     /// The advertised port.
     pub port: u16,
-    /// `process.roles=controller`: the node does not register, so it has neither replicas nor clients.
+    /// `process.roles=controller`: the node does not register, so it has neither replicas nor
+    /// clients.
     pub is_dedicated_controller: bool,
     /// `broker.rack`.
     pub rack: Option<String>,
-    /// The voters of a new cluster (id and directory). They apply until the metadata log has others.
+    /// The voters of a new cluster (id and directory). They apply until the metadata log has
+    /// others.
     pub initial_voters: std::collections::BTreeMap<BrokerId, DirectoryId>,
-    /// The keys from `sasl.oauthbearer.jwks.endpoint.url`, which the host reads; `None`: OAUTHBEARER tokens are unsigned.
+    /// The keys from `sasl.oauthbearer.jwks.endpoint.url`, which the host reads; `None`:
+    /// OAUTHBEARER tokens are unsigned.
     pub jwt_validator: Option<Arc<JwtValidator>>,
     /// The configuration that all brokers share.
     pub cluster: ClusterConfig,

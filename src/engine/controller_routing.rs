@@ -1,7 +1,8 @@
-//! The broker's side of the active controller: it starts and resigns its own, and routes requests and responses to and from
-//! the present one.
+//! The broker's side of the active controller: it starts and resigns its own, and routes requests
+//! and responses to and from the present one.
 //!
-//! Not here: the controller's decisions (`controller`), and their replication (`active_controller`).
+//! Not here: the controller's decisions (`controller`), and their replication
+//! (`active_controller`).
 
 use crate::active_controller::{
     ActiveControllerDriver, ControllerRequestOrigin, ReadyControllerReply,
@@ -113,12 +114,14 @@ impl Broker {
             ) => {
                 self.on_auto_create_response(&response);
             }
-            // Peers notice a missing response by timeout, or ask the next controller. Clients ask for missing topics again.
+            // Peers notice a missing response by timeout, or ask the next controller. Clients ask
+            // for missing topics again.
             (ControllerRequestOrigin::Peer { .. } | ControllerRequestOrigin::AutoCreate, _) => {}
         }
     }
 
-    /// Sends this broker's own requests to the controller: registration and heartbeats, ISR changes, producer ids.
+    /// Sends this broker's own requests to the controller: registration and heartbeats, ISR
+    /// changes, producer ids.
     pub(crate) fn send_controller_requests(&mut self, cx: &mut Ctx) {
         let controller = self.controller_id();
         if controller != self.last_controller {
@@ -161,8 +164,9 @@ impl Broker {
         }
     }
 
-    /// The former controller may not have received this broker's requests. They are given up, because it is safe to
-    /// repeat them with the next controller. (Kafka waits for an error or until the connection breaks.)
+    /// The former controller may not have received this broker's requests. They are given up,
+    /// because it is safe to repeat them with the next controller. (Kafka waits for an error or
+    /// until the connection breaks.)
     pub(crate) fn cancel_controller_requests(&mut self, cx: &mut Ctx) {
         let Some(former) = self.last_controller else { return };
         for result in self.rpc.fail_matching(former, |purpose| {

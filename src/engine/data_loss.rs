@@ -1,12 +1,13 @@
-//! The data that a broker's store has lost. When the store is opened, it writes a marker for each loss, with a reserved
-//! name. The engine repairs the loss, and then removes the marker.
+//! The data that a broker's store has lost. When the store is opened, it writes a marker for each
+//! loss, with a reserved name. The engine repairs the loss, and then removes the marker.
 //!
-//! Invariants: a marker stays until its data was fetched from another replica, or until this broker leads with the rest
-//! because no other replica is left. Markers survive restarts, so a half-finished repair never counts as complete. A
-//! replica with a marker counts as incomplete for ISR, eligible leaders and votes.
+//! Invariants: a marker stays until its data was fetched from another replica, or until this broker
+//! leads with the rest because no other replica is left. Markers survive restarts, so a
+//! half-finished repair never counts as complete. A replica with a marker counts as incomplete for
+//! ISR, eligible leaders and votes.
 //!
-//! Not here: how a store detects a loss (`storage`), and single batches that turn out to be damaged when they are
-//! read ([`crate::io::LogReadError`]).
+//! Not here: how a store detects a loss (`storage`), and single batches that turn out to be damaged
+//! when they are read ([`crate::io::LogReadError`]).
 
 use crate::io::{Ctx, LOSS_META_PREFIX, LogReader, StorageOp};
 use crate::observe::EventKind;
@@ -97,7 +98,8 @@ impl StoreDataLoss {
     }
 }
 
-/// Removes the loss marker of a partition that is complete again, or leads with its remaining records.
+/// Removes the loss marker of a partition that is complete again, or leads with its remaining
+/// records.
 pub(crate) fn clear_partition_loss_op(partition: PartitionId) -> StorageOp {
     StorageOp::DeleteMeta { key: loss_key(partition) }
 }
@@ -107,7 +109,8 @@ pub(crate) fn clear_meta_loss_op() -> StorageOp {
     StorageOp::DeleteMeta { key: VALUES_KEY.to_owned() }
 }
 
-/// Removes the loss marker for the complete store after all partitions in the metadata were checked.
+/// Removes the loss marker for the complete store after all partitions in the metadata were
+/// checked.
 pub(crate) fn clear_store_loss_op() -> StorageOp {
     StorageOp::DeleteMeta { key: STORE_KEY.to_owned() }
 }

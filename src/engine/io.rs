@@ -1,18 +1,20 @@
-//! The whole interface of the engine: the inputs of a broker, its effects, and what it can read during a step.
+//! The whole interface of the engine: the inputs of a broker, its effects, and what it can read
+//! during a step.
 //!
 //! Rules:
-//! 1. Effects run in the order in which they were pushed. [`Effect::Persist`] is pushed first when a step wrote
-//!    anything.
-//! 2. A write ([`Ctx::write`]) can be read at once through [`LogReader`], because it is in the tail. It is safe only when
-//!    [`Input::Persisted`] has arrived with the sequence number that [`Ctx::persist_seq`] returned. Sequence numbers
-//!    arrive in order: `Persisted { seq }` covers every smaller one.
-//! 3. The high watermark, the position of a replica's Fetch and every response that guarantees something use persisted
-//!    offsets.
-//! 4. A crash drops the `Broker` and, after a power loss, the last writes that were not synced. `Broker::recover_from_store`
-//!    handles both.
-//! 5. Each log directory has its own logs and named values ([`StorageOp::dir`]). A crash can cost one of them its last
-//!    writes, and another one none: only writes in the same directory are in order. A synced step is synced in every
-//!    directory that it wrote to.
+//! 1. Effects run in the order in which they were pushed. [`Effect::Persist`] is pushed first when
+//!    a step wrote anything.
+//! 2. A write ([`Ctx::write`]) can be read at once through [`LogReader`], because it is in the
+//!    tail. It is safe only when [`Input::Persisted`] has arrived with the sequence number that
+//!    [`Ctx::persist_seq`] returned. Sequence numbers arrive in order: `Persisted { seq }` covers
+//!    every smaller one.
+//! 3. The high watermark, the position of a replica's Fetch and every response that guarantees
+//!    something use persisted offsets.
+//! 4. A crash drops the `Broker` and, after a power loss, the last writes that were not synced.
+//!    `Broker::recover_from_store` handles both.
+//! 5. Each log directory has its own logs and named values ([`StorageOp::dir`]). A crash can cost
+//!    one of them its last writes, and another one none: only writes in the same directory are in
+//!    order. A synced step is synced in every directory that it wrote to.
 
 use crate::access::jwt::JwtValidator;
 use crate::injection::InjectedError;
@@ -40,8 +42,8 @@ pub struct RequestToken(pub u64);
 pub enum Input {
     /// The time of `next_wake` has come. Unnecessary wakes are harmless.
     Wake,
-    /// A client's decoded request. It needs exactly one `Respond` or `NoResponse` with its token, unless its connection
-    /// closes first.
+    /// A client's decoded request. It needs exactly one `Respond` or `NoResponse` with its token,
+    /// unless its connection closes first.
     Request {
         token: RequestToken,
         connection: ConnectionId,
@@ -56,13 +58,14 @@ pub enum Input {
         request: Request,
         error: Box<InjectedError>,
     },
-    /// The host injects an error into an API from now on. Waiting fetches of the error's topic get their response as if
-    /// their time were over, so that they return no later record and their clients send a request that can fail.
+    /// The host injects an error into an API from now on. Waiting fetches of the error's topic get
+    /// their response as if their time were over, so that they return no later record and their
+    /// clients send a request that can fail.
     InjectionStarted { api: ApiKey, error: InjectedError },
     /// Starts a rebalance of a group that this broker coordinates, without the evicted members.
     Rebalance { group: String, evicted: Vec<Arc<str>> },
-    /// A client has connected to a secured listener. This precedes the connection's first request. Other connections
-    /// are `User:ANONYMOUS`, and need no login.
+    /// A client has connected to a secured listener. This precedes the connection's first request.
+    /// Other connections are `User:ANONYMOUS`, and need no login.
     ConnectionOpened { connection: ConnectionId, info: Arc<SecuredConnectionInfo> },
     /// A client's connection is closed: its waiting requests are dropped.
     ConnectionClosed(ConnectionId),
@@ -70,16 +73,20 @@ pub enum Input {
     ProviderKeys(Arc<JwtValidator>),
     /// A message from another broker.
     Peer { from: BrokerId, message: PeerMessage },
-    /// The connection to a peer was reset (its process ended): requests in flight to it get no response.
+    /// The connection to a peer was reset (its process ended): requests in flight to it get no
+    /// response.
     LinkDown { peer: BrokerId },
-    /// Writes up to the step with `persist_seq` = `seq` are as durable as the durability mode promises.
+    /// Writes up to the step with `persist_seq` = `seq` are as durable as the durability mode
+    /// promises.
     Persisted {
         /// The sequence number of an [`Effect::Persist`].
         seq: u64,
     },
-    /// The store's tail was full ([`LogReader::has_write_capacity`] was false), and has capacity again.
+    /// The store's tail was full ([`LogReader::has_write_capacity`] was false), and has capacity
+    /// again.
     StoreHasCapacity,
-    /// Starts a controlled shutdown: the broker hands over its leaderships, then emits [`Effect::ShutdownComplete`].
+    /// Starts a controlled shutdown: the broker hands over its leaderships, then emits
+    /// [`Effect::ShutdownComplete`].
     ControlledShutdown,
 }
 
@@ -103,8 +110,9 @@ impl Input {
 /// All effects of a broker.
 #[derive(Debug, Clone)]
 pub enum Effect {
-    /// Persist all writes of this step, then send [`Input::Persisted`]. With `sync` they have to survive a power loss,
-    /// whatever the durability mode (for votes, and the metadata log of a voter).
+    /// Persist all writes of this step, then send [`Input::Persisted`]. With `sync` they have to
+    /// survive a power loss, whatever the durability mode (for votes, and the metadata log of a
+    /// voter).
     Persist {
         /// Its sequence number, rising by one.
         seq: u64,
@@ -117,9 +125,11 @@ pub enum Effect {
     NoResponse { token: RequestToken },
     /// Send a message to another broker; it may be lost.
     Send { to: BrokerId, message: PeerMessage },
-    /// Close a client's connection after the earlier responses: its login failed, or the response cannot contain the error.
+    /// Close a client's connection after the earlier responses: its login failed, or the response
+    /// cannot contain the error.
     CloseConnection(ConnectionId),
-    /// Pause reads from a client's connection, because it has exceeded a quota. Precedes the response.
+    /// Pause reads from a client's connection, because it has exceeded a quota. Precedes the
+    /// response.
     Mute {
         connection: ConnectionId,
         /// The duration.
@@ -127,7 +137,8 @@ pub enum Effect {
     },
     /// Report an event.
     Emit(BrokerEvent),
-    /// The controlled shutdown is complete: the host may mark the store as clean and drop the broker.
+    /// The controlled shutdown is complete: the host may mark the store as clean and drop the
+    /// broker.
     ShutdownComplete,
 }
 
@@ -163,8 +174,9 @@ pub enum StorageOp {
         /// The new log start offset.
         start_offset: i64,
     },
-    /// Replaces the batches within the bounds with these after compaction, which are in order and within the same
-    /// bounds. The bounds are between batches, and the log's last batch is not replaced.
+    /// Replaces the batches within the bounds with these after compaction, which are in order and
+    /// within the same bounds. The bounds are between batches, and the log's last batch is not
+    /// replaced.
     Rewrite {
         log: LogId,
         /// The first offset of the range.
@@ -174,7 +186,8 @@ pub enum StorageOp {
         /// The new content.
         batches: Vec<Batch>,
     },
-    /// Removes all records and restarts the log at `offset`, for a replica far behind, or after a snapshot.
+    /// Removes all records and restarts the log at `offset`, for a replica far behind, or after a
+    /// snapshot.
     Reset {
         log: LogId,
         /// The new start and end offset.
@@ -182,8 +195,8 @@ pub enum StorageOp {
     },
     /// Stores a small named value (quorum state, epochs, checkpoints, snapshots).
     PutMeta {
-        /// Its name, with `/` between the parts. `log/<log id>/…` belongs to a log and is deleted with it.
-        /// `log-dir/<number>/…` belongs to a log directory.
+        /// Its name, with `/` between the parts. `log/<log id>/…` belongs to a log and is deleted
+        /// with it. `log-dir/<number>/…` belongs to a log directory.
         key: String,
         value: Bytes,
     },
@@ -232,8 +245,8 @@ pub(crate) fn dir_meta_key(dir: LogDirNumber, name: &str) -> String {
     }
 }
 
-/// The log directory that has a named value; `None` for loss markers: each is written before its log changes,
-/// wherever that is.
+/// The log directory that has a named value; `None` for loss markers: each is written before its
+/// log changes, wherever that is.
 pub fn dir_of_meta_key(key: &str) -> Option<LogDirNumber> {
     if key.starts_with(LOSS_META_PREFIX) {
         return None;
@@ -271,8 +284,8 @@ pub struct LogReadError {
     pub log: LogId,
     /// The error of the store.
     pub reason: String,
-    /// The offsets that cannot be read, between the ends of two batches, if only this log is damaged. `None`: the
-    /// complete disk fails, which the broker treats as a failed log directory.
+    /// The offsets that cannot be read, between the ends of two batches, if only this log is
+    /// damaged. `None`: the complete disk fails, which the broker treats as a failed log directory.
     pub damaged: Option<Range<i64>>,
 }
 
@@ -287,11 +300,12 @@ impl LogReadError {
 pub trait LogReader {
     /// All logs, by id.
     fn log_summaries(&self) -> Vec<StoreLogSummary>;
-    /// Reads batches in order, beginning with the one that contains `from` (or the next one). The first is returned
-    /// whatever its size; more follow up to `max_bytes` in total, or up to a damaged range. Only a read that starts in
-    /// that fails. Empty from the log end offset on.
+    /// Reads batches in order, beginning with the one that contains `from` (or the next one). The
+    /// first is returned whatever its size; more follow up to `max_bytes` in total, or up to a
+    /// damaged range. Only a read that starts in that fails. Empty from the log end offset on.
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError>;
-    /// Visits the headers of all batches, beginning with the one that contains `from`, until the visitor breaks.
+    /// Visits the headers of all batches, beginning with the one that contains `from`, until the
+    /// visitor breaks.
     fn scan_headers(
         &self,
         log: LogId,
@@ -301,16 +315,19 @@ pub trait LogReader {
     fn meta_value(&self, key: &str) -> Option<Bytes>;
     /// The names with a prefix, in order.
     fn meta_keys(&self, prefix: &str) -> Vec<String>;
-    /// Whether the tail has capacity: if not, Produce and replica Fetch wait for [`Input::StoreHasCapacity`].
+    /// Whether the tail has capacity: if not, Produce and replica Fetch wait for
+    /// [`Input::StoreHasCapacity`].
     fn has_write_capacity(&self) -> bool;
-    /// Whether the disk of a log has only its reserve left: then the log accepts no records from clients.
+    /// Whether the disk of a log has only its reserve left: then the log accepts no records from
+    /// clients.
     fn is_disk_full(&self, _log: LogId) -> bool {
         false
     }
-    /// Whether the store was closed cleanly the last time (KIP-966: otherwise its broker registers as unclean).
+    /// Whether the store was closed cleanly the last time (KIP-966: otherwise its broker registers
+    /// as unclean).
     fn was_closed_cleanly(&self) -> bool;
-    /// The size of records above the store's limit (`--memory-limit`), in bytes: retention deletes the oldest at once,
-    /// whatever the topics' settings are. Zero without a limit.
+    /// The size of records above the store's limit (`--memory-limit`), in bytes: retention deletes
+    /// the oldest at once, whatever the topics' settings are. Zero without a limit.
     fn bytes_over_limit(&self) -> u64 {
         0
     }
@@ -318,7 +335,8 @@ pub trait LogReader {
 
 /// A writable store. Only [`Ctx`] writes.
 pub trait LogStore: LogReader {
-    /// Applies a change to the tail, where it can be read at once. The next [`Effect::Persist`] persists it.
+    /// Applies a change to the tail, where it can be read at once. The next [`Effect::Persist`]
+    /// persists it.
     fn write(&mut self, op: StorageOp);
 }
 
@@ -328,7 +346,8 @@ pub struct Ctx<'a> {
     pub now: Instant,
     /// Wall time, for record timestamps only.
     pub wall: WallTime,
-    /// The event that caused this input, if it is known: the events and messages of this step refer to it.
+    /// The event that caused this input, if it is known: the events and messages of this step refer
+    /// to it.
     pub cause: Option<CausalEventId>,
     /// The broker's random numbers.
     pub rng: &'a mut Prng,

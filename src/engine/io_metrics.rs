@@ -1,5 +1,5 @@
-//! What a broker measures of its disk, its links to other brokers, and its clients. Kafka has the same in
-//! `LogFlushRateAndTimeMs`, `request-latency-avg` and `RequestsPerSec`.
+//! What a broker measures of its disk, its links to other brokers, and its clients. Kafka has the
+//! same in `LogFlushRateAndTimeMs`, `request-latency-avg` and `RequestsPerSec`.
 //!
 //! Invariant: no decision of the broker depends on these values.
 //!
@@ -13,7 +13,8 @@ use kafkarium_protocol::peer::{
 };
 use std::collections::{BTreeMap, VecDeque};
 
-/// The measurements of one broker since its start. Times are milliseconds of the cluster's monotonic clock.
+/// The measurements of one broker since its start. Times are milliseconds of the cluster's
+/// monotonic clock.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BrokerIoMetrics {
     /// The start of the oldest write that is not persisted yet.
@@ -36,7 +37,8 @@ pub struct PeerMessageArrivalMetrics {
     pub arrived_at_ms: u64,
     /// How many messages before it have not arrived, or had to be retransmitted.
     pub missing: u64,
-    /// When the last successful response to a follower's fetch was sent, and when it arrived. On a throttled link only these are slow.
+    /// When the last successful response to a follower's fetch was sent, and when it arrived. On a
+    /// throttled link only these are slow.
     pub last_fetch_response_ms: Option<(u64, u64)>,
 }
 
@@ -44,7 +46,8 @@ pub struct PeerMessageArrivalMetrics {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct BrokerIoMeter {
     metrics: BrokerIoMetrics,
-    /// The sequence number and start of writes that are not persisted: only the first of each millisecond.
+    /// The sequence number and start of writes that are not persisted: only the first of each
+    /// millisecond.
     pending_writes: VecDeque<(u64, u64)>,
     /// The sequence number of the last message on each connection to another broker.
     sent_seqs: BTreeMap<(BrokerId, PeerConnection), u64>,

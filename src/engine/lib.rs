@@ -1,7 +1,8 @@
 //! The broker as a pure state machine: the same inputs give exactly the same outputs.
 //!
-//! Invariant of the layer: the code here uses no tokio, redb, files, sockets, threads, wall clocks, random numbers of its own, order of a hash table,
-//! or floats. [`io::Ctx`] provides time, random numbers and reads. The host executes the returned [`io::Effect`]s.
+//! Invariant of the layer: the code here uses no tokio, redb, files, sockets, threads, wall clocks,
+//! random numbers of its own, order of a hash table, or floats. [`io::Ctx`] provides time, random
+//! numbers and reads. The host executes the returned [`io::Effect`]s.
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 

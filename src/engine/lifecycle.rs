@@ -1,8 +1,9 @@
-//! A broker's registration with the controller: registration, heartbeats, fencing, controlled shutdown (Kafka's
-//! `BrokerLifecycleManager`). It creates the requests and handles the responses; the broker sends them.
+//! A broker's registration with the controller: registration, heartbeats, fencing, controlled
+//! shutdown (Kafka's `BrokerLifecycleManager`). It creates the requests and handles the responses;
+//! the broker sends them.
 //!
-//! A broker whose store was not closed cleanly registers without its former epoch, and the controller removes it from
-//! ISR and ELR (KIP-966).
+//! A broker whose store was not closed cleanly registers without its former epoch, and the
+//! controller removes it from ISR and ELR (KIP-966).
 
 use crate::config::BrokerConfig;
 use crate::controller::BrokerToControllerRequest;
@@ -18,7 +19,8 @@ use kafkarium_protocol::peer::{
     RegisterBrokerResponse,
 };
 
-/// The broker epoch of the last registration. After a clean shutdown it proves that no records were lost.
+/// The broker epoch of the last registration. After a clean shutdown it proves that no records were
+/// lost.
 const EPOCH_KEY: &str = "broker/epoch";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,7 +61,8 @@ impl BrokerLifecycle {
             && losses.values.is_none()
             && losses.everything.is_none();
         if !is_clean && stored.is_some() {
-            // This start may end cleanly before the registration, which proves nothing about the previous one.
+            // This start may end cleanly before the registration, which proves nothing about the
+            // previous one.
             cx.write(StorageOp::DeleteMeta { key: EPOCH_KEY.to_owned() });
         }
         let previous_broker_epoch = if is_clean { stored.unwrap_or(-1) } else { -1 };
@@ -111,7 +114,8 @@ impl BrokerLifecycle {
         }
     }
 
-    /// After a change of the controller or the metadata: sends the next request at once if the broker waits for something.
+    /// After a change of the controller or the metadata: sends the next request at once if the
+    /// broker waits for something.
     pub(crate) fn retry_now_if_waiting(&mut self, now: Instant) {
         if !self.in_flight
             && (self.registration == BrokerRegistrationState::Unregistered
@@ -127,7 +131,8 @@ impl BrokerLifecycle {
         self.next_attempt = self.next_attempt.min(now);
     }
 
-    /// The next request to the controller, if one is due. `applied_end` is the end of the applied metadata.
+    /// The next request to the controller, if one is due. `applied_end` is the end of the applied
+    /// metadata.
     pub(crate) fn poll_request(
         &mut self,
         now: Instant,
@@ -183,7 +188,8 @@ impl BrokerLifecycle {
             Some(PeerResponse::BrokerHeartbeat(response)) => {
                 self.on_heartbeat_response(cx, config, &response)
             }
-            // Without a response it retries soon, so that a failover does not cost a complete interval.
+            // Without a response it retries soon, so that a failover does not cost a complete
+            // interval.
             _ => {
                 self.next_attempt =
                     cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1)

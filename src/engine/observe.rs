@@ -1,5 +1,5 @@
-//! The reports of a broker: events as they happen, and snapshots on request. Events show changes; snapshots are the
-//! exact state.
+//! The reports of a broker: events as they happen, and snapshots on request. Events show changes;
+//! snapshots are the exact state.
 
 use crate::access::failure::LoginError;
 use crate::controller::image::MetadataImage;
@@ -96,17 +96,22 @@ pub enum PartitionElectionReason {
 /// A case in which kafkarium recovers from a failure, and Kafka does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FailoverDifference {
-    /// `min.insync.replicas` changed while the partition had no leader. Kafka clears the eligible replicas.
+    /// `min.insync.replicas` changed while the partition had no leader. Kafka clears the eligible
+    /// replicas.
     EligibleReplicasKept,
     /// The last leader returned with an empty disk. Kafka still elects it as the last resort.
     EmptyLeaderExcluded(BrokerId),
-    /// A transaction ends while one of its partitions has no leader. Kafka completes it without that marker (KAFKA-20734).
+    /// A transaction ends while one of its partitions has no leader. Kafka completes it without
+    /// that marker (KAFKA-20734).
     MarkerAwaitsLeader,
-    /// A topic was deleted while a group had no coordinator. Kafka keeps the group's offsets, also for a new topic of that name.
+    /// A topic was deleted while a group had no coordinator. Kafka keeps the group's offsets, also
+    /// for a new topic of that name.
     DeletedTopicOffsetsRemoved,
-    /// A log has been cut below the start offset of a share group. Kafka keeps that offset, and skips the new records before it.
+    /// A log has been cut below the start offset of a share group. Kafka keeps that offset, and
+    /// skips the new records before it.
     ShareStartOffsetLowered,
-    /// A producer repeats a batch from before a restart that is not its last one. Kafka has forgotten it.
+    /// A producer repeats a batch from before a restart that is not its last one. Kafka has
+    /// forgotten it.
     OlderBatchRecognized,
 }
 
@@ -148,10 +153,11 @@ pub enum EventKind {
     },
     /// The broker voted for a candidate.
     Voted { epoch: i32, candidate: BrokerId },
-    /// From the leader: metadata is committed up to this offset (progress). `epochs` are the newest ones of its log, each with its
-    /// first offset.
+    /// From the leader: metadata is committed up to this offset (progress). `epochs` are the newest
+    /// ones of its log, each with its first offset.
     MetadataCommitted { offset: i64, epochs: Vec<(i32, i64)> },
-    /// From the controller: its next `event_count` events hold once its records up to `end_offset` are committed (progress).
+    /// From the controller: its next `event_count` events hold once its records up to `end_offset`
+    /// are committed (progress).
     DecisionAppended { epoch: i32, end_offset: i64, event_count: usize },
     /// A metadata snapshot was written.
     SnapshotWritten { end_offset: i64 },
@@ -213,7 +219,8 @@ pub enum EventKind {
         limit: QuotaLimit,
         throttle_ms: u64,
     },
-    /// A login was refused. It has the user only if the cluster or a verified token knows that name.
+    /// A login was refused. It has the user only if the cluster or a verified token knows that
+    /// name.
     AuthenticationFailed {
         host: String,
         mechanism: Option<SaslMechanism>,
@@ -233,7 +240,8 @@ pub enum EventKind {
     StorageFailed { reason: String },
     /// Named values of the store may be outdated, or nothing in the store could be read.
     StoreDamaged { everything: bool, reason: String },
-    /// A replica has moved to another log directory of its broker; the numbers are those of the directories.
+    /// A replica has moved to another log directory of its broker; the numbers are those of the
+    /// directories.
     LogDirChanged { partition: PartitionId, from: u8, to: u8 },
     /// A log has lost records, or may have: from an offset on, up to another one if that is known.
     LogDamaged {
@@ -245,7 +253,8 @@ pub enum EventKind {
     },
     /// A damaged log has recovered all of its records.
     LogRepaired { partition: PartitionId },
-    /// No other replica is left: this broker leads with the rest, and the missing records are lost permanently.
+    /// No other replica is left: this broker leads with the rest, and the missing records are lost
+    /// permanently.
     LeadsWithLoss { partition: PartitionId, from: i64, until: Option<i64>, is_certain: bool },
 }
 
@@ -328,7 +337,8 @@ pub struct BrokerSnapshot {
     pub at: Instant,
     /// The broker epoch of its registration.
     pub broker_epoch: Option<i64>,
-    /// Whether it is fenced, as far as it knows. After a start, it serves no client until its own metadata shows it as unfenced.
+    /// Whether it is fenced, as far as it knows. After a start, it serves no client until its own
+    /// metadata shows it as unfenced.
     pub is_fenced: bool,
     /// Whether it has finished its start. It then keeps serving clients while it is fenced.
     pub serves_clients: bool,
@@ -440,17 +450,20 @@ pub struct ReplicaStateReport {
     pub last_stable_offset: i64,
     /// The size of the log, in bytes.
     pub size_bytes: u64,
-    /// The newest leader epochs of the log with their first offsets, the oldest first. Empty if they are not known.
+    /// The newest leader epochs of the log with their first offsets, the oldest first. Empty if
+    /// they are not known.
     pub epochs: Vec<(i32, i64)>,
     /// As the leader: the ISR that the controller has confirmed.
     pub isr: Vec<BrokerId>,
     /// As the leader: the ISR with requested additions (Kafka's maximal ISR).
     pub maximal_isr: Vec<BrokerId>,
-    /// As the leader: since when the high watermark has not moved although there are records above it.
+    /// As the leader: since when the high watermark has not moved although there are records above
+    /// it.
     pub stalled_since: Option<Instant>,
 }
 
-/// The content of a replica's log that shows how two logs differ, without any record. Its size is bounded.
+/// The content of a replica's log that shows how two logs differ, without any record. Its size is
+/// bounded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaLogOutline {
     pub partition: PartitionId,
@@ -474,8 +487,8 @@ pub struct LeaderLogCleanupProgress {
     pub log: LogId,
     /// The leader epoch of this broker.
     pub leader_epoch: i32,
-    /// Retention or compaction may have removed records below this offset. A follower can fetch a log that its leader has compacted, so
-    /// in a compacted topic this is the log end offset.
+    /// Retention or compaction may have removed records below this offset. A follower can fetch a
+    /// log that its leader has compacted, so in a compacted topic this is the log end offset.
     pub clean_end: i64,
 }
 
@@ -491,7 +504,8 @@ pub enum VoteRejection {
     Recovering,
     /// The voter is in a later epoch.
     StaleEpoch { epoch: i32 },
-    /// The candidate's log is behind the voter's (Raft §5.4.1): epoch of the last record and log end of each.
+    /// The candidate's log is behind the voter's (Raft §5.4.1): epoch of the last record and log
+    /// end of each.
     LogBehind {
         /// The candidate's.
         theirs: (i32, i64),

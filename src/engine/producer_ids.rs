@@ -1,5 +1,6 @@
-//! Producer ids for idempotent producers: a broker has a block of them from the controller, and requests the next block
-//! when it is used up (Kafka's `RPCProducerIdManager`). Meanwhile requests wait, unless no controller answers.
+//! Producer ids for idempotent producers: a broker has a block of them from the controller, and
+//! requests the next block when it is used up (Kafka's `RPCProducerIdManager`). Meanwhile requests
+//! wait, unless no controller answers.
 
 use crate::io::{Ctx, RequestToken};
 use kafka_protocol::messages::InitProducerIdResponse;

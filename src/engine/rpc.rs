@@ -1,5 +1,6 @@
-//! Requests in flight to other brokers, with their receivers and timeouts. A response that is late, repeated or from
-//! another broker is dropped. There are no retries here: the sender decides what follows an error.
+//! Requests in flight to other brokers, with their receivers and timeouts. A response that is late,
+//! repeated or from another broker is dropped. There are no retries here: the sender decides what
+//! follows an error.
 
 use crate::io::{Ctx, RequestToken};
 use kafkarium_base::time::{Instant, Wake};
@@ -73,7 +74,8 @@ pub struct RpcTracker {
 }
 
 impl RpcTracker {
-    /// Starts with no requests. The ids depend on the incarnation, so that responses to a previous process match nothing.
+    /// Starts with no requests. The ids depend on the incarnation, so that responses to a previous
+    /// process match nothing.
     pub(crate) fn for_incarnation(incarnation: uuid::Uuid) -> RpcTracker {
         RpcTracker { last_id: incarnation.as_u64_pair().1 >> 8, ..RpcTracker::default() }
     }
@@ -97,7 +99,8 @@ impl RpcTracker {
         id
     }
 
-    /// Waits for the response to a request until its deadline. A request that has timed out can be tracked again.
+    /// Waits for the response to a request until its deadline. A request that has timed out can be
+    /// tracked again.
     pub(crate) fn track(&mut self, request: InFlightRpc) {
         self.deadlines.insert((request.deadline, request.id));
         self.in_flight.insert(request.id, request);
@@ -138,7 +141,8 @@ impl RpcTracker {
         self.fail_matching(peer, |_| true)
     }
 
-    /// Gives up some requests to a peer, selected by their purpose. They end as if the connection had been reset.
+    /// Gives up some requests to a peer, selected by their purpose. They end as if the connection
+    /// had been reset.
     pub(crate) fn fail_matching(
         &mut self,
         peer: BrokerId,

@@ -1,7 +1,9 @@
-//! The cluster of the engine's tests: brokers with stores in memory, one clock, a network and disks.
+//! The cluster of the engine's tests: brokers with stores in memory, one clock, a network and
+//! disks.
 //!
-//! A [`Fixture`] names the code that runs on each broker: a whole [`Broker`], or one part of it. Time jumps from one timer to the next. Messages
-//! arrive and disks respond without delay, unless the cluster has a [`Latency`].
+//! A [`Fixture`] names the code that runs on each broker: a whole [`Broker`], or one part of it.
+//! Time jumps from one timer to the next. Messages arrive and disks respond without delay, unless
+//! the cluster has a [`Latency`].
 //!
 //! Not here: the requests and checks of an area, which its tests add in an `impl` of their own.
 
@@ -34,7 +36,8 @@ pub(crate) const TOPIC: &str = "orders";
 /// The correlation id of [`TestCluster::request_as_peer`]. No [`RpcTracker`] uses it.
 const TEST_CORRELATION_ID: u64 = 0;
 
-/// Sends a request with the area's `request`, to the broker after `=>` if it has several, and returns the response as the type of its API.
+/// Sends a request with the area's `request`, to the broker after `=>` if it has several, and
+/// returns the response as the type of its API.
 macro_rules! call {
     ($cluster:expr $(=> $to:expr)?, $api:ident, $version:expr, $request:expr) => {
         match $cluster.request($($to,)? $version, kafkarium_protocol::codec::Request::$api($request)) {
@@ -137,7 +140,8 @@ pub(crate) struct BrokerNode<P> {
     unpersisted_writes: VecDeque<UncommittedWrite>,
     /// The number of the store's operations that were reported as safe.
     pub persisted_ops: usize,
-    /// The number of operations up to the last completed sync, and the end of the metadata log then.
+    /// The number of operations up to the last completed sync, and the end of the metadata log
+    /// then.
     pub synced_ops: usize,
     pub synced_end: i64,
     pub events: Vec<BrokerEvent>,
@@ -210,7 +214,8 @@ fn directory(id: BrokerId, generation: u64) -> DirectoryId {
     DirectoryId(Uuid::from_u128(u128::from(id.0.unsigned_abs()) * 1000 + u128::from(generation)))
 }
 
-/// The results of the requests in flight that an input ends, for fixtures that run a part of a broker.
+/// The results of the requests in flight that an input ends, for fixtures that run a part of a
+/// broker.
 pub(crate) fn rpc_results(
     rpc: &mut RpcTracker,
     now: Instant,
@@ -539,7 +544,8 @@ impl<F: Fixture> TestCluster<F> {
         }
     }
 
-    /// Runs the next delayed event or timer up to `limit`. If there is none, advances to `limit` and returns false.
+    /// Runs the next delayed event or timer up to `limit`. If there is none, advances to `limit`
+    /// and returns false.
     pub(crate) fn run_next(&mut self, limit: Instant) -> bool {
         let due = |node: &BrokerNode<F::QuorumProcess>| {
             Some(F::next_wake(node.process.as_ref()?)?.at.max(self.now))
@@ -576,7 +582,8 @@ impl<F: Fixture> TestCluster<F> {
         self.injected = Some((api, InjectedError { error, topic: None }));
     }
 
-    /// Passes a client's request to a broker, and runs nothing else. Returns the number of its response.
+    /// Passes a client's request to a broker, and runs nothing else. Returns the number of its
+    /// response.
     pub(crate) fn submit(&mut self, to: impl NodeId, version: i16, request: Request) -> u64 {
         let token = RequestToken(self.headers.len() as u64);
         let client_id = Some("client".to_owned());
@@ -593,7 +600,8 @@ impl<F: Fixture> TestCluster<F> {
         token.0
     }
 
-    /// Sends a client's request, and runs everything that does not wait for a timer. Returns the number of its response.
+    /// Sends a client's request, and runs everything that does not wait for a timer. Returns the
+    /// number of its response.
     pub(crate) fn send_to(&mut self, to: impl NodeId, version: i16, request: Request) -> u64 {
         let token = self.submit(to, version, request);
         self.run_until_idle();
@@ -611,7 +619,8 @@ impl<F: Fixture> TestCluster<F> {
         panic!("no response within five seconds");
     }
 
-    /// Sends a request in the name of another broker. Returns the response, if it comes before any time passes.
+    /// Sends a request in the name of another broker. Returns the response, if it comes before any
+    /// time passes.
     pub(crate) fn request_as_peer(
         &mut self,
         to: impl NodeId,

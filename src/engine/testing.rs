@@ -1,5 +1,5 @@
-//! Tools for the engine's tests: a store in memory that follows the contract of [`LogStore`] exactly, and a harness
-//! that creates a [`Ctx`] for each step.
+//! Tools for the engine's tests: a store in memory that follows the contract of [`LogStore`]
+//! exactly, and a harness that creates a [`Ctx`] for each step.
 //!
 //! Invariants: a write that breaks the contract panics at once. The store keeps every operation:
 //! [`MemoryStore::from_ops`] returns the store after a power loss with any prefix of them.
@@ -25,7 +25,8 @@ pub(crate) const START_WALL_MS: i64 = 1_704_067_200_000;
 /// The number of proptest's cases without `PROPTEST_CASES`.
 const DEFAULT_CASES: u32 = 256;
 
-/// The number of cases of a property: the usual one, or `PROPTEST_CASES`, which proptest reads itself.
+/// The number of cases of a property: the usual one, or `PROPTEST_CASES`, which proptest reads
+/// itself.
 pub(crate) fn proptest_config(usual: u32) -> ProptestConfig {
     let config = ProptestConfig::default();
     let cases = if config.cases == DEFAULT_CASES { usual } else { config.cases };

@@ -12,8 +12,8 @@ use kafkarium_command::{
 };
 use kafkarium_protocol::ids::BrokerId;
 
-/// The edits of a command whose brokers are resolved to ids; `None` if it is another kind of command. The commands
-/// for processes are no edits: a host observes their result.
+/// The edits of a command whose brokers are resolved to ids; `None` if it is another kind of
+/// command. The commands for processes are no edits: a host observes their result.
 pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
     use FaultEdit::{Heal, Set};
     let per_broker =

@@ -162,7 +162,8 @@ impl Fault {
         }
     }
 
-    /// Whether the value is that of a healthy cluster, such as a delay of zero. It only ends the value before it.
+    /// Whether the value is that of a healthy cluster, such as a delay of zero. It only ends the
+    /// value before it.
     pub fn is_zero(&self) -> bool {
         match self {
             Fault::Link(_, LinkFault::Delay { by, jitter }) => by.is_zero() && jitter.is_zero(),
@@ -183,7 +184,8 @@ impl Fault {
         }
     }
 
-    /// Whether both faults are values of one setting, so that only one can be active. Rules for messages add up.
+    /// Whether both faults are values of one setting, so that only one can be active. Rules for
+    /// messages add up.
     pub(crate) fn replaces(&self, other: &Fault) -> bool {
         match self {
             Fault::DropMessages { .. } | Fault::FailRequests(_) => false,

@@ -108,7 +108,8 @@ impl FaultKind {
         })
     }
 
-    /// The effect, as the end of a sentence. A client's link is a TCP connection, which loses no data.
+    /// The effect, as the end of a sentence. A client's link is a TCP connection, which loses no
+    /// data.
     pub(crate) fn effect(self, is_client_link: bool) -> &'static str {
         match self {
             Self::Down => "its replicas are offline, and its partitions need other leaders.",

@@ -1,10 +1,13 @@
-//! Faults as values. A command becomes [`FaultEdit`]s, the edits change a [`FaultSet`], and a host applies the set to
-//! each changed [`FaultTarget`]. The live and the simulated host share everything but that last step.
+//! Faults as values. A command becomes [`FaultEdit`]s, the edits change a [`FaultSet`], and a host
+//! applies the set to each changed [`FaultTarget`]. The live and the simulated host share
+//! everything but that last step.
 //!
-//! Invariants: the text, badge, explanation, event and command of a [`Fault`] come from exhaustive matches. No code
-//! decides by a fault's text. The crate has no clock and no random numbers of its own.
+//! Invariants: the text, badge, explanation, event and command of a [`Fault`] come from exhaustive
+//! matches. No code decides by a fault's text. The crate has no clock and no random numbers of its
+//! own.
 //!
-//! Not here: the grammar (`command`), the physical effects (the hosts), and the plans of seeds (the simulator).
+//! Not here: the grammar (`command`), the physical effects (the hosts), and the plans of seeds (the
+//! simulator).
 #![forbid(unsafe_code)]
 
 mod commands;

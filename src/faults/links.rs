@@ -1,15 +1,18 @@
-//! Decides what happens to a message between brokers, or between a broker and a client, with the active faults.
+//! Decides what happens to a message between brokers, or between a broker and a client, with the
+//! active faults.
 //!
-//! A link has one direction, and its connections behave like those of TCP. Messages keep their order when they are
-//! delayed. A lost packet is sent again, so a cut or a loss makes messages late, and a request is lost only if its sender
-//! gives up first. Retransmissions after a cut follow at once, without TCP's backoff.
+//! A link has one direction, and its connections behave like those of TCP. Messages keep their
+//! order when they are delayed. A lost packet is sent again, so a cut or a loss makes messages
+//! late, and a request is lost only if its sender gives up first. Retransmissions after a cut
+//! follow at once, without TCP's backoff.
 //!
-//! Records and all other messages between brokers have separate connections ([`PeerConnection`]). If a link reorders, the
-//! sender opens a new connection: messages on the old one arrive late, after newer ones, and a repeated request arrives
-//! twice. This module only decides; the host delivers the message, now, later or never.
+//! Records and all other messages between brokers have separate connections ([`PeerConnection`]).
+//! If a link reorders, the sender opens a new connection: messages on the old one arrive late,
+//! after newer ones, and a repeated request arrives twice. This module only decides; the host
+//! delivers the message, now, later or never.
 //!
-//! Invariants: the same calls with the same random numbers return the same decisions. Without faults a message is
-//! delivered at once.
+//! Invariants: the same calls with the same random numbers return the same decisions. Without
+//! faults a message is delivered at once.
 //!
 //! Not here: threads, clocks, and the reaction of the receiver.
 
@@ -26,20 +29,25 @@ use std::time::Duration;
 /// A directed link: sender and receiver.
 pub type Link = (BrokerId, BrokerId);
 
-/// A lost packet is sent again after this time, then after twice that, and so on (the least that Linux waits, `TCP_RTO_MIN`).
+/// A lost packet is sent again after this time, then after twice that, and so on (the least that
+/// Linux waits, `TCP_RTO_MIN`).
 const RETRANSMIT_TIMEOUT: Duration = Duration::from_millis(200);
-/// The most consecutive losses, which take 25 seconds. Then a client's packet arrives, and a broker gives up its message.
+/// The most consecutive losses, which take 25 seconds. Then a client's packet arrives, and a broker
+/// gives up its message.
 const MAX_LOSSES: u32 = 7;
-/// The longest delay of a message on a throttled link, unless it is a follower's fetch: a connection's buffers hold no more, and the
-/// sender of further messages waits for space.
+/// The longest delay of a message on a throttled link, unless it is a follower's fetch: a
+/// connection's buffers hold no more, and the sender of further messages waits for space.
 const BACKLOG_MAX: Duration = Duration::from_secs(5);
-/// The same for the fetches of followers. It only limits the number of probes that wait behind a response.
+/// The same for the fetches of followers. It only limits the number of probes that wait behind a
+/// response.
 const REPLICATION_BACKLOG_MAX: Duration = Duration::from_secs(3_600);
 
-/// The most messages that wait on a held or cut link: those of minutes. The senders of older ones have given up.
+/// The most messages that wait on a held or cut link: those of minutes. The senders of older ones
+/// have given up.
 const HELD_MAX: usize = 1_024;
 
-/// How long an overtaken message takes, in milliseconds: from less than any timeout to more than most.
+/// How long an overtaken message takes, in milliseconds: from less than any timeout to more than
+/// most.
 const OVERTAKEN_MS_MIN: u64 = 300;
 const OVERTAKEN_MS_MAX: u64 = 4_000;
 
@@ -81,7 +89,8 @@ pub enum LinkDeliveryDecision {
 }
 
 impl LinkFaults {
-    /// Whether no bytes pass on a connection: it keeps them, and continues when the fault has ended.
+    /// Whether no bytes pass on a connection: it keeps them, and continues when the fault has
+    /// ended.
     pub fn is_blocked(&self) -> bool {
         self.is_cut || self.is_held
     }
@@ -160,7 +169,8 @@ impl LinkFaultTable {
         self.states.get(&link).map_or(0, |state| state.lost)
     }
 
-    /// Sets the faults of a link. Returns the messages that it no longer holds; a cut link loses them.
+    /// Sets the faults of a link. Returns the messages that it no longer holds; a cut link loses
+    /// them.
     pub fn set_faults(&mut self, link: Link, faults: LinkFaults) -> Vec<PeerMessage> {
         let state = self.states.entry(link).or_default();
         let before = std::mem::replace(&mut state.faults, faults);
@@ -170,7 +180,8 @@ impl LinkFaultTable {
         if (before.bytes_per_s, before.loss_per_million)
             != (faults.bytes_per_s, faults.loss_per_million)
         {
-            // A response in flight may take minutes. The follower's next probe overtakes it, and the follower fetches again.
+            // A response in flight may take minutes. The follower's next probe overtakes it, and
+            // the follower fetches again.
             state.replication = ConnectionBacklog::default();
         }
 
@@ -178,7 +189,8 @@ impl LinkFaultTable {
         if faults.is_cut { Vec::new() } else { released }
     }
 
-    /// The messages that a link has lost during a cut that has ended, in order. The host sends them again.
+    /// The messages that a link has lost during a cut that has ended, in order. The host sends them
+    /// again.
     pub fn take_retransmissions(&mut self, link: Link, now: Instant) -> Vec<PeerMessage> {
         let Some(state) = self.states.get_mut(&link).filter(|state| !state.faults.is_cut) else {
             return Vec::new();
@@ -250,8 +262,8 @@ impl LinkFaultTable {
         state.transmit(message, now, rng)
     }
 
-    /// The arrival of a frame with this many bytes on a client's connection. Cuts and holds are ignored here: the
-    /// connection keeps its bytes.
+    /// The arrival of a frame with this many bytes on a client's connection. Cuts and holds are
+    /// ignored here: the connection keeps its bytes.
     pub fn reserve_arrival(
         &mut self,
         link: Link,
@@ -293,7 +305,8 @@ impl NetworkLinkQueue {
         let connection = message.connection();
         let bytes = match connection {
             PeerConnection::Replication => estimated_size(&message),
-            // The metadata log is JSON here, and the quorum's timeouts are short. Its real size would stop a quorum that works on Kafka.
+            // The metadata log is JSON here, and the quorum's timeouts are short. Its real size
+            // would stop a quorum that works on Kafka.
             PeerConnection::Control => MESSAGE_OVERHEAD_BYTES,
         };
         let first_attempt = self.reserve_arrival(connection, bytes, now, rng);
@@ -344,7 +357,8 @@ fn retransmission_delay(losses: u32) -> Duration {
     RETRANSMIT_TIMEOUT * ((1 << losses) - 1)
 }
 
-/// Whether the connection of a message is still open at a moment. The receiver of a response drops it if it is too late.
+/// Whether the connection of a message is still open at a moment. The receiver of a response drops
+/// it if it is too late.
 fn is_awaited(message: &PeerMessage, sent_at: Instant, at: Instant) -> bool {
     message.timeout_ms.is_none_or(|timeout_ms| at < sent_at.plus_millis(timeout_ms))
 }

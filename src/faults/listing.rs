@@ -26,7 +26,8 @@ pub struct ActiveFault {
     /// The fault without its target: `cut`, `+200 ms`.
     pub label: String,
     pub since_ms: u64,
-    /// The command line that ends this fault and no other: `start 2`, `link heal 1 3`, `undo link cut 1 3`.
+    /// The command line that ends this fault and no other: `start 2`, `link heal 1 3`,
+    /// `undo link cut 1 3`.
     pub undo: String,
     /// The links that it acts on.
     pub links: Vec<Link>,

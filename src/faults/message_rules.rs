@@ -1,5 +1,5 @@
-//! Decides which messages `drop next` loses, and which requests get the error of a `fail`. The oldest rule that
-//! matches counts the message.
+//! Decides which messages `drop next` loses, and which requests get the error of a `fail`. The
+//! oldest rule that matches counts the message.
 //!
 //! Not here: the state that an error leaves (`engine/injection`).
 
@@ -24,7 +24,8 @@ impl FaultSet {
             .count()
     }
 
-    /// Whether a message is to be lost; if so, this counts it. `at` is the sender, or the receiver of a client's request.
+    /// Whether a message is to be lost; if so, this counts it. `at` is the sender, or the receiver
+    /// of a client's request.
     pub fn take_drop(&mut self, at: BrokerId, is_response: bool, api: &str) -> bool {
         for entry in &mut self.entries {
             if let Fault::DropMessages { traffic, broker, .. } = &entry.fault

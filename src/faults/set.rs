@@ -1,6 +1,7 @@
 //! The active faults of a cluster, and their changes.
 //!
-//! Invariant: a fault keeps its id until it ends, and has the same id after an `undo` has restored it.
+//! Invariant: a fault keeps its id until it ends, and has the same id after an `undo` has restored
+//! it.
 
 use crate::{
     ConsumerFault, DiskFault, Fault, FaultTarget, Link, LinkFault, LinkFaults, LoginFault,
@@ -26,7 +27,8 @@ pub struct FaultEntry {
     pub(crate) remaining: Option<u32>,
     /// When it ends by itself; `None`: never.
     until: Option<Instant>,
-    /// The host causes the effect by other means, and only lists it here: see [`FaultSet::set_observed`].
+    /// The host causes the effect by other means, and only lists it here: see
+    /// [`FaultSet::set_observed`].
     pub is_observed: bool,
     /// The group of the consumer that it acts on: see [`FaultSet::set_consumer_group`].
     pub(crate) group: Option<String>,
@@ -166,7 +168,8 @@ impl FaultSet {
         }
     }
 
-    /// Removes the faults that a change began, and restores the values before it. A newer value stays.
+    /// Removes the faults that a change began, and restores the values before it. A newer value
+    /// stays.
     pub fn revert(&mut self, change: &FaultChange, now: Instant) -> FaultChange {
         self.revision += 1;
         self.entries.retain(|entry| entry.is_active(now));
@@ -184,8 +187,8 @@ impl FaultSet {
         FaultChange { began, ended }
     }
 
-    /// Replaces the faults that the host finds in its own state: processes that are down or suspended, which can
-    /// happen without a command, and the network of a simulator's plan.
+    /// Replaces the faults that the host finds in its own state: processes that are down or
+    /// suspended, which can happen without a command, and the network of a simulator's plan.
     pub fn set_observed(&mut self, faults: Vec<Fault>, now: Instant) {
         self.revision += 1;
         self.entries.retain(|entry| !entry.is_observed || faults.contains(&entry.fault));
@@ -219,7 +222,8 @@ impl FaultSet {
         }
     }
 
-    /// The faults whose effect a host takes from this set, in the order in which they were set last.
+    /// The faults whose effect a host takes from this set, in the order in which they were set
+    /// last.
     pub fn injected(&self) -> impl DoubleEndedIterator<Item = &Fault> {
         self.entries.iter().filter(|entry| !entry.is_observed).map(|entry| &entry.fault)
     }
@@ -287,7 +291,8 @@ impl FaultSet {
         self.injected().filter_map(name).collect()
     }
 
-    /// Adds a consumer's group to its faults. No command names the group, and the coordinator forgets a paused member.
+    /// Adds a consumer's group to its faults. No command names the group, and the coordinator
+    /// forgets a paused member.
     pub fn set_consumer_group(&mut self, name: &str, group: &str) {
         for entry in &mut self.entries {
             if matches!(&entry.fault, Fault::Consumer(other, _) if other == name) {

@@ -31,7 +31,8 @@ fn a_drop_rule_counts_only_its_messages_and_then_ends() {
     assert_eq!(faults.message_rule_count(Instant::ZERO), 0);
 }
 
-/// How many of 1,000 heartbeats fail, one each millisecond, from the client `billing-1` at broker 2.
+/// How many of 1,000 heartbeats fail, one each millisecond, from the client `billing-1` at
+/// broker 2.
 fn failed_heartbeats(lines: &[&str]) -> usize {
     let mut rules = faults_after(lines);
     let mut rng = Prng::new(1);

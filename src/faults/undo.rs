@@ -1,6 +1,7 @@
 //! The commands that `undo` can revert.
 //!
-//! Invariant: `undo` restores the faults from before the last command, except those that a later command has healed.
+//! Invariant: `undo` restores the faults from before the last command, except those that a later
+//! command has healed.
 
 use crate::{Fault, FaultChange, FaultEdit, FaultSet, fault_edits};
 use kafkarium_base::time::Instant;
@@ -28,7 +29,8 @@ pub enum UndoAction<'a> {
 }
 
 impl UndoEntry {
-    /// Prefers the opposite command, which users and saved lessons can repeat, if it has the right effect.
+    /// Prefers the opposite command, which users and saved lessons can repeat, if it has the right
+    /// effect.
     pub fn action(&self, faults: &FaultSet, now: Instant) -> UndoAction<'_> {
         let (command, change) = match self {
             UndoEntry::Opposite(opposite) => {
@@ -37,8 +39,8 @@ impl UndoEntry {
             UndoEntry::Faults { command, change } => (command, change),
         };
 
-        // The opposite command may end more than this one began, or not restore an earlier value. So both ways are
-        // tried on copies.
+        // The opposite command may end more than this one began, or not restore an earlier value.
+        // So both ways are tried on copies.
         if let Some(opposite) = command.undo_command()
             && let Some(edits) = fault_edits(&opposite)
         {
@@ -59,7 +61,8 @@ impl UndoEntry {
 pub struct UndoStack(Vec<UndoEntry>);
 
 impl UndoStack {
-    /// Records a successful command that has edited faults. One that heals is not recorded: the stack forgets the healed faults.
+    /// Records a successful command that has edited faults. One that heals is not recorded: the
+    /// stack forgets the healed faults.
     pub fn record_edits(&mut self, command: &Command, edits: &[FaultEdit], change: FaultChange) {
         if edits.iter().any(|edit| matches!(edit, FaultEdit::Set(_))) {
             return self.push(UndoEntry::Faults { command: command.clone(), change });
@@ -78,7 +81,8 @@ impl UndoStack {
                 return true;
             }
 
-            // A command that has repeated a fault has an empty change from the start. It stays until that fault is healed.
+            // A command that has repeated a fault has an empty change from the start. It stays
+            // until that fault is healed.
             let mut own_edits = fault_edits(command).into_iter().flatten();
             !own_edits.any(|edit| matches!(&edit, FaultEdit::Set(fault) if is_healed(fault)))
         });

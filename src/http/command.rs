@@ -1,7 +1,9 @@
-//! `POST /command`: runs a line of the command language, and returns the output of `kafkarium ctl --output json`.
+//! `POST /command`: runs a line of the command language, and returns the output of
+//! `kafkarium ctl --output json`.
 //!
-//! Invariants: a request that another site's page can send without permission (a form, plain text) is refused. At most
-//! [`CONCURRENT_COMMANDS_MAX`] commands run at the same time, each on its own thread.
+//! Invariants: a request that another site's page can send without permission (a form, plain text)
+//! is refused. At most [`CONCURRENT_COMMANDS_MAX`] commands run at the same time, each on its own
+//! thread.
 //!
 //! Not here: the commands, and access control (`guard`).
 

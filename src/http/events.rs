@@ -1,8 +1,9 @@
-//! `GET /events`: events as server-sent events. All readers share one ring buffer, and each has its own position in it.
+//! `GET /events`: events as server-sent events. All readers share one ring buffer, and each has its
+//! own position in it.
 //!
-//! Invariants: the cluster is queried once for all readers, and an event is stored once. The ring is bounded, and a
-//! reader that is too slow gets the number of missed events. The id of an event names the run of the program: a reader
-//! from an earlier run starts again.
+//! Invariants: the cluster is queried once for all readers, and an event is stored once. The ring
+//! is bounded, and a reader that is too slow gets the number of missed events. The id of an event
+//! names the run of the program: a reader from an earlier run starts again.
 //!
 //! Not here: the content of an event (`ClusterApi::events_after`).
 
@@ -125,14 +126,16 @@ impl EventBroadcaster {
             EventStreamStart::Now => events.last_number(),
             EventStreamStart::After(number) => number,
             EventStreamStart::Moment(at_ms) => {
-                // A simulated cluster may have gone back in time: the first event of that time counts.
+                // A simulated cluster may have gone back in time: the first event of that time
+                // counts.
                 let first = events.iter().find(|event| event.at_ms >= at_ms);
                 first.map_or(events.last_number(), |event| event.number - 1)
             }
         }
     }
 
-    /// The next event after a number, with its own number. Dropped events are reported as one event.
+    /// The next event after a number, with its own number. Dropped events are reported as one
+    /// event.
     fn next_after(&self, after: u64) -> Option<(u64, Event)> {
         let events = &self.lock_ring().events;
         let frame = |number, data: &str| {

@@ -1,9 +1,11 @@
 //! Access control: programs on this machine, or clients with the token.
 //!
-//! A browser sends requests of any web page, also to `localhost`. So without a token the header `Host` has to name this
-//! machine, which stops DNS rebinding, and the header `Origin`, if there is one, has to match.
+//! A browser sends requests of any web page, also to `localhost`. So without a token the header
+//! `Host` has to name this machine, which stops DNS rebinding, and the header `Origin`, if there is
+//! one, has to match.
 //!
-//! Invariants: tokens are compared by their hashes and never printed. An error response names the reason.
+//! Invariants: tokens are compared by their hashes and never printed. An error response names the
+//! reason.
 //!
 //! Not here: the requests. Commands also need their own content type (`command`).
 
@@ -41,7 +43,8 @@ fn is_loopback(host: &str) -> bool {
         || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
-/// The token of an `Authorization` header. Clients that support only `Basic` send it as the password of any user.
+/// The token of an `Authorization` header. Clients that support only `Basic` send it as the
+/// password of any user.
 fn parse_token(value: &str) -> Option<String> {
     let (scheme, presented) = value.split_once(' ')?;
     let presented = presented.trim();

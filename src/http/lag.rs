@@ -1,10 +1,11 @@
-//! The lag of a consumer group in seconds: the time since the partition's end was at the group's committed offset.
+//! The lag of a consumer group in seconds: the time since the partition's end was at the group's
+//! committed offset.
 //!
-//! At each scrape the end offsets of all partitions are stored. Between two of these points the log is assumed to have
-//! grown evenly.
+//! At each scrape the end offsets of all partitions are stored. Between two of these points the log
+//! is assumed to have grown evenly.
 //!
-//! Invariants: each partition has at most [`SAMPLES_MAX`] points over some hours, with larger distances for older ones.
-//! For records from before the first point the result is a lower bound.
+//! Invariants: each partition has at most [`SAMPLES_MAX`] points over some hours, with larger
+//! distances for older ones. For records from before the first point the result is a lower bound.
 //!
 //! Not here: the lag in records, which needs no history.
 

@@ -1,11 +1,13 @@
 //! The HTTP API of a cluster: commands, state, events, and metrics for Prometheus.
 //!
-//! A host passes its [`ClusterApi`] to [`HttpServer::start`], and gets the address of the server. A schema registry has its own address
-//! ([`HttpServer::start_registry`]), because its clients expect fixed paths.
+//! A host passes its [`ClusterApi`] to [`HttpServer::start`], and gets the address of the server. A
+//! schema registry has its own address ([`HttpServer::start_registry`]), because its clients expect
+//! fixed paths.
 //!
-//! Invariants: the server does not slow the cluster down. It has its own thread, concurrent requests share one snapshot, and all readers of events
-//! share one ring buffer. Everything from outside has a limit: connections, headers, bodies, concurrent commands, and the time for each. Web pages in
-//! a browser have no access (`guard`).
+//! Invariants: the server does not slow the cluster down. It has its own thread, concurrent
+//! requests share one snapshot, and all readers of events share one ring buffer. Everything from
+//! outside has a limit: connections, headers, bodies, concurrent commands, and the time for each.
+//! Web pages in a browser have no access (`guard`).
 //!
 //! Not here: the state of a cluster (`cluster_api`), hosts, and the command line.
 #![forbid(unsafe_code)]

@@ -1,10 +1,14 @@
-//! `GET /metrics`: metrics in Prometheus' text format, with the names that existing dashboards and alerts use.
+//! `GET /metrics`: metrics in Prometheus' text format, with the names that existing dashboards and
+//! alerts use.
 //!
-//! `kafka_brokers`, `kafka_topic_*` and `kafka_consumergroup_*` are those of danielqsj/kafka_exporter, with its labels.
-//! `kafka_server_*`, `kafka_controller_*`, `kafka_network_*` and `kafka_log_*` are those of the JMX exporter's rules
-//! (`examples/kafka-kraft-3_0_0.yml`). One page has the metrics of all brokers, so these have the label `broker`.
+//! `kafka_brokers`, `kafka_topic_*` and `kafka_consumergroup_*` are those of
+//! danielqsj/kafka_exporter, with its labels. `kafka_server_*`, `kafka_controller_*`,
+//! `kafka_network_*` and `kafka_log_*` are those of the JMX exporter's rules
+//! (`examples/kafka-kraft-3_0_0.yml`). One page has the metrics of all brokers, so these have the
+//! label `broker`.
 //!
-//! Invariants: unknown values are left out, never zero. Names of topics, groups and clients are escaped.
+//! Invariants: unknown values are left out, never zero. Names of topics, groups and clients are
+//! escaped.
 //!
 //! Not here: the source of the values (`cluster_api`).
 
@@ -156,8 +160,8 @@ fn write_controller_value(
     );
 }
 
-/// A value that Kafka's controller reports, and that follows from the metadata. Without a known controller its label is empty, so
-/// that an alert on it can still fire.
+/// A value that Kafka's controller reports, and that follows from the metadata. Without a known
+/// controller its label is empty, so that an alert on it can still fire.
 fn write_metadata_value(source: &MetricInputs, out: &mut MetricSampleWriter, value: impl Display) {
     let controller = source.report.controller.map(|id| id.to_string());
     let is_known = controller.is_some() || source.report.brokers.iter().any(|broker| broker.is_up);

@@ -1,7 +1,7 @@
 //! The parts of the OpenAPI document that no handler and no response type provides.
 //!
-//! Invariant: generated clients use the names of schemas and operations, so `#[schema(as)]` and `operation_id` keep them
-//! when an item is renamed.
+//! Invariant: generated clients use the names of schemas and operations, so `#[schema(as)]` and
+//! `operation_id` keep them when an item is renamed.
 //!
 //! Not here: the endpoints, from which the document is derived (`routes`).
 #![expect(dead_code, reason = "only the schemas of the types are used")]
@@ -12,7 +12,8 @@ use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{ObjectBuilder, OpenApi, Ref, Type};
 use utoipa::{Modify, ToResponse, ToSchema};
 
-/// An error: 400 for an invalid request, 401 without the token, 403 for requests from pages of other sites, 503 if the cluster does not respond in time
+/// An error: 400 for an invalid request, 401 without the token, 403 for requests from pages of
+/// other sites, 503 if the cluster does not respond in time
 // The OpenAPI document publishes this name.
 #[derive(ToResponse)]
 struct Refused(HttpErrorBody);
@@ -48,8 +49,10 @@ impl Modify for OpenApiAuthModifier {
     }
 }
 
-// Each host builds the `data` of the command `status` as a JSON value, so these types only describe it.
-/// The state of the cluster. Some fields exist for hosted clusters only, others for monitored clusters only.
+// Each host builds the `data` of the command `status` as a JSON value, so these types only describe
+// it.
+/// The state of the cluster. Some fields exist for hosted clusters only, others for monitored
+/// clusters only.
 #[derive(ToSchema)]
 #[schema(as = Status)]
 pub(super) struct StatusSchema {
@@ -82,7 +85,8 @@ pub(super) struct StatusSchema {
     /// Monitored clusters only: data that cannot be read.
     #[schema(required = false)]
     not_seen: Vec<MissingDataSchema>,
-    /// Monitored clusters only: sentences about the problems that the other fields do not show, such as writes that are refused.
+    /// Monitored clusters only: sentences about the problems that the other fields do not show,
+    /// such as writes that are refused.
     #[schema(required = false)]
     problems: Vec<String>,
     /// Monitored clusters only: a replaced leader that still claims its partitions.

@@ -1,4 +1,5 @@
-//! `POST /produce` and `POST /consume`: write and read records without a Kafka client, for the test kits.
+//! `POST /produce` and `POST /consume`: write and read records without a Kafka client, for the test
+//! kits.
 //!
 //! Invariant: bytes travel as base64, so every record keeps its bytes.
 //!
@@ -98,7 +99,8 @@ pub(super) struct ConsumedRecord {
     offset: i64,
     /// Milliseconds since 1970 UTC.
     timestamp_ms: i64,
-    /// As text: JSON if it has a schema of the cluster's registry, and `\xNN` for bytes that are not UTF-8.
+    /// As text: JSON if it has a schema of the cluster's registry, and `\xNN` for bytes that are
+    /// not UTF-8.
     key: Option<String>,
     /// As text, like the key; `None` for a tombstone.
     value: Option<String>,

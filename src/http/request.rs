@@ -35,8 +35,8 @@ impl IntoResponse for HttpError {
     }
 }
 
-/// The parameters after the `?`, decoded. They stay pairs: the registry accepts a name twice, and the API's errors list
-/// the names that a page has.
+/// The parameters after the `?`, decoded. They stay pairs: the registry accepts a name twice, and
+/// the API's errors list the names that a page has.
 #[derive(Deserialize)]
 #[serde(transparent)]
 pub(super) struct UrlQueryParams(Vec<(String, String)>);

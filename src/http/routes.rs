@@ -1,7 +1,8 @@
 //! The endpoints and their description.
 //!
-//! Invariant: the OpenAPI document describes every response. It is derived from the handlers, whose comments are its
-//! texts, and from the types of their responses. `tests/it/openapi.rs` checks it against OpenAPI and against real responses.
+//! Invariant: the OpenAPI document describes every response. It is derived from the handlers, whose
+//! comments are its texts, and from the types of their responses. `tests/it/openapi.rs` checks it
+//! against OpenAPI and against real responses.
 //!
 //! Not here: connections (`server`), access control (`guard`), metrics (`metrics`).
 
@@ -81,7 +82,8 @@ impl HttpApiState {
 
 /// Runs a command of the command language, and answers when it has ended.
 ///
-/// The response is that of `kafkarium ctl --output json`; `ok` and `exit_code` say whether the command succeeded.
+/// The response is that of `kafkarium ctl --output json`; `ok` and `exit_code` say whether the
+/// command succeeded.
 #[utoipa::path(post, path = "/command", operation_id = "command", request_body = CommandRequestBody, responses(
     (status = 200, description = "The result of the command", body = CommandReplyJson),
     (status = "4XX", description = "The request is invalid", body = HttpErrorBody),
@@ -174,16 +176,19 @@ async fn get_groups(State(service): SharedApiState, query: Query<UrlQueryParams>
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = Accounts)]
 struct LedgerResponse {
-    /// Records that were acknowledged to any producer; `null` for attached and simulated clusters, where this is
-    /// unknown
+    /// Records that were acknowledged to any producer; `null` for attached and simulated clusters,
+    /// where this is unknown
     acked: Option<u64>,
-    /// Of those, records that can no longer be read though neither retention nor compaction took them
+    /// Of those, records that can no longer be read though neither retention nor compaction took
+    /// them
     lost: Option<u64>,
-    /// Of those, records that could not be checked: their partition has no leader, or there are too many
+    /// Of those, records that could not be checked: their partition has no leader, or there are too
+    /// many
     unchecked: Option<u64>,
     /// The same by topic
     topics: Option<Vec<TopicLedger>>,
-    /// The records that the program itself writes, each followed to its reader; `null` if it wrote none
+    /// The records that the program itself writes, each followed to its reader; `null` if it wrote
+    /// none
     own: Option<LedgerView>,
 }
 
@@ -210,7 +215,8 @@ async fn get_ledger(
 
 /// Events as they occur (server-sent events), each a JSON object as `serve` writes it.
 ///
-/// `{"event":"gap"}` stands for events that are no longer kept; `missed` is their number, if it is known.
+/// `{"event":"gap"}` stands for events that are no longer kept; `missed` is their number, if it is
+/// known.
 #[utoipa::path(get, path = "/events", operation_id = "events",
     params(
         ("from_ms" = Option<u64>, Query,
@@ -299,7 +305,8 @@ async fn get_readyz(State(service): SharedApiState) -> HandlerResult<&'static st
 )]
 struct OpenApiDocument;
 
-/// The endpoints as OpenAPI 3.1 in JSON. Tests compare it with the routes, the rules of OpenAPI, and real responses.
+/// The endpoints as OpenAPI 3.1 in JSON. Tests compare it with the routes, the rules of OpenAPI,
+/// and real responses.
 pub static OPENAPI_JSON: LazyLock<String> = LazyLock::new(|| {
     // The descriptions are comments of Rust types, and their readers know JSON.
     OpenApiDocument::openapi()
@@ -345,7 +352,8 @@ async fn method_not_allowed(allowed: &str) -> HttpError {
     HttpError(StatusCode::METHOD_NOT_ALLOWED, format!("this page has only {allowed}"))
 }
 
-/// Refuses requests without access, and keeps browsers from storing the other responses or guessing their type.
+/// Refuses requests without access, and keeps browsers from storing the other responses or guessing
+/// their type.
 async fn check_access(
     State(guard): State<HttpAccessGuard>,
     request: Request,
@@ -397,7 +405,8 @@ pub(super) fn router(state: HttpApiState, guard: HttpAccessGuard) -> Router {
             .method_not_allowed_fallback(|| method_not_allowed("GET,HEAD"))
             .with_state(Arc::clone(&state))
     };
-    // The outer router runs the check before the routing, so that a refusal is the same for every path and method.
+    // The outer router runs the check before the routing, so that a refusal is the same for every
+    // path and method.
     Router::new()
         .fallback_service(to_router(guarded_routes()).fallback(not_found))
         .layer(middleware::from_fn_with_state(guard, check_access))

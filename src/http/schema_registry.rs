@@ -1,9 +1,9 @@
-//! The schema registry's REST interface for the serializers of Kafka's clients, with the paths, fields and error codes
-//! of Confluent's registry.
+//! The schema registry's REST interface for the serializers of Kafka's clients, with the paths,
+//! fields and error codes of Confluent's registry.
 //!
-//! Invariants: access control is that of the HTTP API (`guard`). An invalid request gets an error code and a sentence.
-//! No read waits for a change or a comparison. A path is divided before its parts are decoded, so the name
-//! of a subject can contain a slash.
+//! Invariants: access control is that of the HTTP API (`guard`). An invalid request gets an error
+//! code and a sentence. No read waits for a change or a comparison. A path is divided before its
+//! parts are decoded, so the name of a subject can contain a slash.
 //!
 //! Not here: the registry itself (`kafkarium_schemas`).
 
@@ -260,7 +260,8 @@ fn register_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -
         ("version".to_owned(), version.into()),
         guid_field(&entry.source),
     ];
-    // Python's clients take the schema in this response for the one they sent, a descriptor and no source.
+    // Python's clients take the schema in this response for the one they sent, a descriptor and no
+    // source.
     let is_included =
         |(name, _): &(String, Json)| name != "schema" || entry.source.kind != SchemaType::Protobuf;
     fields.extend(entry.source.json_fields().into_iter().filter(is_included));
@@ -596,13 +597,15 @@ fn list_contexts(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult
 #[derive(Clone)]
 struct RegistryService {
     registry: Arc<SchemaRegistry>,
-    /// A permit for each thread that changes and comparisons may take. The other threads stay free for reads.
+    /// A permit for each thread that changes and comparisons may take. The other threads stay free
+    /// for reads.
     slow_threads: Arc<Semaphore>,
 }
 
 type RegistryWork<T> = fn(&SchemaRegistry, &SchemaRegistryRequest) -> HandlerResult<T>;
 
-/// Runs `work` on a thread of its own, because it may wait for brokers. The thread keeps the permit, also if the client leaves.
+/// Runs `work` on a thread of its own, because it may wait for brokers. The thread keeps the
+/// permit, also if the client leaves.
 async fn run_blocking<T: ToString + 'static>(
     work: RegistryWork<T>,
     registry: Arc<SchemaRegistry>,
@@ -646,8 +649,8 @@ async fn not_found() -> Response {
     error_response(404, "the schema registry has no such page")
 }
 
-/// Refuses requests without access, and paths with an empty part, which the router would take for a parameter. Removes a slash at the
-/// end: clients ask for `/config/` when they mean all subjects.
+/// Refuses requests without access, and paths with an empty part, which the router would take for a
+/// parameter. Removes a slash at the end: clients ask for `/config/` when they mean all subjects.
 async fn check_access_and_path(
     State(guard): State<HttpAccessGuard>,
     mut request: Request,
@@ -732,7 +735,8 @@ pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> R
             registry,
             slow_threads: Arc::new(Semaphore::new(SLOW_THREADS_MAX)),
         });
-    // The outer router runs the check before the routing, so that a refusal is the same for every path and method.
+    // The outer router runs the check before the routing, so that a refusal is the same for every
+    // path and method.
     Router::new()
         .fallback_service(routes)
         .layer(middleware::from_fn_with_state(guard, check_access_and_path))

@@ -1,8 +1,10 @@
-//! The HTTP server: a thread that accepts and serves connections until the [`HttpServer`] is dropped.
+//! The HTTP server: a thread that accepts and serves connections until the [`HttpServer`] is
+//! dropped.
 //!
-//! Invariants: connections above the limit get no response. The head of a request has to arrive within [`HEAD_TIMEOUT`],
-//! so that silent clients do not use up connections. The end of a connection does not affect others. `axum::serve` has
-//! neither these limits nor TLS, so this module gives the connections to `hyper` itself.
+//! Invariants: connections above the limit get no response. The head of a request has to arrive
+//! within [`HEAD_TIMEOUT`], so that silent clients do not use up connections. The end of a
+//! connection does not affect others. `axum::serve` has neither these limits nor TLS, so this
+//! module gives the connections to `hyper` itself.
 //!
 //! Not here: the responses (`routes`).
 
@@ -52,7 +54,8 @@ pub struct HttpServer {
 }
 
 impl HttpServer {
-    /// Serves a cluster. Clients need the `token`; without one only clients on this machine have access. With `tls` clients use HTTPS.
+    /// Serves a cluster. Clients need the `token`; without one only clients on this machine have
+    /// access. With `tls` clients use HTTPS.
     ///
     /// # Errors
     /// If the operating system gives no thread.
@@ -120,7 +123,8 @@ impl HttpServer {
         Ok(HttpServer { scheme, address, shutdown: Some(shutdown), thread: Some(thread) })
     }
 
-    /// The URL: `http://127.0.0.1:9308`. If the server listens on all addresses, it has this machine's name.
+    /// The URL: `http://127.0.0.1:9308`. If the server listens on all addresses, it has this
+    /// machine's name.
     pub fn url(&self) -> String {
         let ip = self.address.ip();
         let here = match ip {
@@ -179,7 +183,8 @@ fn serve(
 async fn accept_connections(listener: &tokio::net::TcpListener, acceptor: &HttpAcceptor) {
     loop {
         let Ok((stream, _)) = listener.accept().await else {
-            // One connection failed, or too many files are open: retrying at once would keep a core busy.
+            // One connection failed, or too many files are open: retrying at once would keep a core
+            // busy.
             tokio::time::sleep(ACCEPT_BACKOFF).await;
             continue;
         };

@@ -1,7 +1,7 @@
 //! A cluster of real brokers in a Rust test, with faults.
 //!
-//! [`Cluster::start`] starts three brokers, and [`Cluster::builder`] any other cluster. The code under test connects to
-//! [`Cluster::bootstrap`] with its usual Kafka client.
+//! [`Cluster::start`] starts three brokers, and [`Cluster::builder`] any other cluster. The code
+//! under test connects to [`Cluster::bootstrap`] with its usual Kafka client.
 //!
 //! | to | call |
 //! |---|---|
@@ -14,11 +14,12 @@
 //! | run any command of `kafkarium ctl` | [`Cluster::run`] |
 //! | find out why a test has failed | [`Cluster::facts`], [`Cluster::keep`] |
 //!
-//! Every method returns when its effect is complete. In async code it blocks the thread of its caller, so a test whose spawned tasks have to continue
-//! meanwhile needs `#[tokio::test(flavor = "multi_thread")]`.
+//! Every method returns when its effect is complete. In async code it blocks the thread of its
+//! caller, so a test whose spawned tasks have to continue meanwhile needs
+//! `#[tokio::test(flavor = "multi_thread")]`.
 //!
-//! Clusters in one process or in several do not affect each other, so tests can run in parallel. Nothing remains of a cluster when its [`Cluster`]
-//! is dropped or its process is killed.
+//! Clusters in one process or in several do not affect each other, so tests can run in parallel.
+//! Nothing remains of a cluster when its [`Cluster`] is dropped or its process is killed.
 //!
 //! The kits for other languages have the same methods.
 #![forbid(unsafe_code)]
@@ -144,7 +145,8 @@ pub struct Ledger {
     pub lost: u64,
 }
 
-/// The options of a cluster, from [`Cluster::builder`]. The default is three brokers with short timeouts that keep records in memory.
+/// The options of a cluster, from [`Cluster::builder`]. The default is three brokers with short
+/// timeouts that keep records in memory.
 ///
 /// ```no_run
 /// # use kafkarium_kit::Cluster;
@@ -160,11 +162,13 @@ pub struct Builder {
 
 /// A running cluster in this process, which stops when it is dropped.
 ///
-/// If the test panics or a method has returned an error, dropping prints [the last events](Cluster::facts) to standard error. After a panic it also
-/// [saves a recording](Cluster::keep) under the test's name.
+/// If the test panics or a method has returned an error, dropping prints [the last
+/// events](Cluster::facts) to standard error. After a panic it also [saves a
+/// recording](Cluster::keep) under the test's name.
 ///
 /// # Panics
-/// Methods do their work on a thread of their own. They panic if the operating system refuses that thread, and pass on its panics.
+/// Methods do their work on a thread of their own. They panic if the operating system refuses that
+/// thread, and pass on its panics.
 pub struct Cluster {
     bootstrap: String,
     schema_registry_url: Option<String>,
@@ -195,7 +199,8 @@ pub struct Fault<'a> {
     end: Option<String>,
 }
 
-/// Random faults that last until this is dropped. Dropping ignores a failed recovery; [`Chaos::end`] returns it.
+/// Random faults that last until this is dropped. Dropping ignores a failed recovery;
+/// [`Chaos::end`] returns it.
 #[must_use = "the faults end when this is dropped"]
 #[derive(Debug)]
 pub struct Chaos<'a> {
@@ -212,31 +217,36 @@ impl Builder {
         self
     }
 
-    /// Adds up to 9 nodes that are only controllers, with ids from 101 on. The quorum then survives the loss of any brokers.
+    /// Adds up to 9 nodes that are only controllers, with ids from 101 on. The quorum then survives
+    /// the loss of any brokers.
     pub fn dedicated_controllers(mut self, count: u8) -> Builder {
         self.options.dedicated_controllers = Some(count);
         self
     }
 
-    /// Sets the timeouts. With the default, [`Timing::Lab`], a failover takes less than a second; [`Timing::Kafka`] has Kafka's own.
+    /// Sets the timeouts. With the default, [`Timing::Lab`], a failover takes less than a second;
+    /// [`Timing::Kafka`] has Kafka's own.
     pub fn timing(mut self, timing: Timing) -> Builder {
         self.options.timing = timing;
         self
     }
 
-    /// Sets when a record counts as written. The default is [`Durability::Memory`]; faults of disks need [`Durability::Process`].
+    /// Sets when a record counts as written. The default is [`Durability::Memory`]; faults of disks
+    /// need [`Durability::Process`].
     pub fn durability(mut self, durability: Durability) -> Builder {
         self.options.durability = durability;
         self
     }
 
-    /// Sets a configuration of all brokers, with Kafka's name and unit: `.setting("log.retention.ms", 60_000)`. [`Builder::start`] checks it.
+    /// Sets a configuration of all brokers, with Kafka's name and unit:
+    /// `.setting("log.retention.ms", 60_000)`. [`Builder::start`] checks it.
     pub fn setting(mut self, key: impl Into<String>, value: impl Display) -> Builder {
         self.options.settings.push(KeyValueArg { key: key.into(), value: value.to_string() });
         self
     }
 
-    /// Gives each broker a second listener with TLS, logins and ACLs. [`Cluster::secured`] returns what clients need for it.
+    /// Gives each broker a second listener with TLS, logins and ACLs. [`Cluster::secured`] returns
+    /// what clients need for it.
     pub fn secure(mut self) -> Builder {
         self.options.is_secure = true;
         self.options.listeners = vec![ExtraListenerOptions::sasl_ssl(None, 0)];
@@ -252,7 +262,8 @@ impl Builder {
     /// Starts the cluster on free ports, and waits until it accepts records.
     ///
     /// # Errors
-    /// [`Error::Start`] if an option is invalid, the operating system refuses a port or a folder, or the brokers are not ready within 60 seconds.
+    /// [`Error::Start`] if an option is invalid, the operating system refuses a port or a folder,
+    /// or the brokers are not ready within 60 seconds.
     pub fn start(self) -> Result<Cluster, Error> {
         on_own_thread(|| self.start_blocking()).map_err(Error::Start)
     }
@@ -291,7 +302,8 @@ impl Cluster {
     /// Starts three brokers on free ports, and waits until they accept records.
     ///
     /// # Errors
-    /// [`Error::Start`] if the operating system refuses a port or a folder, or the brokers are not ready within 60 seconds.
+    /// [`Error::Start`] if the operating system refuses a port or a folder, or the brokers are not
+    /// ready within 60 seconds.
     pub fn start() -> Result<Cluster, Error> {
         Cluster::builder().start()
     }
@@ -311,18 +323,20 @@ impl Cluster {
         }
     }
 
-    /// The value of `bootstrap.servers` for clients: `HOST:PORT` of each broker, separated by commas.
+    /// The value of `bootstrap.servers` for clients: `HOST:PORT` of each broker, separated by
+    /// commas.
     pub fn bootstrap(&self) -> &str {
         &self.bootstrap
     }
 
-    /// The bootstrap servers with TLS, and the folder with client configurations for the users `admin`, `app` and `reader`. `None` without
-    /// [`Builder::secure`].
+    /// The bootstrap servers with TLS, and the folder with client configurations for the users
+    /// `admin`, `app` and `reader`. `None` without [`Builder::secure`].
     pub fn secured(&self) -> Option<(String, PathBuf)> {
         self.running_cluster().live.secure_bootstrap_and_config_dir()
     }
 
-    /// The value of `schema.registry.url` for serializers. `None` without [`Builder::schema_registry`].
+    /// The value of `schema.registry.url` for serializers. `None` without
+    /// [`Builder::schema_registry`].
     pub fn schema_registry(&self) -> Option<&str> {
         self.schema_registry_url.as_deref()
     }
@@ -354,7 +368,8 @@ impl Cluster {
 
     /// Kills brokers, like `kill -9`, and starts them again when the fault ends.
     ///
-    /// `brokers_spec` is an id (`2`), several (`"1 3"`), or a role: `"leader of orders-0"`, `"controller"`, `"coordinator of billing"`.
+    /// `brokers_spec` is an id (`2`), several (`"1 3"`), or a role: `"leader of orders-0"`,
+    /// `"controller"`, `"coordinator of billing"`.
     ///
     /// # Errors
     /// [`Error::Refused`] if there is no such broker.
@@ -363,8 +378,8 @@ impl Cluster {
         Ok(self.new_fault_guard(format!("start {brokers}")))
     }
 
-    /// Suspends brokers, like `SIGSTOP`, until the fault ends: their connections stay open, and they do not respond. `brokers_spec` is as in
-    /// [`Cluster::killed`].
+    /// Suspends brokers, like `SIGSTOP`, until the fault ends: their connections stay open, and
+    /// they do not respond. `brokers_spec` is as in [`Cluster::killed`].
     ///
     /// # Errors
     /// [`Error::Refused`] if there is no such broker.
@@ -373,7 +388,8 @@ impl Cluster {
         Ok(self.new_fault_guard(format!("resume {brokers}")))
     }
 
-    /// Drops everything that is sent over a link, until the fault ends. The end removes every fault of that link.
+    /// Drops everything that is sent over a link, until the fault ends. The end removes every fault
+    /// of that link.
     ///
     /// `link` names both sides: `"1 2"`, `"1 2,3"`, `"1 clients"`, or `"1 to 2"` for one direction.
     ///
@@ -384,7 +400,8 @@ impl Cluster {
         Ok(self.new_fault_guard(format!("link heal {link}")))
     }
 
-    /// Delays everything that is sent over a link, in whole milliseconds, until the fault ends. `link` and the end are as in [`Cluster::cut`].
+    /// Delays everything that is sent over a link, in whole milliseconds, until the fault ends.
+    /// `link` and the end are as in [`Cluster::cut`].
     ///
     /// # Errors
     /// [`Error::Refused`] if there is no such link.
@@ -393,7 +410,8 @@ impl Cluster {
         Ok(self.new_fault_guard(format!("link heal {link}")))
     }
 
-    /// Drops the next message of a kind: `"response of Produce"`, `"request of OffsetCommit"`. A request whose response is dropped has been executed.
+    /// Drops the next message of a kind: `"response of Produce"`, `"request of OffsetCommit"`. A
+    /// request whose response is dropped has been executed.
     ///
     /// # Errors
     /// [`Error::Refused`] if `message` has another form or names no API.
@@ -401,7 +419,8 @@ impl Cluster {
         self.run(&format!("drop next {message}")).map(drop)
     }
 
-    /// Restarts brokers one after the other, each with a controlled shutdown. `brokers_spec` is as in [`Cluster::killed`].
+    /// Restarts brokers one after the other, each with a controlled shutdown. `brokers_spec` is as
+    /// in [`Cluster::killed`].
     ///
     /// # Errors
     /// [`Error::Refused`] if there is no such broker, or one does not start again.
@@ -417,9 +436,11 @@ impl Cluster {
         self.run("heal").map(drop)
     }
 
-    /// Injects random faults, one at a time, until the result is dropped or an hour has passed. Then it heals them all.
+    /// Injects random faults, one at a time, until the result is dropped or an hour has passed.
+    /// Then it heals them all.
     ///
-    /// A seed injects the same faults in the same order: `chaos(4711)`. `chaos(None)` chooses one, which the report of a failed test shows.
+    /// A seed injects the same faults in the same order: `chaos(4711)`. `chaos(None)` chooses one,
+    /// which the report of a failed test shows.
     pub fn chaos(&self, seed: impl Into<Option<u64>>) -> Chaos<'_> {
         let seed = seed
             .into()
@@ -435,15 +456,18 @@ impl Cluster {
         }
     }
 
-    /// Waits until a condition is true: `"isr orders-0 = 1,2,3"`, `"lag billing = 0"`. `kafkarium ctl wait --help` lists the conditions.
+    /// Waits until a condition is true: `"isr orders-0 = 1,2,3"`, `"lag billing = 0"`.
+    /// `kafkarium ctl wait --help` lists the conditions.
     ///
     /// # Errors
-    /// [`Error::TimedOut`] with the present state if it is still false after `within`, and [`Error::Refused`] if it is invalid.
+    /// [`Error::TimedOut`] with the present state if it is still false after `within`, and
+    /// [`Error::Refused`] if it is invalid.
     pub fn wait(&self, condition: &str, within: Duration) -> Result<(), Error> {
         self.run(&format!("wait {condition} --within {}ms", within.as_millis())).map(drop)
     }
 
-    /// Counts the acknowledged records of a topic, and those of them that are lost. While a partition has no leader it waits, for up to 10 seconds.
+    /// Counts the acknowledged records of a topic, and those of them that are lost. While a
+    /// partition has no leader it waits, for up to 10 seconds.
     ///
     /// # Errors
     /// [`Error::NoTopic`], or [`Error::Unchecked`] if a partition still has no leader.
@@ -451,7 +475,8 @@ impl Cluster {
         self.topic_ledger(topic).map(|TopicLedger { acked, lost, .. }| Ledger { acked, lost })
     }
 
-    /// The offsets of the records that [`Cluster::ledger`] counts as lost: the first 100 ranges, ordered by partition and offset.
+    /// The offsets of the records that [`Cluster::ledger`] counts as lost: the first 100 ranges,
+    /// ordered by partition and offset.
     ///
     /// # Errors
     /// As for [`Cluster::ledger`].
@@ -459,10 +484,12 @@ impl Cluster {
         self.topic_ledger(topic).map(|ledger| ledger.losses)
     }
 
-    /// Runs a line of the command language: `"link lose 1 2 20%"`. `kafkarium ctl --help` lists the commands.
+    /// Runs a line of the command language: `"link lose 1 2 20%"`. `kafkarium ctl --help` lists the
+    /// commands.
     ///
     /// # Errors
-    /// [`Error::Refused`] if the line is invalid or the command fails, and [`Error::TimedOut`] if it waits in vain.
+    /// [`Error::Refused`] if the line is invalid or the command fails, and [`Error::TimedOut`] if
+    /// it waits in vain.
     pub fn run(&self, line: &str) -> Result<Answer, Error> {
         let reply = match parse_line(line) {
             Ok(command) => on_own_thread(|| self.running_cluster().live.execute(command)),
@@ -471,8 +498,9 @@ impl Cluster {
         self.flag_if_error(reply_to_result(line, reply))
     }
 
-    /// The seeds of [`Cluster::chaos`], the last 40 faults since the cluster was ready, and the last 40 events about the test's topics and
-    /// clients, as lines of text with their time in seconds.
+    /// The seeds of [`Cluster::chaos`], the last 40 faults since the cluster was ready, and the
+    /// last 40 events about the test's topics and clients, as lines of text with their time in
+    /// seconds.
     pub fn facts(&self) -> Vec<String> {
         let facts = on_own_thread(|| {
             self.running_cluster().api.events_after(self.start_event, Duration::ZERO)
@@ -491,7 +519,8 @@ impl Cluster {
 
     /// Saves a recording of the cluster for `kafkarium open`, and returns its path.
     ///
-    /// The file's name starts with `name`. Its folder is that of the variable `KAFKARIUM_RECORDINGS`, or else `kafkarium` in the temporary folder.
+    /// The file's name starts with `name`. Its folder is that of the variable
+    /// `KAFKARIUM_RECORDINGS`, or else `kafkarium` in the temporary folder.
     ///
     /// # Errors
     /// [`Error::Keep`] if the folder or the file cannot be written.
@@ -669,7 +698,8 @@ fn reply_to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
     }
 }
 
-/// A name that no other recording has, with nothing in it that a folder or a shell takes for something else.
+/// A name that no other recording has, with nothing in it that a folder or a shell takes for
+/// something else.
 fn unique_recording_name(test_name: &str) -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let is_plain =
@@ -687,7 +717,8 @@ fn unique_recording_name(test_name: &str) -> String {
     )
 }
 
-/// Does something on a thread of its own. A test's thread may belong to a tokio runtime, where another one can neither be waited for nor dropped.
+/// Does something on a thread of its own. A test's thread may belong to a tokio runtime, where
+/// another one can neither be waited for nor dropped.
 fn on_own_thread<T: Send>(action: impl FnOnce() -> T + Send) -> T {
     thread::scope(|scope| scope.spawn(action).join()).unwrap_or_else(|panic| resume_unwind(panic))
 }

@@ -30,7 +30,8 @@ pub struct Record {
     pub offset: i64,
     /// Milliseconds since 1970 UTC.
     pub timestamp_ms: i64,
-    /// The key as text: JSON if it has a schema of the cluster's registry, and `\xNN` for bytes that are not UTF-8.
+    /// The key as text: JSON if it has a schema of the cluster's registry, and `\xNN` for bytes
+    /// that are not UTF-8.
     pub key: Option<String>,
     /// The value as text, like the key; `None` for a tombstone.
     pub value: Option<String>,
@@ -113,10 +114,12 @@ impl Record {
 }
 
 impl Cluster {
-    /// Writes up to 100,000 records with `acks=all`, and returns the position of each: `kafka.produce("orders", ["tea", "coffee"])`.
+    /// Writes up to 100,000 records with `acks=all`, and returns the position of each:
+    /// `kafka.produce("orders", ["tea", "coffee"])`.
     ///
     /// # Errors
-    /// [`Error::Refused`] if a broker rejects a record, and [`Error::TimedOut`] after 30 seconds. Other records may be written.
+    /// [`Error::Refused`] if a broker rejects a record, and [`Error::TimedOut`] after 30 seconds.
+    /// Other records may be written.
     pub fn produce(
         &self,
         topic: &str,
@@ -127,21 +130,25 @@ impl Cluster {
         self.flag_if_error(written.map_err(|error| to_error(format!("produce {topic}"), &error)))
     }
 
-    /// Reads the committed records of a topic that match a condition, ordered by partition and offset.
+    /// Reads the committed records of a topic that match a condition, ordered by partition and
+    /// offset.
     ///
-    /// `condition` is a filter as for `kafkarium consume --where`: `"value.total > 100"`. An empty one matches every record.
+    /// `condition` is a filter as for `kafkarium consume --where`: `"value.total > 100"`. An empty
+    /// one matches every record.
     ///
     /// # Errors
-    /// [`Error::Refused`] if there is no such topic, the condition is invalid, or more than 100,000 records or 64 MiB match.
-    /// [`Error::TimedOut`] if a partition has no leader for 10 seconds.
+    /// [`Error::Refused`] if there is no such topic, the condition is invalid, or more than 100,000
+    /// records or 64 MiB match. [`Error::TimedOut`] if a partition has no leader for 10 seconds.
     pub fn consume(&self, topic: &str, condition: &str) -> Result<Vec<Record>, Error> {
         self.wait_for_records(topic, condition, 0, CONSUME_TIMEOUT)
     }
 
-    /// Waits until at least `count` committed records match, also for the topic itself. Returns all that match, as [`Cluster::consume`] does.
+    /// Waits until at least `count` committed records match, also for the topic itself. Returns all
+    /// that match, as [`Cluster::consume`] does.
     ///
     /// # Errors
-    /// [`Error::TimedOut`] with the number of matching records after `within`, and [`Error::Refused`] as for [`Cluster::consume`].
+    /// [`Error::TimedOut`] with the number of matching records after `within`, and
+    /// [`Error::Refused`] as for [`Cluster::consume`].
     pub fn wait_for_records(
         &self,
         topic: &str,

@@ -135,7 +135,8 @@ pub fn nearest_lesson_name(typed: &str) -> Option<&'static str> {
     nearest_name(typed, names()).or_else(|| names().find(|name| name.contains(typed)))
 }
 
-/// The lesson or incident after a shipped one; `None` after the last one, and after a user's own lesson.
+/// The lesson or incident after a shipped one; `None` after the last one, and after a user's own
+/// lesson.
 pub fn next_lesson(name: &str) -> Option<&'static Lesson> {
     lessons_and_incidents().skip_while(|lesson| lesson.name != name).nth(1).map(|lesson| &**lesson)
 }

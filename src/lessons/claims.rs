@@ -1,11 +1,12 @@
 //! Fits the claims of a paragraph into its sentences.
 //!
-//! A claim is a condition in backticks, which the reader sees in words. In parentheses it is only the evidence for the words before it, and has no
-//! text of its own.
+//! A claim is a condition in backticks, which the reader sees in words. In parentheses it is only
+//! the evidence for the words before it, and has no text of its own.
 
 use kafkarium_view::lesson_model::LessonTextSpan::{self, Claim, Plain};
 
-/// Removes the text of claims in parentheses, and gives a claim at the start of a sentence a capital letter.
+/// Removes the text of claims in parentheses, and gives a claim at the start of a sentence a
+/// capital letter.
 pub(crate) fn fit_claims(spans: &mut Vec<LessonTextSpan>) {
     if !spans.iter().any(|span| matches!(span, Claim(..))) {
         return;
@@ -31,7 +32,8 @@ pub(crate) fn fit_claims(spans: &mut Vec<LessonTextSpan>) {
     }
 }
 
-/// If the span at `start` opens parentheses that hold only claims: the index of the span that closes them.
+/// If the span at `start` opens parentheses that hold only claims: the index of the span that
+/// closes them.
 fn end_of_parentheses(spans: &[LessonTextSpan], start: usize) -> Option<usize> {
     let is_evidence = |span: &&LessonTextSpan| {
         matches!(span, Claim(..)) || matches!(span, Plain(text) if text == ", ")

@@ -1,6 +1,8 @@
-//! Courses for a class, made of the lessons: when to show which one, what to ask, and the usual answers.
+//! Courses for a class, made of the lessons: when to show which one, what to ask, and the usual
+//! answers.
 //!
-//! Invariants: questions and answers are taken from the lessons. A course takes as long as its name says (tested).
+//! Invariants: questions and answers are taken from the lessons. A course takes as long as its name
+//! says (tested).
 //!
 //! Not here: the presentation (`tui`).
 
@@ -104,7 +106,8 @@ impl Course {
 }
 
 impl CourseItem {
-    /// The lesson, the question to discuss, and the index of the tempting wrong answer; `None` if there is no lesson.
+    /// The lesson, the question to discuss, and the index of the tempting wrong answer; `None` if
+    /// there is no lesson.
     ///
     /// # Panics
     /// If there is no such lesson or question, which a test prevents.

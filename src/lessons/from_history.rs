@@ -1,10 +1,9 @@
-//! Writes a user's commands as a lesson: the setup, then the faults since the cluster was last healed, with their
-//! times, and their removal.
+//! Writes a user's commands as a lesson: the setup, then the faults since the cluster was last
+//! healed, with their times, and their removal.
 //!
-//! Invariants: `parse_lesson` can read the result. An `undo` is written as the command that it ran, if any.
-//! Topics of other clients are created in the setup; their
-//! groups and transactions cannot be recreated and are left out. Pauses are rounded up to one digit, and idle time
-//! is shortened.
+//! Invariants: `parse_lesson` can read the result. An `undo` is written as the command that it ran,
+//! if any. Topics of other clients are created in the setup; their groups and transactions cannot
+//! be recreated and are left out. Pauses are rounded up to one digit, and idle time is shortened.
 //!
 //! Not here: the file (the console writes it), and explanations, which the user adds.
 
@@ -24,7 +23,8 @@ use std::time::Duration;
 const SET_UP_PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The longest time between two later steps. The cluster has reacted to a fault by then.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
-/// At most this many topics that no command names are created in the lesson: they show what happens to brokers.
+/// At most this many topics that no command names are created in the lesson: they show what happens
+/// to brokers.
 const OTHER_TOPICS_MAX: usize = 20;
 /// The placeholder of an output.
 pub const OUTPUT_PLACEHOLDER: &str = "…";
@@ -62,7 +62,8 @@ fn command_role(command: &Command) -> HistoryCommandKind {
         | Command::Chaos { .. }
         | Command::Undo { .. }
         | Command::Heal => HistoryCommandKind::Fault,
-        // The lesson does not recreate the groups and transactions of these, so it would fail there.
+        // The lesson does not recreate the groups and transactions of these, so it would fail
+        // there.
         Command::Broker(
             BrokerCommand::List | BrokerCommand::Metrics | BrokerCommand::Describe { .. },
         )
@@ -166,7 +167,8 @@ fn external_topic_create_commands(
     needed.into_iter().map(entry).collect()
 }
 
-/// The index of the first command after the last heal before the last fault. `None`: there was no fault.
+/// The index of the first command after the last heal before the last fault. `None`: there was no
+/// fault.
 fn lesson_start_index(entries: &[CommandHistoryEntry]) -> Option<usize> {
     let is_heal = |entry: &CommandHistoryEntry| entry.command == Command::Heal;
     let last = entries.iter().rposition(|entry| {
@@ -175,7 +177,8 @@ fn lesson_start_index(entries: &[CommandHistoryEntry]) -> Option<usize> {
     Some(entries[..last].iter().rposition(is_heal).map_or(0, |index| index + 1))
 }
 
-/// A pause as the lesson has it: `300ms` for 211 ms. It is rounded up, so that what had happened still happens.
+/// A pause as the lesson has it: `300ms` for 211 ms. It is rounded up, so that what had happened
+/// still happens.
 fn round_pause(time: Duration) -> Duration {
     let ms = u64::try_from(time.min(PAUSE_MAX).as_millis()).unwrap_or(u64::MAX);
     Duration::from_millis(ms.next_multiple_of(10_u64.pow(ms.checked_ilog10().unwrap_or(0))))
@@ -186,7 +189,8 @@ fn format_run_line(time: Duration) -> Option<String> {
     (!rounded.is_zero()).then(|| format!("run {}", format_duration_arg(rounded)))
 }
 
-/// The text of the lesson. Outputs are `…`; `fill_in_outputs` replaces them by those of a simulated cluster.
+/// The text of the lesson. Outputs are `…`; `fill_in_outputs` replaces them by those of a simulated
+/// cluster.
 ///
 /// # Errors
 /// If there was no fault yet.

@@ -1,7 +1,8 @@
-//! Kafka's terms, each with a sentence and the lesson that explains it, for `kafkarium lessons --terms`, the manual and
-//! the console's help.
+//! Kafka's terms, each with a sentence and the lesson that explains it, for
+//! `kafkarium lessons --terms`, the manual and the console's help.
 //!
-//! Invariants: the lesson has the term in bold where it explains it, and no earlier lesson uses the term (tested).
+//! Invariants: the lesson has the term in bold where it explains it, and no earlier lesson uses the
+//! term (tested).
 //!
 //! Not here: the display of terms.
 
@@ -342,7 +343,8 @@ impl GlossaryTerm {
         self.name.split(", ")
     }
 
-    /// The byte where a text first uses the term: a complete word, also in the plural, with a first letter of any case.
+    /// The byte where a text first uses the term: a complete word, also in the plural, with a first
+    /// letter of any case.
     pub fn find_in(&self, text: &str) -> Option<usize> {
         self.synonyms().filter_map(|word| find_word(text, word)).min()
     }

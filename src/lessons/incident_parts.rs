@@ -1,4 +1,5 @@
-//! The parts of a file that only an incident has: its blocks, its standard checks, and the subjects of its evidence.
+//! The parts of a file that only an incident has: its blocks, its standard checks, and the subjects
+//! of its evidence.
 //!
 //! Not here: Markdown (`parse`).
 
@@ -124,7 +125,8 @@ fn created_by(command: &Command) -> Vec<(EvidenceKind, String)> {
     }
 }
 
-/// Fills in what the learner can point at: the brokers, and what the incident's commands create. An error has its line.
+/// Fills in what the learner can point at: the brokers, and what the incident's commands create. An
+/// error has its line.
 pub(crate) fn list_evidence_subjects(
     incident: &mut Incident,
     brokers: u8,

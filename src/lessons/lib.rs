@@ -1,6 +1,7 @@
 //! Lessons as texts: the parser, the lessons that ship, their terms, and courses made of them.
 //!
-//! Invariant: a lesson is parsed completely before it starts, and errors have their line ([`parse_lesson`]).
+//! Invariant: a lesson is parsed completely before it starts, and errors have their line
+//! ([`parse_lesson`]).
 //!
 //! Not here: playing a lesson on a cluster (`kafkarium_player`), and showing it (`cli`, `tui`).
 #![forbid(unsafe_code)]

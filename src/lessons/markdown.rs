@@ -1,7 +1,9 @@
-//! Turns the events of a Markdown text into the paragraphs that a reader sees: all of CommonMark, and tables.
+//! Turns the events of a Markdown text into the paragraphs that a reader sees: all of CommonMark,
+//! and tables.
 //!
-//! Invariants: only comments, the tags of code blocks and the addresses of images with a text are left out. HTML stays
-//! text. A near miss of `kafkarium` or of a marker such as `[!PREDICT]` is an error, so nothing fails to run unnoticed.
+//! Invariants: only comments, the tags of code blocks and the addresses of images with a text are
+//! left out. HTML stays text. A near miss of `kafkarium` or of a marker such as `[!PREDICT]` is an
+//! error, so nothing fails to run unnoticed.
 //!
 //! Not here: commands (`parse`), and the meaning of a quote with a marker (`quotes`).
 
@@ -35,7 +37,8 @@ pub(crate) enum MarkdownBlock {
     /// A heading outside of quotes.
     Heading(String),
     Text(Paragraph),
-    /// A quote that begins with one of [`MARKERS`]. Its paragraphs, at least one, are relative to the quote.
+    /// A quote that begins with one of [`MARKERS`]. Its paragraphs, at least one, are relative to
+    /// the quote.
     MarkedQuote(&'static str, Vec<Paragraph>),
 }
 

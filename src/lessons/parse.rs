@@ -1,17 +1,21 @@
 //! Parses a Markdown file into a [`Lesson`].
 //!
-//! A lesson begins with a header between `---` (title, teaches, level, needs, set, seed, live, secure). Headings start
-//! scenes. A code block with the tag `kafkarium` has one command per line; a command after `! ` has to be refused, and
-//! the lines after `----` are the expected output of the last one. A quote that begins with `[!PREDICT]` is a question:
-//! its list has the answers, `[x]` marks the right one, and the lines after an answer explain it. A condition in a code
-//! span is a claim. A comment `<!-- kafkarium … -->` has hidden commands that run on a copy of the cluster. A block
-//! with the tag `plan` is a fault plan (`sim --emit-plan`): the lesson plays in the run of that seed.
+//! A lesson begins with a header between `---` (title, teaches, level, needs, set, seed, live,
+//! secure). Headings start scenes. A code block with the tag `kafkarium` has one command per line;
+//! a command after `! ` has to be refused, and the lines after `----` are the expected output of
+//! the last one. A quote that begins with `[!PREDICT]` is a question: its list has the answers,
+//! `[x]` marks the right one, and the lines after an answer explain it. A condition in a code span
+//! is a claim. A comment `<!-- kafkarium … -->` has hidden commands that run on a copy of the
+//! cluster. A block with the tag `plan` is a fault plan (`sim --emit-plan`): the lesson plays in
+//! the run of that seed.
 //!
-//! An incident has blocks with a second word in their tag (`kafkarium setup`), a question `[!CAUSE]`, and quotes `[!HINT]` and `[!REPAIR]`.
+//! An incident has blocks with a second word in their tag (`kafkarium setup`), a question
+//! `[!CAUSE]`, and quotes `[!HINT]` and `[!REPAIR]`.
 //!
 //! Invariant: errors are found here, before anything starts, and have a line number.
 //!
-//! Not here: the text that is only shown (`markdown`), questions (`quotes`), and the grammar of the command language.
+//! Not here: the text that is only shown (`markdown`), questions (`quotes`), and the grammar of the
+//! command language.
 
 use crate::header::parse_header_line;
 use crate::incident_parts::{add_incident_block, incident_problem, list_evidence_subjects};
@@ -64,7 +68,8 @@ pub fn parse_lesson(file: &str, source: &str) -> Result<Lesson, LessonParseError
     parse_lesson_with_plan(file, source, |_| Err("only the simulator reads it".to_owned()))
 }
 
-/// Parses a lesson. `file` is its name in errors; its last part without `.md` is the name of the lesson.
+/// Parses a lesson. `file` is its name in errors; its last part without `.md` is the name of the
+/// lesson.
 ///
 /// # Errors
 /// The first error.
@@ -213,7 +218,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         problem.map_or(Ok(()), |reason| Err((self.source.len(), reason)))
     }
 
-    /// Parses the block that begins with this event if it runs, and passes any other event to the reader of the text.
+    /// Parses the block that begins with this event if it runs, and passes any other event to the
+    /// reader of the text.
     fn parse_event(
         &mut self,
         event: Event<'a>,
@@ -287,7 +293,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         Ok(())
     }
 
-    /// A heading without parts joins the next one. In an incident it may stand above hidden blocks, and is left out.
+    /// A heading without parts joins the next one. In an incident it may stand above hidden blocks,
+    /// and is left out.
     fn remove_empty_scenes(&mut self) {
         let Lesson { scenes, title, incident, .. } = &mut self.lesson;
         scenes
@@ -349,8 +356,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         self.lesson.scenes.last_mut().expect("the first scene was opened").parts.push(part);
     }
 
-    /// Parses the header between the `---` at the beginning. It has its own parser, which would take the text between
-    /// two later rules for a header too.
+    /// Parses the header between the `---` at the beginning. It has its own parser, which would
+    /// take the text between two later rules for a header too.
     fn parse_header(&mut self) -> Result<(), ParseErrorAtOffset> {
         let mut events = Parser::new_ext(self.source, Options::ENABLE_YAML_STYLE_METADATA_BLOCKS)
             .into_offset_iter();
@@ -437,7 +444,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         }
     }
 
-    /// Parses the commands after the first line, which only opens the block, and the output of the last one.
+    /// Parses the commands after the first line, which only opens the block, and the output of the
+    /// last one.
     fn parse_commands(
         &self,
         outer: Range<usize>,

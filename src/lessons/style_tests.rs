@@ -71,7 +71,8 @@ fn sentences_are_short() {
     assert_no_problems(&problems);
 }
 
-/// The times that may be shorter here than in Kafka: the brokers', and those of the lesson's own consumers.
+/// The times that may be shorter here than in Kafka: the brokers', and those of the lesson's own
+/// consumers.
 fn known_times(lesson: &Lesson) -> Vec<String> {
     let here = ClusterConfig::for_timing(Timing::Lab, "", 3);
     let kafka = kafka_default_config();

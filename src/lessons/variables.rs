@@ -1,4 +1,5 @@
-//! The variables of an incident: `vary: dead alive from 1 2 3` in the header gives `{dead}` and `{alive}` different values.
+//! The variables of an incident: `vary: dead alive from 1 2 3` in the header gives `{dead}` and
+//! `{alive}` different values.
 //!
 //! Invariants: the values depend only on the seed. Replacing them keeps the number of every line.
 

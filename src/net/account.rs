@@ -1,6 +1,7 @@
 //! The credentials for logins. A login can expire, so each login requests valid credentials.
 //!
-//! Not here: the exchange with the broker (`client/login.rs`) and the source of tokens (`token.rs`).
+//! Not here: the exchange with the broker (`client/login.rs`) and the source of tokens
+//! (`token.rs`).
 
 use super::token::OAuthTokenProvider;
 use base64::Engine as _;
@@ -25,7 +26,8 @@ pub enum SaslCredentialSource {
     Tokens(OAuthTokenProvider),
 }
 
-/// A refused password is sent at most this often in a row: at many clusters more would lock the account.
+/// A refused password is sent at most this often in a row: at many clusters more would lock the
+/// account.
 const LOGIN_FAILURES_MAX: u32 = 3;
 
 /// A SASL mechanism with its credentials and the count of consecutive failed logins.
@@ -86,7 +88,8 @@ impl SaslAccount {
         })
     }
 
-    /// The broker refused the credentials, for this reason: the next login does not use the same token again.
+    /// The broker refused the credentials, for this reason: the next login does not use the same
+    /// token again.
     pub(crate) async fn on_login_failure(&self, reason: &str) {
         match &self.source {
             SaslCredentialSource::Tokens(tokens) => tokens.invalidate().await,

@@ -1,8 +1,8 @@
 //! The addresses of brokers in command lines and configurations: `HOST:PORT`, separated by commas.
 //!
-//! The name of a listener can stand before an address, as in Kafka's `listeners` and the output of Testcontainers:
-//! `PLAINTEXT://localhost:9092`. An IPv6 address needs brackets only if its last group could be a port. The default
-//! port is Kafka's.
+//! The name of a listener can stand before an address, as in Kafka's `listeners` and the output of
+//! Testcontainers: `PLAINTEXT://localhost:9092`. An IPv6 address needs brackets only if its last
+//! group could be a port. The default port is Kafka's.
 
 use std::fmt;
 use std::net::Ipv6Addr;
@@ -38,7 +38,8 @@ impl BrokerAddress {
     }
 }
 
-/// The text, if it is an IPv6 address without a port. A last group that could be a port is one: `::1:9092`.
+/// The text, if it is an IPv6 address without a port. A last group that could be a port is one:
+/// `::1:9092`.
 fn is_bare_ipv6(text: &str) -> bool {
     let is_ipv6 = |text: &str| text.parse::<Ipv6Addr>().is_ok();
     is_ipv6(text) && !text.rsplit_once(':').is_some_and(|(before, _)| is_ipv6(before))
@@ -73,7 +74,8 @@ impl fmt::Display for BrokerAddress {
     }
 }
 
-/// The security protocol after which the listener of one of these addresses is named, except plain text.
+/// The security protocol after which the listener of one of these addresses is named, except plain
+/// text.
 pub fn listener_protocol(list: &str) -> Option<&str> {
     let mut listeners =
         list.split(',').filter_map(|address| Some(address.split_once("://")?.0.trim()));

@@ -1,7 +1,8 @@
-//! Keeps a client in the cluster of its bootstrap servers. Behind a tunnel or a mapped port, an advertised address can
-//! belong to a broker of another cluster.
+//! Keeps a client in the cluster of its bootstrap servers. Behind a tunnel or a mapped port, an
+//! advertised address can belong to a broker of another cluster.
 //!
-//! Invariant: only a bootstrap server changes the expected id, so a client follows a cluster that is replaced there.
+//! Invariant: only a bootstrap server changes the expected id, so a client follows a cluster that
+//! is replaced there.
 
 use crate::address::BrokerAddress;
 use kafkarium_protocol::codec::Response;

@@ -1,6 +1,7 @@
-//! Translates requests and responses for older brokers. Newer brokers take several groups or transactional ids in one
-//! request (FindCoordinator from version 4 on, KIP-699; OffsetFetch from 8 on, KIP-709; LeaveGroup from 3 on, KIP-345),
-//! and topic ids (DeleteTopics from 6 on, KIP-516). Kafka 2.7 and Redpanda support only names.
+//! Translates requests and responses for older brokers. Newer brokers take several groups or
+//! transactional ids in one request (FindCoordinator from version 4 on, KIP-699; OffsetFetch from 8
+//! on, KIP-709; LeaveGroup from 3 on, KIP-345), and topic ids (DeleteTopics from 6 on, KIP-516).
+//! Kafka 2.7 and Redpanda support only names.
 //!
 //! Not here: requests about several groups, which older versions cannot express.
 
@@ -21,14 +22,16 @@ const BATCHED_COORDINATORS_VERSION: i16 = 4;
 const BATCHED_GROUPS_VERSION: i16 = 8;
 /// From here on OffsetFetch can ask for offsets that no open transaction will change (KIP-447).
 const REQUIRE_STABLE_VERSION: i16 = 7;
-/// From here on TxnOffsetCommit names the member of the group (KIP-447). Before, the broker checks only the transactional id.
+/// From here on TxnOffsetCommit names the member of the group (KIP-447). Before, the broker checks
+/// only the transactional id.
 const MEMBER_ID_VERSION: i16 = 3;
 /// From here on LeaveGroup names several members.
 const BATCHED_LEAVE_VERSION: i16 = 3;
 /// From here on DeleteTopics has a name or an id for each topic.
 const TOPIC_IDS_VERSION: i16 = 6;
 
-/// The same request for an older version, and the name that its response does not repeat; `None`: it can be sent unchanged.
+/// The same request for an older version, and the name that its response does not repeat; `None`:
+/// it can be sent unchanged.
 pub(super) fn downgrade_request(request: &Request, version: i16) -> Option<(Request, StrBytes)> {
     match request {
         Request::FindCoordinator(original) if version < BATCHED_COORDINATORS_VERSION => {

@@ -1,5 +1,5 @@
-//! How to connect to a cluster: addresses, encryption and login. Every connection is opened with such a value. None of
-//! its texts, `Debug` included, shows a secret.
+//! How to connect to a cluster: addresses, encryption and login. Every connection is opened with
+//! such a value. None of its texts, `Debug` included, shows a secret.
 
 use super::account::SaslAccount;
 use super::address::{self, BrokerAddress};
@@ -28,11 +28,13 @@ pub struct ConnectionConfig {
     pub account: Option<Arc<SaslAccount>>,
     /// Whether requests that change anything are refused before they are sent.
     pub is_read_only: bool,
-    /// The schema registry of its records, or what is wrong with its settings: an error only where schemas are needed. `None`: no setting.
+    /// The schema registry of its records, or what is wrong with its settings: an error only where
+    /// schemas are needed. `None`: no setting.
     pub registry: Option<Result<Arc<SchemaRegistryClientConfig>, String>>,
     /// The cluster that every broker has to be in.
     pub identity: ClusterIdentity,
-    /// Receives the reason when a client has waited for [`STALL_TIMEOUT`](crate::stall::STALL_TIMEOUT).
+    /// Receives the reason when a client has waited for
+    /// [`STALL_TIMEOUT`](crate::stall::STALL_TIMEOUT).
     pub on_stall: Option<fn(&str)>,
 }
 
@@ -158,7 +160,8 @@ impl ConnectionConfig {
         }
     }
 
-    /// Whether an attacker on the network could impersonate the cluster, because its certificate is not checked.
+    /// Whether an attacker on the network could impersonate the cluster, because its certificate is
+    /// not checked.
     pub fn skips_certificate_check(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| tls.cert_verification() == CertVerification::Disabled)
     }

@@ -1,9 +1,9 @@
 //! A connection to a broker: opens it step by step, and exchanges requests and responses.
 //!
-//! Invariants: the first request is ApiVersions, then follow the login and, at an advertised address, the check of the
-//! cluster id. Every later request has the newest version
-//! that both sides support. Before a session expires, the client logs in again, and sends no other request meanwhile
-//! (KIP-368).
+//! Invariants: the first request is ApiVersions, then follow the login and, at an advertised
+//! address, the check of the cluster id. Every later request has the newest version that both sides
+//! support. Before a session expires, the client logs in again, and sends no other request
+//! meanwhile (KIP-368).
 //!
 //! Not here: which connections exist, and timeouts.
 
@@ -44,13 +44,15 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 const NEXT_ADDRESS_DELAY: Duration = Duration::from_secs(1);
 /// The largest response that is read, in bytes.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// The slowest line for which a request gets extra time, in bytes per millisecond: a broker answers only after the request has arrived.
+/// The slowest line for which a request gets extra time, in bytes per millisecond: a broker answers
+/// only after the request has arrived.
 const SLOWEST_BYTES_PER_MS: u64 = 50;
 /// The most extra time for that, in milliseconds: a lost connection to a broker has to be noticed.
 const SEND_GRACE_MS_MAX: u64 = 10_000;
 /// The key of `SaslAuthenticate`, which our own brokers do not serve.
 const SASL_AUTHENTICATE: i16 = 36;
-/// A session is renewed after this part of its lifetime (Kafka's clients do it between 85 and 95 %).
+/// A session is renewed after this part of its lifetime (Kafka's clients do it between 85 and 95
+/// %).
 const REAUTH_FRACTION: f64 = 0.85;
 
 /// The target of a connection: a broker, a coordinator, or a bootstrap address.
@@ -171,8 +173,8 @@ impl ConnectError {
         ConnectError { kind, ..ConnectError::new(ConnectionSetupStep::Login, login_error) }
     }
 
-    /// The error as it applies to this configuration: without a client certificate, the broker cannot have rejected one. Before TLS 1.3 Java's
-    /// brokers report that all the same.
+    /// The error as it applies to this configuration: without a client certificate, the broker
+    /// cannot have rejected one. Before TLS 1.3 Java's brokers report that all the same.
     pub(crate) fn clarify_cert_error(self, config: &ConnectionConfig) -> ConnectError {
         if config.has_client_certificate || self.kind != ConnectionCloseReason::ClientCertRejected {
             return self;
@@ -216,12 +218,14 @@ impl ConnectionReceiveActivity {
         self.received_bytes.load(Ordering::Relaxed)
     }
 
-    /// When the last byte came, or when our last request arrives at the latest, in milliseconds of the driver's clock.
+    /// When the last byte came, or when our last request arrives at the latest, in milliseconds of
+    /// the driver's clock.
     pub(crate) fn last_activity_ms(&self) -> u64 {
         self.last_activity_ms.load(Ordering::Relaxed)
     }
 
-    /// Whether the connection waits for a token. That says nothing about the broker, so no request times out meanwhile.
+    /// Whether the connection waits for a token. That says nothing about the broker, so no request
+    /// times out meanwhile.
     pub(crate) fn awaits_token(&self) -> bool {
         self.token_waits.load(Ordering::Acquire) > 0
     }
@@ -269,7 +273,8 @@ impl ConnectionActivityTracker {
     }
 }
 
-/// Marks a connection as waiting for a token until it is dropped, which also happens if another address wins the race to connect.
+/// Marks a connection as waiting for a token until it is dropped, which also happens if another
+/// address wins the race to connect.
 struct TokenWait<'a>(&'a ConnectionActivityTracker);
 
 impl TokenWait<'_> {
@@ -381,7 +386,8 @@ impl ClientSocketStream {
         read_frame(&mut self.reader, &self.tracker).await
     }
 
-    /// Asks for the versions that the other side supports, in version 0, which every broker answers.
+    /// Asks for the versions that the other side supports, in version 0, which every broker
+    /// answers.
     pub(crate) async fn request_api_versions(
         &mut self,
         client_id: &str,
@@ -472,7 +478,8 @@ impl ClientSocketStream {
     }
 }
 
-/// Gets the token for a login before a connection is opened: that can take longer than a broker waits for the login.
+/// Gets the token for a login before a connection is opened: that can take longer than a broker
+/// waits for the login.
 pub(crate) async fn prefetch_token(
     config: &ConnectionConfig,
     tracker: &ConnectionActivityTracker,
@@ -532,7 +539,8 @@ fn request_header(
 
 /// What to do with the response to a request.
 enum ReceivedResponseDestination {
-    /// Pass it to the client. An API, its version, and a name that an older version does not repeat.
+    /// Pass it to the client. An API, its version, and a name that an older version does not
+    /// repeat.
     Request(u64, ApiKey, i16, Option<StrBytes>),
     /// Continue the renewal of the login.
     Login(oneshot::Sender<Bytes>),
@@ -579,7 +587,8 @@ async fn open(
     Ok(NegotiatedBrokerConnection { broker_stream, versions, session })
 }
 
-/// Connects to the first of these addresses that accepts us. While one is silent, the next is tried in parallel. If all fail, returns the first error.
+/// Connects to the first of these addresses that accepts us. While one is silent, the next is tried
+/// in parallel. If all fail, returns the first error.
 pub(super) async fn open_first_reachable(
     addresses: Vec<BrokerAddress>,
     config: &Arc<ConnectionConfig>,
@@ -805,7 +814,8 @@ impl ConnectionWriteHalf<'_> {
                     self.reauth_at = reauth_deadline(session);
                     return Ok(());
                 }
-                // A broker refuses a token of another principal only on this connection (KIP-368), so a new one is opened at once.
+                // A broker refuses a token of another principal only on this connection (KIP-368),
+                // so a new one is opened at once.
                 Err(login_error)
                     if self
                         .config

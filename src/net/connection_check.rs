@@ -1,7 +1,8 @@
 //! `clusters test`: tests the connection to a cluster step by step.
 //!
-//! The steps are name, port, TLS, login, version and rights, then every broker at its advertised address, because
-//! clients connect there after the first response. A wrong advertised address is the most common error.
+//! The steps are name, port, TLS, login, version and rights, then every broker at its advertised
+//! address, because clients connect there after the first response. A wrong advertised address is
+//! the most common error.
 //!
 //! Invariants: nothing changes. A refused login is not repeated. No output contains a secret.
 //!

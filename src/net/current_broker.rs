@@ -1,6 +1,7 @@
 //! Lets a reader of a topic begin with a broker that is not cut off.
 //!
-//! A leader that was cut off and replaced still serves its old log, in which records that its successor has acknowledged are missing.
+//! A leader that was cut off and replaced still serves its old log, in which records that its
+//! successor has acknowledged are missing.
 //!
 //! Not here: whose metadata counts (`kafkarium_admin::current_metadata`).
 
@@ -10,8 +11,9 @@ use crate::tcp_transport::TcpTransport;
 use kafkarium_admin::current_metadata::fetch_current_metadata;
 
 impl ConnectionConfig {
-    /// The same, with the address of a broker first whose metadata of a topic is current. If the brokers cannot be compared, it stays
-    /// as it is, and the reader reports why they do not answer.
+    /// The same, with the address of a broker first whose metadata of a topic is current. If the
+    /// brokers cannot be compared, it stays as it is, and the reader reports why they do not
+    /// answer.
     pub async fn with_current_broker_first(mut self, topic: &str) -> ConnectionConfig {
         let config = ConnectionConfig { on_stall: None, ..self.clone() };
         let topic = topic.to_owned();

@@ -28,8 +28,9 @@ impl ConnectionConfig {
         )
     }
 
-    /// The error of a producer or consumer of a topic, with the missing right by its name: on the topic, or on its group if it has one. An error about
-    /// the cluster, when a producer may not write to a topic, concerns its producer id (KIP-679), not its user.
+    /// The error of a producer or consumer of a topic, with the missing right by its name: on the
+    /// topic, or on its group if it has one. An error about the cluster, when a producer may not
+    /// write to a topic, concerns its producer id (KIP-679), not its user.
     pub fn explain_denial(
         &self,
         reason: String,
@@ -55,7 +56,8 @@ impl ConnectionConfig {
         format!("{context}{}", self.denial_message(&missing))
     }
 
-    /// The user's name, if it is known here: only the cluster knows the user of a token or a certificate.
+    /// The user's name, if it is known here: only the cluster knows the user of a token or a
+    /// certificate.
     fn user_name(&self) -> Option<&str> {
         match self.account.as_deref().map(|account| &account.source) {
             Some(SaslCredentialSource::Password { user, is_delegation_token: false, .. }) => {

@@ -1,8 +1,9 @@
 //! [`TcpClientDriver`]: runs a state machine of `client/` over TCP.
 //!
-//! There is one connection per broker, and another one to a group's coordinator. If a request times out, its connection is closed, because a broker
-//! that is cut off sends no error. A response that arrives slowly does not time out. At the start, an address that does not answer delays the others
-//! by one second.
+//! There is one connection per broker, and another one to a group's coordinator. If a request times
+//! out, its connection is closed, because a broker that is cut off sends no error. A response that
+//! arrives slowly does not time out. At the start, an address that does not answer delays the
+//! others by one second.
 
 use crate::address::BrokerAddress;
 use crate::config::{self, ConnectionConfig};
@@ -26,7 +27,8 @@ use tokio::time::Instant;
 
 /// How long the last requests may take to be written before the connections close.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The pause after a broker refused our credentials: accounts are locked after a few wrong passwords.
+/// The pause after a broker refused our credentials: accounts are locked after a few wrong
+/// passwords.
 const AUTH_FAILURE_BACKOFF: Duration = Duration::from_secs(10);
 /// How often a driver that reports stalls looks for a broker that does not answer.
 const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -75,8 +77,8 @@ pub struct TcpClientDriver<M> {
 }
 
 impl<M: Client> TcpClientDriver<M> {
-    /// A driver for a cluster with plain text, such as our own: `HOST:PORT`, several separated by commas. With an invalid address, every
-    /// request fails.
+    /// A driver for a cluster with plain text, such as our own: `HOST:PORT`, several separated by
+    /// commas. With an invalid address, every request fails.
     pub fn new(client: M, bootstrap: &str, client_id: &str) -> TcpClientDriver<M> {
         let config = ConnectionConfig::plaintext(bootstrap, client_id).unwrap_or_else(|_| {
             ConnectionConfig::from_addresses(
@@ -141,7 +143,8 @@ impl<M: Client> TcpClientDriver<M> {
         self.auth_backoff.is_some()
     }
 
-    /// Whether the connection that failed last was never open, so that no broker received its requests.
+    /// Whether the connection that failed last was never open, so that no broker received its
+    /// requests.
     pub(crate) fn was_unreachable(&self) -> bool {
         self.was_unreachable
     }
@@ -209,8 +212,8 @@ impl<M: Client> TcpClientDriver<M> {
         }
     }
 
-    /// Polls the client, then waits for a response, the client's next timer or `limit`. The future is cancel-safe: no response is
-    /// lost.
+    /// Polls the client, then waits for a response, the client's next timer or `limit`. The future
+    /// is cancel-safe: no response is lost.
     pub async fn step(&mut self, limit: Duration) {
         self.record_missing_response();
         let limit =
@@ -247,7 +250,8 @@ impl<M: Client> TcpClientDriver<M> {
         self.expire_requests();
     }
 
-    /// Closes each connection once its requests are written, or after a few seconds: requests without a response would be lost otherwise.
+    /// Closes each connection once its requests are written, or after a few seconds: requests
+    /// without a response would be lost otherwise.
     pub async fn flush_and_close(&mut self) {
         let until = Instant::now() + WRITE_TIMEOUT;
         for connection in std::mem::take(&mut self.connections).into_values() {

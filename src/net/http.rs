@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
-/// An HTTP client for a URL, with a timeout. `trusted` are the trusted authorities; `None`: those of the system.
+/// An HTTP client for a URL, with a timeout. `trusted` are the trusted authorities; `None`: those
+/// of the system.
 ///
 /// # Errors
 /// If the system has none.

@@ -1,7 +1,9 @@
-//! Client connections to any Kafka cluster, with TLS and a login if the cluster needs them. No other crate connects to a broker.
+//! Client connections to any Kafka cluster, with TLS and a login if the cluster needs them. No
+//! other crate connects to a broker.
 //!
-//! [`TcpClientDriver`] runs a state machine of `client/`, and [`TcpTransport`](tcp_transport::TcpTransport) runs the commands of `admin/`.
-//! [`client_config`] reads the settings of a connection from the files of Kafka's clients.
+//! [`TcpClientDriver`] runs a state machine of `client/`, and
+//! [`TcpTransport`](tcp_transport::TcpTransport) runs the commands of `admin/`. [`client_config`]
+//! reads the settings of a connection from the files of Kafka's clients.
 //!
 //! Not here: which requests a client sends.
 #![forbid(unsafe_code)]

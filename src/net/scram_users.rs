@@ -59,7 +59,8 @@ fn check_error(
 pub fn describe_credentials(
     transport: &mut dyn Transport,
 ) -> Result<Vec<ScramCredentialJson>, String> {
-    // An empty list means all users as well. Without a list, Kafka's brokers do not answer at all where the right is missing.
+    // An empty list means all users as well. Without a list, Kafka's brokers do not answer at all
+    // where the right is missing.
     let all = Some(Vec::new());
     let request = Request::DescribeUserScramCredentials(
         DescribeUserScramCredentialsRequest::default().with_users(all),

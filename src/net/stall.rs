@@ -1,6 +1,7 @@
 //! Detects that a client is stalled: its requests keep failing, or get no response.
 //!
-//! Invariants: a failover of less than [`STALL_TIMEOUT`] is not reported. A stall reports each of its reasons once.
+//! Invariants: a failover of less than [`STALL_TIMEOUT`] is not reported. A stall reports each of
+//! its reasons once.
 
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -10,7 +11,8 @@ use kafkarium_protocol::response_errors::{
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a command waits before it reports for what. Kafka delays the first rebalance of a group by 3 s.
+/// How long a command waits before it reports for what. Kafka delays the first rebalance of a group
+/// by 3 s.
 pub const STALL_TIMEOUT: Duration = Duration::from_millis(3_500);
 /// A stall has ended after this long without an error. Clients retry much sooner.
 const RECOVERY_TIME: Duration = Duration::from_millis(800);

@@ -1,7 +1,8 @@
 //! [`Transport`] over TCP, for any Kafka-compatible cluster.
 //!
-//! Invariants: a request that changes something is sent once. A request that only reads is repeated until a broker
-//! answers or the timeout has passed. A broker is addressed by its id only if its address is known.
+//! Invariants: a request that changes something is sent once. A request that only reads is repeated
+//! until a broker answers or the timeout has passed. A broker is addressed by its id only if its
+//! address is known.
 //!
 //! Not here: connections (`driver`).
 
@@ -37,7 +38,8 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 const QUOTA_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the first request is repeated.
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The timeout of a response that the command can do without, in milliseconds, and how long it is repeated.
+/// The timeout of a response that the command can do without, in milliseconds, and how long it is
+/// repeated.
 const BEST_EFFORT_TIMEOUT_MS: u64 = 4_000;
 const BEST_EFFORT_RETRY_TIME: Duration = Duration::from_millis(1_000);
 /// The timeout of a request that goes to several brokers, in milliseconds.
@@ -174,7 +176,8 @@ fn is_read_only_api(api: ApiKey) -> bool {
     )
 }
 
-/// How long to wait before a request is repeated, if `controller_mutation_rate` has refused all of its topics (KIP-599).
+/// How long to wait before a request is repeated, if `controller_mutation_rate` has refused all of
+/// its topics (KIP-599).
 fn mutation_throttle_time(response: &Response) -> Option<Duration> {
     let (error_codes, throttle_time_ms): (Vec<i16>, i32) = match response {
         Response::CreateTopics(body) => {
@@ -209,7 +212,8 @@ pub struct TcpTransport {
 }
 
 impl TcpTransport {
-    /// A cluster with plain text, such as our own, at `HOST:PORT`, several separated by commas. It does not connect yet.
+    /// A cluster with plain text, such as our own, at `HOST:PORT`, several separated by commas. It
+    /// does not connect yet.
     pub fn new(bootstrap: &str, client_id: &str) -> io::Result<TcpTransport> {
         TcpTransport::from_driver(TcpClientDriver::new(
             SequentialRequestClient::default(),
@@ -353,7 +357,8 @@ impl TcpTransport {
         }
     }
 
-    /// Waits for as long as a quota demands. That time does not count for the command's timeout. False if it is too long.
+    /// Waits for as long as a quota demands. That time does not count for the command's timeout.
+    /// False if it is too long.
     fn wait_for_quota(&mut self, throttle_time: Duration) -> bool {
         let pause = throttle_time.max(CONTROLLER_BACKOFF);
         if self.started_at.elapsed() + pause > QUOTA_TIMEOUT {
@@ -425,7 +430,8 @@ impl Transport for TcpTransport {
         loop {
             let found = self.resolve_target(to, request.api())?;
             match self.request_with_retries(found, request.clone()) {
-                // Until its session ends, a cluster names a controller that has just failed. That one did not get the request, so another one may.
+                // Until its session ends, a cluster names a controller that has just failed. That
+                // one did not get the request, so another one may.
                 Err(_)
                     if changes
                         && self.driver.was_unreachable()
@@ -501,8 +507,8 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicU16, Ordering};
 
-    /// A broker that knows one topic, and answers only ApiVersions and Metadata. With a `dead_port` port, where nothing listens, the first Metadata
-    /// names a controller there.
+    /// A broker that knows one topic, and answers only ApiVersions and Metadata. With a `dead_port`
+    /// port, where nothing listens, the first Metadata names a controller there.
     fn serve_fake_broker(mut stream: TcpStream, port: u16, dead_port: &AtomicU16) {
         let mut length = [0_u8; 4];
         while stream.read_exact(&mut length).is_ok() {

@@ -1,11 +1,11 @@
-//! TLS connections to brokers: trusted authorities and client certificates. The protocol is `rustls`', the cryptography
-//! `ring`'s.
+//! TLS connections to brokers: trusted authorities and client certificates. The protocol is
+//! `rustls`', the cryptography `ring`'s.
 //!
-//! Invariants: by default a broker's certificate has to be signed by a trusted authority and valid for the host name.
-//! `Debug` shows no key.
+//! Invariants: by default a broker's certificate has to be signed by a trusted authority and valid
+//! for the host name. `Debug` shows no key.
 //!
-//! Not here: reading certificates and keys from files (`client_config/keystores.rs`), and the checks that `rustls` lacks
-//! (`x509.rs`).
+//! Not here: reading certificates and keys from files (`client_config/keystores.rs`), and the
+//! checks that `rustls` lacks (`x509.rs`).
 
 use super::x509::{self, SUPPORTED_KEYS, verify_tls12_signature, verify_tls13_signature};
 use rustls::client::WebPkiServerVerifier;
@@ -45,7 +45,8 @@ pub struct TlsIdentity {
 }
 
 impl TlsIdentity {
-    /// Loads the key, and checks that it is the certificate's. `rustls` does this only for version 3.
+    /// Loads the key, and checks that it is the certificate's. `rustls` does this only for
+    /// version 3.
     ///
     /// # Errors
     /// If they do not belong together, or one is damaged or not supported.
@@ -140,8 +141,8 @@ impl TlsClientConfig {
     }
 }
 
-/// The cryptography of every connection of ours. `ring` needs a C compiler and builds in seconds; `aws-lc-rs`, which exchanges keys that withstand
-/// quantum computers as well, takes minutes.
+/// The cryptography of every connection of ours. `ring` needs a C compiler and builds in seconds;
+/// `aws-lc-rs`, which exchanges keys that withstand quantum computers as well, takes minutes.
 #[expect(
     deprecated,
     reason = "for the lack of such keys, which Kafka's own clients and brokers do not have either"
@@ -189,7 +190,8 @@ fn protocol_versions(names: &[String]) -> Result<Vec<&'static SupportedProtocolV
 struct BrokerCertVerifier {
     /// `None`: every certificate is trusted.
     chains: Option<Arc<WebPkiServerVerifier>>,
-    /// The trusted certificates. A broker's own may be among them, as Java allows (`PKIXValidator`): it needs no authority.
+    /// The trusted certificates. A broker's own may be among them, as Java allows
+    /// (`PKIXValidator`): it needs no authority.
     trusted: Vec<CertificateDer<'static>>,
     verification: CertVerification,
     provider: Arc<CryptoProvider>,
@@ -362,7 +364,8 @@ pub(crate) fn is_client_certificate_rejection(error: &io::Error) -> bool {
     }
 }
 
-/// The TLS error behind a connection error. Some come after the handshake: a broker checks our certificate after we have checked its own.
+/// The TLS error behind a connection error. Some come after the handshake: a broker checks our
+/// certificate after we have checked its own.
 pub(crate) fn underlying_tls_error(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
 }

@@ -1,9 +1,9 @@
-//! Tokens for OAUTHBEARER: from a file that another program renews, from a command, from the endpoint of an identity
-//! provider, or without a signature for tests.
+//! Tokens for OAUTHBEARER: from a file that another program renews, from a command, from the
+//! endpoint of an identity provider, or without a signature for tests.
 //!
-//! Invariants: a token is replaced after four fifths of its lifetime, so that no login starts with a token that is
-//! about to expire. Connections that need a token at the same time share one request. No error contains a token, a
-//! secret or the output of the command.
+//! Invariants: a token is replaced after four fifths of its lifetime, so that no login starts with
+//! a token that is about to expire. Connections that need a token at the same time share one
+//! request. No error contains a token, a secret or the output of the command.
 //!
 //! Not here: the content of a token, which the brokers check.
 
@@ -30,7 +30,8 @@ const ENDPOINT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a token without an expiry is used.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
 
-/// The endpoint of an identity provider, which issues tokens for a client (`client_credentials` of OAuth 2).
+/// The endpoint of an identity provider, which issues tokens for a client (`client_credentials` of
+/// OAuth 2).
 pub struct TokenEndpoint {
     pub url: String,
     /// The client's id there.
@@ -38,8 +39,8 @@ pub struct TokenEndpoint {
     pub client_secret: Secret,
     /// The scope of the token.
     pub scope: Option<String>,
-    /// Whether id and secret are URL-encoded in the header (RFC 6749, 2.3.1). Kafka's clients do this only with
-    /// `sasl.oauthbearer.header.urlencode`.
+    /// Whether id and secret are URL-encoded in the header (RFC 6749, 2.3.1). Kafka's clients do
+    /// this only with `sasl.oauthbearer.header.urlencode`.
     pub is_url_encoded: bool,
     /// The trusted authorities; `None`: those of the system.
     pub trusted: Option<Vec<CertificateDer<'static>>>,
@@ -51,7 +52,8 @@ impl fmt::Debug for TokenEndpoint {
     }
 }
 
-/// The content of a token without a signature (KIP-255). Only brokers without an identity provider accept it.
+/// The content of a token without a signature (KIP-255). Only brokers without an identity provider
+/// accept it.
 pub struct UnsecuredJwt {
     /// Its claims, except the times.
     pub claims: Map<String, Value>,
@@ -203,7 +205,8 @@ async fn run_token_command(command: &str) -> Result<String, String> {
         .map_err(|_| "the command for the token printed no text".to_owned())
 }
 
-/// Requests a token, as Kafka's clients do (KIP-768): the client's id and secret in the header, the rest as a form.
+/// Requests a token, as Kafka's clients do (KIP-768): the client's id and secret in the header, the
+/// rest as a form.
 fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
     let agent = http::build_agent(&endpoint.url, endpoint.trusted.as_deref(), ENDPOINT_TIMEOUT)?;
     let shown =

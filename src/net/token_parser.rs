@@ -1,5 +1,5 @@
-//! Finds the token in the output of a file, a command or an endpoint, and converts Google's tokens for its managed
-//! Kafka.
+//! Finds the token in the output of a file, a command or an endpoint, and converts Google's tokens
+//! for its managed Kafka.
 //!
 //! Not here: the source of a token and its lifetime (`token`).
 
@@ -24,8 +24,8 @@ pub(super) struct FetchedOAuthToken {
     account: Option<String>,
 }
 
-/// The token in an output: the token itself, the JSON of endpoints and of the large clouds' tools, or the pair that AWS' `aws_msk_get_auth_token`
-/// prints.
+/// The token in an output: the token itself, the JSON of endpoints and of the large clouds' tools,
+/// or the pair that AWS' `aws_msk_get_auth_token` prints.
 pub(super) fn parse_token(output: &str) -> Option<FetchedOAuthToken> {
     let output = output.trim();
     let (token, lifetime, account) = if output.starts_with('{') {
@@ -57,7 +57,8 @@ fn parse_json_token(document: &Value) -> Option<(String, Option<Duration>, Optio
     Some((token.to_owned(), lifetime, account.map(str::to_owned)))
 }
 
-/// `('TOKEN', MS)`: the token and its expiry, in milliseconds since 1970. The tool prints Python's notation of a pair.
+/// `('TOKEN', MS)`: the token and its expiry, in milliseconds since 1970. The tool prints Python's
+/// notation of a pair.
 fn parse_aws_token(output: &str) -> Option<(&str, u64)> {
     let (token, ends_ms) = output.strip_prefix("('")?.strip_suffix(')')?.split_once("', ")?;
     Some((token, ends_ms.parse().ok()?))
@@ -88,8 +89,9 @@ fn is_jwt(token: &str) -> bool {
 }
 
 impl FetchedOAuthToken {
-    /// The same for Google's managed Kafka, which requires an access token as the signature of a JWT that names the account (`GcpLoginCallbackHandler`
-    /// of googleapis/managedkafka). `account` is used if the output names none.
+    /// The same for Google's managed Kafka, which requires an access token as the signature of a
+    /// JWT that names the account (`GcpLoginCallbackHandler` of googleapis/managedkafka). `account`
+    /// is used if the output names none.
     ///
     /// # Errors
     /// If no account is known.

@@ -57,7 +57,8 @@ pub enum TopicLockAcquireError {
     Other(String),
 }
 
-/// An exclusive lock on topics, held through membership in a group. Dropping it releases the topics.
+/// An exclusive lock on topics, held through membership in a group. Dropping it releases the
+/// topics.
 #[derive(Debug)]
 pub struct GroupBackedTopicLock {
     shared: Arc<TopicLockCondvar>,
@@ -65,7 +66,8 @@ pub struct GroupBackedTopicLock {
 }
 
 impl GroupBackedTopicLock {
-    /// Locks partitions through a group, and waits for the decision. If a process with some of them has died, this takes some seconds.
+    /// Locks partitions through a group, and waits for the decision. If a process with some of them
+    /// has died, this takes some seconds.
     ///
     /// # Errors
     /// If other members have some of their topics, or the group cannot be joined.

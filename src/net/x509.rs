@@ -1,5 +1,6 @@
-//! Checks of certificates that Java and OpenSSL accept and `rustls` does not: those of X.509 version 1, which `openssl
-//! x509 -req` writes, and those with the host name in the common name. Brokers and clients share them.
+//! Checks of certificates that Java and OpenSSL accept and `rustls` does not: those of X.509
+//! version 1, which `openssl x509 -req` writes, and those with the host name in the common name.
+//! Brokers and clients share them.
 //!
 //! Invariant: a certificate of version 1 is valid only if a trusted CA has signed it directly.
 //!
@@ -53,7 +54,8 @@ pub fn verify_validity_period(
     }
 }
 
-/// Checks that one of the trusted CAs has signed a certificate of version 1, and that it is valid at a time.
+/// Checks that one of the trusted CAs has signed a certificate of version 1, and that it is valid
+/// at a time.
 ///
 /// # Errors
 /// As `rustls` reports them for version 3.
@@ -89,7 +91,8 @@ fn unsupported_algorithm_error(algorithm: &AlgorithmIdentifier<'_>) -> Certifica
     }
 }
 
-/// Whether a trusted certificate is a CA for any name. A root of version 1 cannot state that it is one.
+/// Whether a trusted certificate is a CA for any name. A root of version 1 cannot state that it is
+/// one.
 fn is_unconstrained_ca(ca: &X509Certificate<'_>) -> bool {
     let is_old_root =
         ca.version() == X509Version::V1 && ca.subject().as_raw() == ca.issuer().as_raw();
@@ -125,8 +128,9 @@ pub(crate) fn chain_has_name_constraints(
             .any(|ca| is_issuer(&ca) && has_name_constraints(&ca))
 }
 
-/// Whether the last common name of a certificate is the host's DNS name. As in Java (`HostnameChecker`), it counts only
-/// if `subjectAltName` has no DNS name, and never for an IP address.
+/// Whether the last common name of a certificate is the host's DNS name. As in Java
+/// (`HostnameChecker`), it counts only if `subjectAltName` has no DNS name, and never for an IP
+/// address.
 pub(crate) fn common_name_matches(
     certificate: &X509Certificate<'_>,
     host: &ServerName<'_>,

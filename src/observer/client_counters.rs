@@ -1,8 +1,9 @@
 //! Counts what a broker's clients write and read, where the broker responds to them.
 //!
-//! Invariants: a request costs an addition for each partition with records. A report costs only what has changed since
-//! the last one. Memory is bounded by the open connections, the topics that exist, and `CLOSED_MAX` connections that
-//! closed before a report, even if no report is ever taken.
+//! Invariants: a request costs an addition for each partition with records. A report costs only
+//! what has changed since the last one. Memory is bounded by the open connections, the topics that
+//! exist, and `CLOSED_MAX` connections that closed before a report, even if no report is ever
+//! taken.
 //!
 //! Not here: the clients and their applications (`observation/clients`, `pipelines`).
 
@@ -26,7 +27,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The maximum number of closed connections that are kept for the next report; the oldest are dropped.
+/// The maximum number of closed connections that are kept for the next report; the oldest are
+/// dropped.
 const CLOSED_MAX: usize = 1_024;
 /// How often a consumer that receives no records is reported again, in milliseconds.
 const IDLE_REPORT_MS: u64 = 15_000;
@@ -271,7 +273,8 @@ impl ConnectionTrafficCounters {
         }
     }
 
-    /// Reports what has changed, and starts counting from zero. The identity, the topics and the followers stay known.
+    /// Reports what has changed, and starts counting from zero. The identity, the topics and the
+    /// followers stay known.
     fn take_report(&mut self, connection: ConnectionId, now: Instant) -> ConnectionTrafficReport {
         self.is_changed = false;
         self.reported_at = now;
@@ -322,7 +325,8 @@ impl ConnectionTrafficCounters {
     fn update_identity(&mut self, request: &Request) -> bool {
         let (group, transactional_id) = match request {
             Request::ApiVersions(body) => {
-                // The software alone is no reason for a report: the client has not used a topic or a group yet.
+                // The software alone is no reason for a report: the client has not used a topic or
+                // a group yet.
                 self.set_software(body);
                 return false;
             }
@@ -355,7 +359,8 @@ impl ConnectionTrafficCounters {
         }
     }
 
-    /// Stores the metrics that the client has pushed. Returns whether any of them is one that we show.
+    /// Stores the metrics that the client has pushed. Returns whether any of them is one that we
+    /// show.
     fn on_metrics(&mut self, push: &PushTelemetryRequest) -> bool {
         if push.metrics.len() > METRICS_BYTES_MAX {
             return false;
@@ -378,7 +383,8 @@ impl ConnectionTrafficCounters {
         is_new
     }
 
-    /// Remembers the batches of a request until its response shows which were written. Returns whether the identity has changed.
+    /// Remembers the batches of a request until its response shows which were written. Returns
+    /// whether the identity has changed.
     fn on_produce(
         &mut self,
         token: RequestToken,
@@ -437,7 +443,8 @@ impl ConnectionTrafficCounters {
         has_written
     }
 
-    /// Counts the records that a consumer has received. Returns whether there is something to report.
+    /// Counts the records that a consumer has received. Returns whether there is something to
+    /// report.
     fn on_fetch_response(
         &mut self,
         response: &ClientFetchResponse,
@@ -474,7 +481,8 @@ impl ConnectionTrafficCounters {
         let mut has_read = false;
         for topic in &response.responses {
             for partition in &topic.partitions {
-                // A response has whole batches, of which the member may have acquired only some records.
+                // A response has whole batches, of which the member may have acquired only some
+                // records.
                 let acquired: i64 = partition
                     .acquired_records
                     .iter()
@@ -507,7 +515,8 @@ impl ConnectionTrafficCounters {
         has_read
     }
 
-    /// Stores which partitions it has to read from a follower, or from the leader again. Returns whether there are any.
+    /// Stores which partitions it has to read from a follower, or from the leader again. Returns
+    /// whether there are any.
     fn update_read_replicas(&mut self, topic: &FetchReplyTopic, image: &MetadataImage) -> bool {
         let known = self.read_replicas.len();
         for partition in &topic.partitions {

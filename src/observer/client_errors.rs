@@ -1,6 +1,8 @@
-//! Counts the errors that a cluster's clients receive, by client, resource and code, and measures slow links to clients.
+//! Counts the errors that a cluster's clients receive, by client, resource and code, and measures
+//! slow links to clients.
 //!
-//! Invariants: a response without an error allocates nothing. The log has at most `SERIES_MAX` series, with short names.
+//! Invariants: a response without an error allocates nothing. The log has at most `SERIES_MAX`
+//! series, with short names.
 //!
 //! Not here: which errors are a problem (`observation/diagnosis`).
 
@@ -32,7 +34,8 @@ const NAME_CHARS_MAX: usize = 249;
 const SLOW_MS: u64 = 100;
 /// How long a link counts as slow after such a frame was sent, in milliseconds.
 const SLOW_RETENTION_MS: u64 = 3_000;
-/// The next frame follows an arrival within this time, in milliseconds: a fetch waits half a second for records.
+/// The next frame follows an arrival within this time, in milliseconds: a fetch waits half a second
+/// for records.
 const NEXT_FRAME_MS: u64 = 600;
 
 /// The last slow frame between a broker and its clients. All times are milliseconds.
@@ -188,7 +191,8 @@ pub(crate) fn response_errors(
         }
     });
 
-    // A response names neither the group nor the transaction, so they come from the client's identity.
+    // A response names neither the group nor the transaction, so they come from the client's
+    // identity.
     let named = |name: &str, resource: fn(Arc<str>) -> ClientErrorResource| match name {
         "" => ClientErrorResource::Broker(broker),
         name => resource(to_name(name)),

@@ -1,6 +1,7 @@
 //! The observed state of a cluster and its history: the same code builds the views of every host.
 //!
-//! Not here: the types of the views (`view`), drawing (`tui`), and the sources of the data (`cluster`).
+//! Not here: the types of the views (`view`), drawing (`tui`), and the sources of the data
+//! (`cluster`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

@@ -1,7 +1,7 @@
 //! Rates as averages over about a second, and the ring buffers of samples for sparklines.
 //!
-//! Invariants: a counter that falls (after a restart or a truncation) starts a new measurement instead of a huge rate.
-//! Ring buffers have a fixed length. A pause adds no sample.
+//! Invariants: a counter that falls (after a restart or a truncation) starts a new measurement
+//! instead of a huge rate. Ring buffers have a fixed length. A pause adds no sample.
 //!
 //! Not here: what is measured. Times are milliseconds of the cluster's clock.
 
@@ -9,13 +9,15 @@ use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// After this long an anchor moves on: a rate is the mean over half a second to a second and a half.
+/// After this long an anchor moves on: a rate is the mean over half a second to a second and a
+/// half.
 const ANCHOR_MS: u64 = 500;
 
 /// The rate of a counter.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RateMeter {
-    /// The reading at the start of the present mean: its time and the counter's value. Recordings store the pair.
+    /// The reading at the start of the present mean: its time and the counter's value. Recordings
+    /// store the pair.
     from: Option<(u64, u64)>,
     /// The reading at the start of the next mean.
     next: (u64, u64),
@@ -48,7 +50,8 @@ impl RateMeter {
         }
     }
 
-    /// Takes a reading of a counter that is polled every `period_ms`. Until the next poll, the same value is no new reading.
+    /// Takes a reading of a counter that is polled every `period_ms`. Until the next poll, the same
+    /// value is no new reading.
     pub(crate) fn record_polled(&mut self, at_ms: u64, value: u64, period_ms: u64) {
         let (last_ms, last_value) = self.next;
         // Half a period more allows for a poll that is late.
@@ -151,8 +154,8 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
         self.newest == Some(sample) && self.last.is_some_and(|last| at_ms / self.every_ms <= last)
     }
 
-    /// The `window_ms` before a time as `columns` values, oldest first, each folded from its samples. Columns before the first sample have
-    /// the default value.
+    /// The `window_ms` before a time as `columns` values, oldest first, each folded from its
+    /// samples. Columns before the first sample have the default value.
     pub(crate) fn downsample_until(
         &self,
         at_ms: u64,

@@ -1,11 +1,12 @@
-//! Serialises values that several states of a recording share only once: the first time with a number, then as that
-//! number.
+//! Serialises values that several states of a recording share only once: the first time with a
+//! number, then as that number.
 //!
-//! `#[serde(with = "crate::once")]` is for an `Arc`, [`option`] and [`values`] for those in an `Option` or a map. They work
-//! only inside [`with_write_deduplication`] and [`with_read_deduplication`].
+//! `#[serde(with = "crate::once")]` is for an `Arc`, [`option`] and [`values`] for those in an
+//! `Option` or a map. They work only inside [`with_write_deduplication`] and
+//! [`with_read_deduplication`].
 //!
-//! Invariant: a number identifies one `Arc`, and is shared again after reading. A reference to nothing, or to another
-//! type, is an error.
+//! Invariant: a number identifies one `Arc`, and is shared again after reading. A reference to
+//! nothing, or to another type, is an error.
 
 use serde::de::Error as _;
 use serde::ser::Error as _;
@@ -16,13 +17,15 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 thread_local! {
-    /// The numbers of the written values, by address. Serde has no other way to pass data to every depth.
+    /// The numbers of the written values, by address. Serde has no other way to pass data to every
+    /// depth.
     static WRITTEN: RefCell<Option<HashMap<usize, u32>>> = const { RefCell::new(None) };
     /// The values that were read, by number.
     static READ: RefCell<Option<HashMap<u32, Arc<dyn Any + Send + Sync>>>> = const { RefCell::new(None) };
 }
 
-/// Writes a recording. All written values have to live until the end, because an `Arc` is identified by its address.
+/// Writes a recording. All written values have to live until the end, because an `Arc` is
+/// identified by its address.
 pub(crate) fn with_write_deduplication<T>(write: impl FnOnce() -> T) -> T {
     WRITTEN.set(Some(HashMap::new()));
     let done = write();

@@ -1,5 +1,6 @@
-//! The table of APIs: key, name, supported versions, and the part of a broker that answers. ApiVersions, the codec, the
-//! routing of requests and the tests use it. An unsupported API is not in it.
+//! The table of APIs: key, name, supported versions, and the part of a broker that answers.
+//! ApiVersions, the codec, the routing of requests and the tests use it. An unsupported API is not
+//! in it.
 //!
 //! The parts:
 //!
@@ -15,15 +16,16 @@
 //! | `quorum` | the same broker, as the leader of the metadata quorum |
 //! | `voters` | the same, when it changes the quorum's voters |
 //!
-//! Each word is a function of `engine/api/mod.rs`, which requires a trait of the request's type: an API without a
-//! handler does not compile.
+//! Each word is a function of `engine/api/mod.rs`, which requires a trait of the request's type: an
+//! API without a handler does not compile.
 //!
-//! Versions: from Kafka's own minimum up to the latest of `kafka-protocol`, and one more of OffsetCommit and
-//! OffsetFetch (`topic_ids.rs`) and of some other APIs (`newer_versions.rs`). Produce is advertised from version 0
-//! (KAFKA-18659: librdkafka's detection of compression needs it) and supported from 3, as in Kafka.
+//! Versions: from Kafka's own minimum up to the latest of `kafka-protocol`, and one more of
+//! OffsetCommit and OffsetFetch (`topic_ids.rs`) and of some other APIs (`newer_versions.rs`).
+//! Produce is advertised from version 0 (KAFKA-18659: librdkafka's detection of compression needs
+//! it) and supported from 3, as in Kafka.
 
-/// The table as a macro: variant, key, first and last version, part that answers, types of request and response. Passes
-/// it to another macro, after any arguments that follow that macro's name.
+/// The table as a macro: variant, key, first and last version, part that answers, types of request
+/// and response. Passes it to another macro, after any arguments that follow that macro's name.
 #[macro_export]
 macro_rules! for_each_api {
     ($then:ident $($first:tt)*) => {
@@ -120,7 +122,8 @@ macro_rules! for_each_api {
 }
 pub use crate::for_each_api;
 
-/// Passes the rows that the controller's broker answers (`controller`, `quorum` and `voters`) to another macro.
+/// Passes the rows that the controller's broker answers (`controller`, `quorum` and `voters`) to
+/// another macro.
 #[macro_export]
 macro_rules! for_each_admin_api {
     ($then:ident) => { $crate::for_each_api! { for_each_admin_api @pick $then [] } };

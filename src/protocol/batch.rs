@@ -1,10 +1,12 @@
-//! Record batches (magic 2) as they are stored and sent: a header of 61 bytes, which brokers read and change, and a
-//! body that the produce and fetch path never reads.
+//! Record batches (magic 2) as they are stored and sent: a header of 61 bytes, which brokers read
+//! and change, and a body that the produce and fetch path never reads.
 //!
-//! A [`Batch`] is two shared pieces, header and body. Base offset and leader epoch are not covered by the CRC, so a
-//! leader writes a new header and keeps the body by reference. `records.rs` decodes records.
+//! A [`Batch`] is two shared pieces, header and body. Base offset and leader epoch are not covered
+//! by the CRC, so a leader writes a new header and keeps the body by reference. `records.rs`
+//! decodes records.
 //!
-//! `kafka-protocol` is not used for batches: it decodes and copies every record, and this module checks them in place.
+//! `kafka-protocol` is not used for batches: it decodes and copies every record, and this module
+//! checks them in place.
 
 use crate::error::ErrorCode;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -16,7 +18,8 @@ pub const HEADER_SIZE: usize = 61;
 const LENGTH_OVERHEAD: usize = 12;
 /// The position of the format version (magic), the same in all formats.
 const MAGIC_OFFSET: usize = 16;
-/// The smallest valid `length`: the fields of the oldest format before its key (`LegacyRecord.RECORD_OVERHEAD_V0`).
+/// The smallest valid `length`: the fields of the oldest format before its key
+/// (`LegacyRecord.RECORD_OVERHEAD_V0`).
 const LENGTH_MIN: i32 = 14;
 /// The position from which the CRC covers the batch.
 const CRC_DATA_OFFSET: usize = 21;
@@ -49,7 +52,8 @@ pub enum BatchError {
 }
 
 impl BatchError {
-    /// The error code for the client (`ByteBufferLogInputStream`, `ProduceRequest.validateRecords`).
+    /// The error code for the client (`ByteBufferLogInputStream`,
+    /// `ProduceRequest.validateRecords`).
     pub fn code(self) -> ErrorCode {
         match self {
             // Kafka ignores a truncated batch, and a request without a batch is invalid.
@@ -77,12 +81,13 @@ pub struct BatchHeader {
     pub magic: i8,
     /// CRC-32C of everything after it.
     pub crc: u32,
-    /// Compression (bits 0 to 2), timestamp type (3), transactional (4), control (5), delete horizon (6).
+    /// Compression (bits 0 to 2), timestamp type (3), transactional (4), control (5), delete
+    /// horizon (6).
     pub attributes: i16,
     /// The last record's offset, relative to the base offset.
     pub last_offset_delta: i32,
-    /// The first record's timestamp, in milliseconds. With the delete horizon's bit it is that horizon, and the base of
-    /// the records' timestamps (KIP-534).
+    /// The first record's timestamp, in milliseconds. With the delete horizon's bit it is that
+    /// horizon, and the base of the records' timestamps (KIP-534).
     pub base_timestamp: i64,
     /// The largest timestamp, in milliseconds.
     pub max_timestamp: i64,
@@ -170,7 +175,8 @@ impl BatchHeader {
         self.last_offset() + 1
     }
 
-    /// The compression codec's number: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd; others do not exist.
+    /// The compression codec's number: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd; others do not
+    /// exist.
     pub fn compression_number(&self) -> i16 {
         self.attributes & 0x07
     }
@@ -206,7 +212,8 @@ impl BatchHeader {
         self.producer_id >= 0
     }
 
-    /// The sequence number of the last record, which wraps from the largest number to zero; −1 without a producer.
+    /// The sequence number of the last record, which wraps from the largest number to zero; −1
+    /// without a producer.
     pub fn last_sequence(&self) -> i32 {
         if self.base_sequence < 0 {
             return -1;
@@ -226,7 +233,8 @@ pub struct Batch {
     crc: CachedCrc,
 }
 
-/// The CRC of a batch's bytes, if it was computed. Clones share the bytes, so the replicas in a process compute it once.
+/// The CRC of a batch's bytes, if it was computed. Clones share the bytes, so the replicas in a
+/// process compute it once.
 #[derive(Clone, Copy)]
 struct CachedCrc(Option<u32>);
 
@@ -253,7 +261,8 @@ impl Batch {
     pub fn parse(bytes: &Bytes, at: usize) -> Result<Batch, BatchError> {
         let rest = bytes.get(at..).ok_or(BatchError::Truncated)?;
         if rest.len() < HEADER_SIZE {
-            // Older formats have the magic at the same position: an unsupported magic is reported before a truncation.
+            // Older formats have the magic at the same position: an unsupported magic is reported
+            // before a truncation.
             if let Some(&magic) = rest.get(MAGIC_OFFSET)
                 && magic != 2
             {
@@ -274,7 +283,8 @@ impl Batch {
         Ok(Batch { header, header_bytes, body, crc: CachedCrc(None) })
     }
 
-    /// A batch with only the header, whose body is stored elsewhere: its size is right, its body empty. Not for clients.
+    /// A batch with only the header, whose body is stored elsewhere: its size is right, its body
+    /// empty. Not for clients.
     ///
     /// # Errors
     /// If the header is invalid.
@@ -289,8 +299,8 @@ impl Batch {
         })
     }
 
-    /// Reads the only batch that a client may send for a partition. Ignores a truncated one after it, as Kafka does
-    /// (`UnifiedLog.trimInvalidBytes`).
+    /// Reads the only batch that a client may send for a partition. Ignores a truncated one after
+    /// it, as Kafka does (`UnifiedLog.trimInvalidBytes`).
     ///
     /// # Errors
     /// If there is no valid batch, or another one after it.
@@ -360,15 +370,16 @@ impl Batch {
         self
     }
 
-    /// The batch with the leader's append time (`message.timestamp.type=LogAppendTime`): the CRC changes.
+    /// The batch with the leader's append time (`message.timestamp.type=LogAppendTime`): the CRC
+    /// changes.
     pub fn with_log_append_time(mut self, milliseconds: i64) -> Batch {
         self.header.attributes |= TIMESTAMP_TYPE_BIT;
         self.header.max_timestamp = milliseconds;
         Batch::from_parts(self.header, self.body)
     }
 
-    /// The batch with its records' own timestamps and their maximum, in milliseconds, because the producer's value may
-    /// be wrong. The CRC changes if it was.
+    /// The batch with its records' own timestamps and their maximum, in milliseconds, because the
+    /// producer's value may be wrong. The CRC changes if it was.
     pub fn with_create_time(mut self, max_timestamp: i64) -> Batch {
         if !self.header.is_log_append_time() && self.header.max_timestamp == max_timestamp {
             return self;
@@ -395,8 +406,8 @@ impl Batch {
         Batch::from_parts(header, self.body.clone())
     }
 
-    /// The batch without its records (`DefaultRecordBatch.writeEmptyHeader`). Offsets, producer and sequence numbers
-    /// stay.
+    /// The batch without its records (`DefaultRecordBatch.writeEmptyHeader`). Offsets, producer and
+    /// sequence numbers stay.
     pub fn without_records(&self) -> Batch {
         let mut header = self.header;
         header.attributes &= TIMESTAMP_TYPE_BIT | TRANSACTIONAL_BIT | CONTROL_BIT;

@@ -1,7 +1,9 @@
-//! Requests and responses as closed enums, and their encoding: decoding by key and version, encoding into pieces.
+//! Requests and responses as closed enums, and their encoding: decoding by key and version,
+//! encoding into pieces.
 //!
-//! Invariant: `kafka-protocol` only decodes bytes that were checked first, because it allocates the lengths that a
-//! message claims. An unsupported API or version is refused here, with the reason for the connection.
+//! Invariant: `kafka-protocol` only decodes bytes that were checked first, because it allocates the
+//! lengths that a message claims. An unsupported API or version is refused here, with the reason
+//! for the connection.
 
 use crate::api::{ApiKey, for_each_admin_api, for_each_api};
 use crate::fetch::{self, ClientFetchResponse};
@@ -22,7 +24,8 @@ pub struct RequestHeader {
     /// Pairs the response with the request.
     pub correlation_id: i32,
     pub client_id: Option<String>,
-    /// The address of its connection, from the host. It is not part of the request, and decoding does not set it.
+    /// The address of its connection, from the host. It is not part of the request, and decoding
+    /// does not set it.
     pub client_host: Option<IpAddr>,
 }
 
@@ -32,8 +35,8 @@ pub enum RequestDecodeError {
     /// The key is not in the table: Kafka closes the connection.
     #[error("API key {0} is not served")]
     UnknownApi(i16),
-    /// The version is not supported. Kafka closes the connection, except for ApiVersions, which gets version 0 with
-    /// error 35.
+    /// The version is not supported. Kafka closes the connection, except for ApiVersions, which
+    /// gets version 0 with error 35.
     #[error("{} version {version} is not served", api.name())]
     UnsupportedVersion {
         api: ApiKey,
@@ -52,7 +55,8 @@ pub enum RequestDecodeError {
     },
 }
 
-/// Why a response cannot be encoded: it has a value without a field in its version, or lacks a required one.
+/// Why a response cannot be encoded: it has a value without a field in its version, or lacks a
+/// required one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("no {} response of version {version} can say this: {reason}", api.name())]
 pub struct ResponseEncodeError {
@@ -104,7 +108,8 @@ impl EncodedKafkaFrame {
     }
 }
 
-/// A message that can be encoded: by `kafka-protocol`, or by us for [`ClientFetchResponse`] and messages that it lacks.
+/// A message that can be encoded: by `kafka-protocol`, or by us for [`ClientFetchResponse`] and
+/// messages that it lacks.
 trait EncodableKafkaMessage: Sized {
     fn header_version(version: i16) -> i16;
     fn decode_body(bytes: &mut Bytes, version: i16) -> Result<Self, String>;
@@ -253,8 +258,8 @@ pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), Requ
     let version = header.version;
     let malformed = |reason: String| RequestDecodeError::Malformed { what: api.name(), reason };
     match walk::validate(&frame, schema::request(api), version, walk::MAX_REQUEST_ELEMENTS) {
-        // Kafka ignores bytes after the last field. librdkafka depends on that: it adds three bytes to a request for
-        // the metadata of all topics.
+        // Kafka ignores bytes after the last field. librdkafka depends on that: it adds three bytes
+        // to a request for the metadata of all topics.
         Ok(()) | Err(walk::WireDecodeError::TrailingBytes(_)) => {}
         Err(error) => return Err(malformed(error.to_string())),
     }
@@ -365,8 +370,9 @@ fn skip_tagged_fields(rest: &mut &[u8]) -> Option<()> {
 /// The frame of a response.
 ///
 /// # Errors
-/// If the response is another API's, or has a value its version cannot carry: a bug of the handler, which has to respect
-/// the version. Kafka closes the connection then (`UnsupportedVersionException` of its generated writers).
+/// If the response is another API's, or has a value its version cannot carry: a bug of the handler,
+/// which has to respect the version. Kafka closes the connection then
+/// (`UnsupportedVersionException` of its generated writers).
 pub fn encode_response(
     header: &RequestHeader,
     response: &Response,
@@ -385,7 +391,8 @@ pub fn encode_response(
     let body =
         encode_versioned(header.api, header.version, schema, |version| response.encode(version))
             .map_err(encode_error)?;
-    // `kafka-protocol` also writes null in fields that are not nullable. Fetch has our own encoder, and is large.
+    // `kafka-protocol` also writes null in fields that are not nullable. Fetch has our own encoder,
+    // and is large.
     if !matches!(response, Response::Fetch(_)) {
         for chunk in &body {
             let walked = walk::validate(chunk, schema, header.version, walk::MAX_RESPONSE_ELEMENTS);
@@ -536,7 +543,8 @@ mod tests {
     fn bytes_after_the_last_field_are_ignored() {
         let mut frame = BytesMut::new();
         put_header(&mut frame, 3, 12);
-        // No tagged fields, then librdkafka's request for all topics: null, no, no, no tagged fields, three more bytes.
+        // No tagged fields, then librdkafka's request for all topics: null, no, no, no tagged
+        // fields, three more bytes.
         frame.put_slice(&[0, 0, 0, 0, 0, 1, 0, 0]);
         let (_, request) = decode_request(frame.freeze()).expect("decodes");
         let expected =

@@ -1,16 +1,17 @@
-//! The four codecs of record batches. Decompression is bounded, because a kilobyte of gzip or zstd can claim a
-//! gigabyte, and input from a socket is not trusted.
+//! The four codecs of record batches. Decompression is bounded, because a kilobyte of gzip or zstd
+//! can claim a gigabyte, and input from a socket is not trusted.
 //!
-//! Invariant: decompression holds [`MAX_DECOMPRESSED_BYTES`] of output at most, and never allocates a claimed size before
-//! it is checked. Code that only inspects compressed data ([`Compression::with_decompressed`]) reuses the same buffer.
+//! Invariant: decompression holds [`MAX_DECOMPRESSED_BYTES`] of output at most, and never allocates
+//! a claimed size before it is checked. Code that only inspects compressed data
+//! ([`Compression::with_decompressed`]) reuses the same buffer.
 
 use bytes::Bytes;
 use lz4_flex::frame::{BlockMode, FrameDecoder, FrameEncoder, FrameInfo};
 use std::cell::Cell;
 use std::io::{self, Read, Write};
 
-/// The maximum decompressed size of a batch, in bytes. Kafka's only limit is the heap; a batch has 1 MiB by default
-/// (`message.max.bytes`).
+/// The maximum decompressed size of a batch, in bytes. Kafka's only limit is the heap; a batch has
+/// 1 MiB by default (`message.max.bytes`).
 pub(crate) const MAX_DECOMPRESSED_BYTES: usize = 128 * 1024 * 1024;
 /// The largest window of zstd, as a power of two: 128 MiB, the default limit of its own tools.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
@@ -35,8 +36,8 @@ pub enum BatchBodyError {
     TrailingBytes(usize),
 }
 
-/// The start of Xerial's snappy format, which Kafka's Java client writes. Then follow a version, from 1 on, and the
-/// lowest compatible version, four bytes each.
+/// The start of Xerial's snappy format, which Kafka's Java client writes. Then follow a version,
+/// from 1 on, and the lowest compatible version, four bytes each.
 const XERIAL_MAGIC: &[u8; 8] = b"\x82SNAPPY\x00";
 const XERIAL_HEADER_SIZE: usize = 16;
 /// The versions that we write there: version 1, readable from version 1 on.
@@ -44,15 +45,16 @@ const XERIAL_VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
 /// The size of a snappy block, in bytes, as in Kafka's Java client.
 const XERIAL_BLOCK_BYTES: usize = 32 * 1024;
 
-/// The compression level. It is not a broker's setting, because only our own clients and compaction compress.
+/// The compression level. It is not a broker's setting, because only our own clients and compaction
+/// compress.
 const ZSTD_LEVEL: i32 = 3;
 
 /// How much of the buffer is kept after use, in bytes: enough for most batches.
 const RETAINED_BUFFER_BYTES: usize = 1024 * 1024;
 
 thread_local! {
-    /// The buffer for [`Compression::with_decompressed`]. It is a thread's, not the engine's, whose state is cloned for checkpoints.
-    /// Its content is only used during a call.
+    /// The buffer for [`Compression::with_decompressed`]. It is a thread's, not the engine's, whose
+    /// state is cloned for checkpoints. Its content is only used during a call.
     static SCRATCH_BUFFER: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
@@ -130,7 +132,8 @@ impl Compression {
         Ok(plain)
     }
 
-    /// Passes the decompressed bytes, up to [`MAX_DECOMPRESSED_BYTES`], to a function, in a reused buffer.
+    /// Passes the decompressed bytes, up to [`MAX_DECOMPRESSED_BYTES`], to a function, in a reused
+    /// buffer.
     ///
     /// # Errors
     /// If they are invalid, or decompress to more.
@@ -188,7 +191,8 @@ fn read_up_to(from: impl Read, plain: &mut Vec<u8>, limit: usize) -> Result<(), 
     if plain.len() <= limit { Ok(()) } else { Err(BatchBodyError::TooLarge(limit)) }
 }
 
-/// Reports an error if the bytes end within an lz4 frame, because its decoder takes that for the end of the frame.
+/// Reports an error if the bytes end within an lz4 frame, because its decoder takes that for the
+/// end of the frame.
 struct StrictEofReader<'a>(&'a [u8]);
 
 impl Read for StrictEofReader<'_> {
@@ -200,8 +204,8 @@ impl Read for StrictEofReader<'_> {
     }
 }
 
-/// Xerial's format: a header, then blocks with their lengths. Without the header it is a single block, as librdkafka
-/// and others write it.
+/// Xerial's format: a header, then blocks with their lengths. Without the header it is a single
+/// block, as librdkafka and others write it.
 fn decompress_snappy(
     compressed: &[u8],
     plain: &mut Vec<u8>,
@@ -237,7 +241,8 @@ fn decompress_snappy_block(
     if claimed > limit - plain.len() {
         return Err(BatchBodyError::TooLarge(limit));
     }
-    // No element of the format expands two bytes to more than 64: a larger claim is invalid, and nothing is allocated.
+    // No element of the format expands two bytes to more than 64: a larger claim is invalid, and
+    // nothing is allocated.
     if claimed > block.len().saturating_mul(32) {
         return Err(BatchBodyError::Malformed);
     }

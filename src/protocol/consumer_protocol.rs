@@ -1,9 +1,10 @@
-//! The messages between the members of a classic group: subscriptions and owned partitions, and the assignment by the
-//! group's leader (`ConsumerProtocolSubscription`, `ConsumerProtocolAssignment`). The coordinator passes them on
-//! unread.
+//! The messages between the members of a classic group: subscriptions and owned partitions, and the
+//! assignment by the group's leader (`ConsumerProtocolSubscription`, `ConsumerProtocolAssignment`).
+//! The coordinator passes them on unread.
 //!
-//! Invariants: they are written in the newest version, 3, whose additional fields older clients skip, and read in any
-//! version, with missing fields empty. A length that exceeds the input allocates nothing.
+//! Invariants: they are written in the newest version, 3, whose additional fields older clients
+//! skip, and read in any version, with missing fields empty. A length that exceeds the input
+//! allocates nothing.
 //!
 //! Not here: the assignment (`client::member::assignor`).
 
@@ -62,8 +63,8 @@ pub fn encode_assignment(assigned: &TopicPartitionList) -> Bytes {
     to.freeze()
 }
 
-/// Reads an assignment; `None` if the bytes are invalid. No bytes mean an empty assignment, which the coordinator sends
-/// to members that the leader has omitted.
+/// Reads an assignment; `None` if the bytes are invalid. No bytes mean an empty assignment, which
+/// the coordinator sends to members that the leader has omitted.
 pub fn decode_assignment(mut from: Bytes) -> Option<TopicPartitionList> {
     if from.is_empty() {
         return Some(Vec::new());

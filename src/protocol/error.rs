@@ -1,4 +1,5 @@
-//! Kafka's error codes, as numbers on the wire and as names for people (`org.apache.kafka.common.protocol.Errors`).
+//! Kafka's error codes, as numbers on the wire and as names for people
+//! (`org.apache.kafka.common.protocol.Errors`).
 
 use std::fmt;
 
@@ -14,7 +15,8 @@ macro_rules! error_codes {
             /// Every code, in order of number.
             pub const ALL: &'static [ErrorCode] = &[$(ErrorCode::$variant,)*];
 
-            /// The code of a number; [`ErrorCode::UnknownServerError`] for a number Kafka does not have.
+            /// The code of a number; [`ErrorCode::UnknownServerError`] for a number Kafka does not
+            /// have.
             pub fn from_code(code: i16) -> ErrorCode {
                 match code { $($code => ErrorCode::$variant,)* _ => ErrorCode::UnknownServerError }
             }

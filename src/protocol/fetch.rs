@@ -1,8 +1,9 @@
-//! The response to Fetch with records by reference: a `Vec<Batch>` for each partition instead of one contiguous field,
-//! and an encoder that writes the fields around the records and the records' own pieces.
+//! The response to Fetch with records by reference: a `Vec<Batch>` for each partition instead of
+//! one contiguous field, and an encoder that writes the fields around the records and the records'
+//! own pieces.
 //!
-//! Tests compare it with `kafka-protocol`'s decoder for every version. An empty partition has records of length 0,
-//! never null, because librdkafka refuses null.
+//! Tests compare it with `kafka-protocol`'s decoder for every version. An empty partition has
+//! records of length 0, never null, because librdkafka refuses null.
 
 use crate::batch::{Batch, BatchError, HEADER_SIZE};
 use crate::error::ErrorCode;
@@ -85,7 +86,8 @@ impl FetchReplyPartition {
             high_watermark: -1,
             last_stable_offset: -1,
             log_start_offset: -1,
-            // Kafka has an empty list for errors before it accesses a replica (`FetchResponse.partitionResponse`).
+            // Kafka has an empty list for errors before it accesses a replica
+            // (`FetchResponse.partitionResponse`).
             aborted: is_error.then(Vec::new),
             preferred_read_replica: None,
             records: Vec::new(),
@@ -118,7 +120,8 @@ pub struct NodeEndpoint {
 /// The first version with compact lengths and tagged fields.
 const FLEXIBLE_FROM: i16 = 12;
 
-/// Smaller records of a batch are copied among the fields instead of being a separate piece, in bytes.
+/// Smaller records of a batch are copied among the fields instead of being a separate piece, in
+/// bytes.
 const MAX_COPIED_BYTES: usize = 512;
 /// The approximate size of the fields around a partition's records, in bytes.
 const PARTITION_FIELDS_BYTES: usize = 64;

@@ -1,7 +1,8 @@
-//! Shows a frame field by field: Kafka's names, values as text, and the position of each in the frame.
+//! Shows a frame field by field: Kafka's names, values as text, and the position of each in the
+//! frame.
 //!
-//! The number of fields is limited by the caller. A malformed frame returns the fields before the error, and the
-//! reason. Record batches are not decoded here, but in `records.rs`.
+//! The number of fields is limited by the caller. A malformed frame returns the fields before the
+//! error, and the reason. Record batches are not decoded here, but in `records.rs`.
 
 use crate::api::ApiKey;
 use crate::codec::{self, RequestDecodeError};
@@ -30,14 +31,16 @@ pub struct DecodedKafkaMessageField {
     pub depth: usize,
     /// Its type.
     pub kind: FieldType,
-    /// The position of all its bytes in the frame (without the frame's length), with its own length.
+    /// The position of all its bytes in the frame (without the frame's length), with its own
+    /// length.
     pub range: Range<usize>,
     /// The position of its value; `None` if it is null.
     pub content: Option<Range<usize>>,
 }
 
 impl DecodedKafkaMessageField {
-    /// The value as text: a number, a string, `null`, or a size for bytes and records; empty for fields with children.
+    /// The value as text: a number, a string, `null`, or a size for bytes and records; empty for
+    /// fields with children.
     pub fn format_value(&self, frame: &[u8]) -> String {
         let Some(bytes) = self.content.clone().and_then(|range| frame.get(range)) else {
             return "null".to_owned();
@@ -95,7 +98,8 @@ pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, Re
     ))
 }
 
-/// The fields of a response's frame (without its length) for an API and version, header first, up to `max_nodes`.
+/// The fields of a response's frame (without its length) for an API and version, header first, up
+/// to `max_nodes`.
 ///
 /// # Errors
 /// If the header cannot be read.

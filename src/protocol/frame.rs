@@ -1,8 +1,8 @@
 //! Splits a stream of bytes into frames: four bytes of length, then as many bytes.
 //!
-//! Invariants: an invalid length is refused before any allocation. An incomplete frame uses at most twice the received
-//! bytes (and [`READ_AHEAD_BYTES`]), unless the caller has a budget for it. It reads no socket, and does not depend on
-//! the content of frames.
+//! Invariants: an invalid length is refused before any allocation. An incomplete frame uses at most
+//! twice the received bytes (and [`READ_AHEAD_BYTES`]), unless the caller has a budget for it. It
+//! reads no socket, and does not depend on the content of frames.
 //!
 //! No library is used, because the usual codecs allocate the length that a frame claims.
 
@@ -12,9 +12,11 @@ use bytes::{Buf, Bytes, BytesMut};
 pub const LENGTH_SIZE: usize = 4;
 /// `socket.request.max.bytes`: Kafka's default for the longest frame, in bytes.
 pub(crate) const MAX_FRAME_BYTES: usize = 100 * 1024 * 1024;
-/// The maximum that is allocated for a claimed length alone, in bytes. Most frames fit and are read without a copy.
+/// The maximum that is allocated for a claimed length alone, in bytes. Most frames fit and are read
+/// without a copy.
 pub const READ_AHEAD_BYTES: usize = 1024 * 1024;
-/// The same for a frame that the caller has a budget for: a produce request has up to 1 MB for each partition.
+/// The same for a frame that the caller has a budget for: a produce request has up to 1 MB for each
+/// partition.
 const BUDGETED_AHEAD_BYTES: usize = 16 * 1024 * 1024;
 /// The size of a read while the next frame's length is unknown, in bytes.
 const IDLE_READ_BYTES: usize = 8 * 1024;
@@ -64,7 +66,8 @@ impl FrameSplitter {
         }
     }
 
-    /// Takes the next complete frame from the buffer, without its length and without a copy; `None` if there is none.
+    /// Takes the next complete frame from the buffer, without its length and without a copy; `None`
+    /// if there is none.
     ///
     /// # Errors
     /// If the length is invalid; then the stream cannot be used any more.
@@ -78,8 +81,9 @@ impl FrameSplitter {
         }
     }
 
-    /// How much to allocate before the next read, in bytes: the rest of the current frame, up to the limit for a
-    /// claimed length, which is higher if the frame `is_budgeted`. A buffer that has to grow later is copied.
+    /// How much to allocate before the next read, in bytes: the rest of the current frame, up to
+    /// the limit for a claimed length, which is higher if the frame `is_budgeted`. A buffer that
+    /// has to grow later is copied.
     ///
     /// # Errors
     /// As [`FrameSplitter::next_frame`].

@@ -1,4 +1,5 @@
-//! The ids in messages and between the layers. All are `Copy`, ordered and printable, for `BTreeMap` keys and traces.
+//! The ids in messages and between the layers. All are `Copy`, ordered and printable, for
+//! `BTreeMap` keys and traces.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -85,7 +86,8 @@ impl fmt::Display for PartitionId {
     }
 }
 
-/// A log directory's id (KIP-858, KIP-853): a broker whose disk was replaced keeps its id and has a new directory.
+/// A log directory's id (KIP-858, KIP-853): a broker whose disk was replaced keeps its id and has a
+/// new directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct DirectoryId(pub Uuid);
@@ -94,7 +96,8 @@ pub struct DirectoryId(pub Uuid);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u64);
 
-/// The number of one of a broker's log directories (`log.dirs`), from 1. The first one also has the metadata log.
+/// The number of one of a broker's log directories (`log.dirs`), from 1. The first one also has the
+/// metadata log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogDirNumber(pub u8);
 
@@ -114,15 +117,16 @@ impl LogDirNumber {
     }
 }
 
-/// The id of a log in a broker's store: a number that the engine chooses, and never uses twice, and the log's directory.
-/// In the first directory it is the number alone.
+/// The id of a log in a broker's store: a number that the engine chooses, and never uses twice, and
+/// the log's directory. In the first directory it is the number alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct LogId(pub u64);
 
 impl LogId {
     pub const METADATA: LogId = LogId(0);
-    /// Where the directory begins. Programs that read JSON numbers as floating point keep all digits.
+    /// Where the directory begins. Programs that read JSON numbers as floating point keep all
+    /// digits.
     const DIR_SHIFT: u32 = 48;
 
     /// The id of a log with a number in a directory.
@@ -142,8 +146,9 @@ impl LogId {
     }
 }
 
-/// The end of a leader epoch in a log: `epoch` is the largest one that is not above the requested one, `end_offset` the
-/// first offset after it (KIP-279; Kafka's `LeaderEpochFileCache.endOffsetFor`).
+/// The end of a leader epoch in a log: `epoch` is the largest one that is not above the requested
+/// one, `end_offset` the first offset after it (KIP-279; Kafka's
+/// `LeaderEpochFileCache.endOffsetFor`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochEnd {
     /// The leader epoch.
@@ -152,7 +157,8 @@ pub struct EpochEnd {
     pub end_offset: i64,
 }
 
-/// The leader of a partition and its epoch. Errors contain it, so that a client need not request metadata (KIP-951).
+/// The leader of a partition and its epoch. Errors contain it, so that a client need not request
+/// metadata (KIP-951).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CurrentLeaderHint {
     /// The leader; `None` if there is none.

@@ -1,12 +1,15 @@
 //! The Kafka wire protocol: API table, frames, codec, record batches, error codes, ids. No I/O.
 //!
-//! A request takes this path: [`frame`] splits the stream, [`codec`] reads the header and checks in [`api`] whether key and version are supported,
-//! [`walk`] checks the body against its [`schema`], and only then does `kafka-protocol` decode it. Responses go through [`codec`]; [`fetch`] writes
-//! the one response that contains records by reference. [`batch`] reads and changes batch headers; [`records`] and [`compression`] read the records,
-//! off the hot path. [`peer`] has the messages between brokers of one process, which are never encoded. [`field_tree`] formats a frame for people.
-//! [`topic_ids`] and [`newer_versions`] have versions that `kafka-protocol` does not support. [`sasl`] has what both sides of a login compute,
-//! [`throttle`] where a response says how long to wait. [`telemetry`] reads what clients measure, and [`varint`] numbers of variable length.
-//! [`topic_names`] has the rules for the names of topics.
+//! A request takes this path: [`frame`] splits the stream, [`codec`] reads the header and checks in
+//! [`api`] whether key and version are supported, [`walk`] checks the body against its [`schema`],
+//! and only then does `kafka-protocol` decode it. Responses go through [`codec`]; [`fetch`] writes
+//! the one response that contains records by reference. [`batch`] reads and changes batch headers;
+//! [`records`] and [`compression`] read the records, off the hot path. [`peer`] has the messages
+//! between brokers of one process, which are never encoded. [`field_tree`] formats a frame for
+//! people. [`topic_ids`] and [`newer_versions`] have versions that `kafka-protocol` does not
+//! support. [`sasl`] has what both sides of a login compute, [`throttle`] where a response says how
+//! long to wait. [`telemetry`] reads what clients measure, and [`varint`] numbers of variable
+//! length. [`topic_names`] has the rules for the names of topics.
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 

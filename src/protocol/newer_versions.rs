@@ -1,9 +1,10 @@
-//! Versions that are one later than the latest of `kafka-protocol`: ListOffsets 11, WriteTxnMarkers 2, DescribeLogDirs
-//! 5, and of share groups ShareFetch and ShareAcknowledge 2, WriteShareGroupState, ReadShareGroupStateSummary and
-//! DescribeShareGroupOffsets 1. They have a few more fields of a fixed size than the versions before, or none.
+//! Versions that are one later than the latest of `kafka-protocol`: ListOffsets 11, WriteTxnMarkers
+//! 2, DescribeLogDirs 5, and of share groups ShareFetch and ShareAcknowledge 2,
+//! WriteShareGroupState, ReadShareGroupStateSummary and DescribeShareGroupOffsets 1. They have a
+//! few more fields of a fixed size than the versions before, or none.
 //!
-//! So a body of the later version is read and written as one of the previous version, with each of these fields among
-//! the tagged fields of its structure, where the crate keeps unknown ones.
+//! So a body of the later version is read and written as one of the previous version, with each of
+//! these fields among the tagged fields of its structure, where the crate keeps unknown ones.
 //!
 //! Invariant: bytes are checked before they are read.
 
@@ -180,7 +181,8 @@ struct UnclosedStructOrArray {
 /// A replacement for some bytes.
 type ByteEdit = (Range<usize>, Vec<u8>);
 
-/// Moves the added fields of a message between their positions in the newer version and tagged fields.
+/// Moves the added fields of a message between their positions in the newer version and tagged
+/// fields.
 struct TaggedFieldRewriter<'a> {
     body: &'a [u8],
     fields: Vec<&'static NewerApiVersionField>,

@@ -1,6 +1,6 @@
-//! The messages between brokers: typed, and never encoded, because all brokers are in one process. They correspond to
-//! Kafka's inter-broker and quorum APIs, with the same fields and errors; the Wire screen shows them under Kafka's
-//! names.
+//! The messages between brokers: typed, and never encoded, because all brokers are in one process.
+//! They correspond to Kafka's inter-broker and quorum APIs, with the same fields and errors; the
+//! Wire screen shows them under Kafka's names.
 
 use crate::batch::Batch;
 use crate::codec::{AdminRequest, RequestHeader, Response};
@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The event that caused something: its broker, and its number there. Hosts (commands, links) use [`CausalEventId::HOST`] as
-/// the broker.
+/// The event that caused something: its broker, and its number there. Hosts (commands, links) use
+/// [`CausalEventId::HOST`] as the broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CausalEventId {
     /// The broker of the event.
@@ -25,7 +25,8 @@ impl CausalEventId {
     /// The "broker" of events that a host adds.
     pub const HOST: BrokerId = BrokerId(0);
 
-    /// The number that a broker's events follow. Those of a broker 0 begin far above those of the host.
+    /// The number that a broker's events follow. Those of a broker 0 begin far above those of the
+    /// host.
     pub fn initial_seq(broker: BrokerId) -> u64 {
         if broker == CausalEventId::HOST { 1 << 40 } else { 0 }
     }
@@ -44,7 +45,8 @@ pub struct PeerMessage {
     pub cause: Option<CausalEventId>,
     /// The sending broker sets it at the end of its step.
     pub stamp: PeerSendStamp,
-    /// How long the sender of a request waits for the response, in milliseconds. Then it closes the connection.
+    /// How long the sender of a request waits for the response, in milliseconds. Then it closes the
+    /// connection.
     pub timeout_ms: Option<u64>,
     /// The request or response.
     pub body: PeerMessageBody,
@@ -74,7 +76,8 @@ impl PeerMessage {
     }
 }
 
-/// The connections between two brokers. Replica fetchers have their own, as in Kafka, so that no heartbeat waits behind records.
+/// The connections between two brokers. Replica fetchers have their own, as in Kafka, so that no
+/// heartbeat waits behind records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PeerConnection {
     /// The fetches of followers.
@@ -83,7 +86,8 @@ pub enum PeerConnection {
     Control,
 }
 
-/// The sequence number and send time of a message, from which its receiver measures loss and delay, as TCP does.
+/// The sequence number and send time of a message, from which its receiver measures loss and delay,
+/// as TCP does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct PeerSendStamp {
     /// Counts the messages of the sender's process on this connection, from 1.
@@ -131,7 +135,8 @@ pub enum PeerRequest {
     AddPartitionsToTxn(AddPartitionsToTxnRequest),
     /// WriteTxnMarkers (key 27).
     WriteTxnMarkers(WriteTxnMarkersRequest),
-    /// InitializeShareGroupState to ReadShareGroupStateSummary (keys 83 to 87), of one share partition.
+    /// InitializeShareGroupState to ReadShareGroupStateSummary (keys 83 to 87), of one share
+    /// partition.
     ShareState(ShareStateRequest),
     /// Only for injected errors. Kafka has no such request.
     FenceProducer(FenceProducerRequest),
@@ -398,8 +403,8 @@ pub struct BrokerHeartbeatRequest {
     pub want_fence: bool,
     /// It wants to shut down: the controller has to move its leaderships.
     pub want_shut_down: bool,
-    /// Damaged replicas that the metadata does not list yet (as Kafka's `offlineLogDirs`), each with the offset up to
-    /// which it is complete.
+    /// Damaged replicas that the metadata does not list yet (as Kafka's `offlineLogDirs`), each
+    /// with the offset up to which it is complete.
     pub damaged: BTreeMap<PartitionId, i64>,
 }
 
@@ -565,7 +570,8 @@ pub struct ReplicaFetchResult {
     pub current_leader: Option<CurrentLeaderHint>,
 }
 
-/// A leader asks a coordinator to verify that partitions are in a transaction, or to add them (KIP-890).
+/// A leader asks a coordinator to verify that partitions are in a transaction, or to add them
+/// (KIP-890).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AddPartitionsToTxnRequest {
     pub transactional_id: Arc<str>,
@@ -591,7 +597,8 @@ pub struct FenceProducerRequest {
     pub transactional_id: Arc<str>,
     pub producer_id: i64,
     pub producer_epoch: i16,
-    /// Whether to act as if another producer had taken the transactional id; otherwise as after a timeout.
+    /// Whether to act as if another producer had taken the transactional id; otherwise as after a
+    /// timeout.
     pub has_successor: bool,
 }
 

@@ -18,7 +18,8 @@ fn is_error(code: i16) -> bool {
     code != 0 && !is_step(ErrorCode::from_code(code))
 }
 
-/// Calls `on_error` with the name and id of each topic that has an error, its first such partition, and the code.
+/// Calls `on_error` with the name and id of each topic that has an error, its first such partition,
+/// and the code.
 pub fn for_each_failed_topic(
     response: &Response,
     mut on_error: impl FnMut(&str, TopicId, Option<i32>, i16),

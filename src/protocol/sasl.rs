@@ -1,9 +1,11 @@
-//! The parts of SASL that clients and brokers share: the names of mechanisms, the functions of SCRAM (RFC 5802, RFC
-//! 7677) and its messages.
+//! The parts of SASL that clients and brokers share: the names of mechanisms, the functions of
+//! SCRAM (RFC 5802, RFC 7677) and its messages.
 //!
-//! Not here: the exchanges. The client's is in `client/sasl.rs`, the broker's in `engine/access/login`.
+//! Not here: the exchanges. The client's is in `client/sasl.rs`, the broker's in
+//! `engine/access/login`.
 //!
-//! The cryptography is ring's. No SCRAM crate is used, because they lack Kafka's deviations: no SASLprep, and extensions for delegation tokens.
+//! The cryptography is ring's. No SCRAM crate is used, because they lack Kafka's deviations: no
+//! SASLprep, and extensions for delegation tokens.
 
 use ring::{digest, hmac, pbkdf2};
 use serde::{Deserialize, Serialize};
@@ -11,7 +13,8 @@ use std::fmt;
 use std::num::NonZeroU32;
 use std::str::FromStr;
 
-/// The fewest rounds in which a password is hashed (`ScramMechanism.minIterations`): fewer would make a stolen exchange cheap to search.
+/// The fewest rounds in which a password is hashed (`ScramMechanism.minIterations`): fewer would
+/// make a stolen exchange cheap to search.
 pub const ITERATIONS_MIN: u32 = 4_096;
 
 /// How a client proves which user it is.
@@ -60,7 +63,8 @@ impl SaslMechanism {
         }
     }
 
-    /// The salted password, which a cluster stores instead of the password; `None`: not for this mechanism.
+    /// The salted password, which a cluster stores instead of the password; `None`: not for this
+    /// mechanism.
     pub fn salted_password(
         self,
         password: &str,

@@ -1,6 +1,6 @@
-//! The messages between brokers about the state of share partitions (KIP-932): InitializeShareGroupState,
-//! ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and ReadShareGroupStateSummary, for one partition
-//! at a time.
+//! The messages between brokers about the state of share partitions (KIP-932):
+//! InitializeShareGroupState, ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and
+//! ReadShareGroupStateSummary, for one partition at a time.
 
 use crate::error::ErrorCode;
 use crate::ids::PartitionId;
@@ -31,7 +31,8 @@ impl DeliveryState {
         }
     }
 
-    /// The state with a number. Unknown ones, from later releases, count as available: the record is redelivered.
+    /// The state with a number. Unknown ones, from later releases, count as available: the record
+    /// is redelivered.
     pub fn from_code(number: i8) -> DeliveryState {
         match number {
             2 => DeliveryState::Acknowledged,
@@ -69,7 +70,8 @@ pub enum ShareStateOperation {
     },
     /// The partition's leader stores the states of records.
     Write {
-        /// The number of the write: one that arrives after a later one is ignored. `None` without numbers.
+        /// The number of the write: one that arrives after a later one is ignored. `None` without
+        /// numbers.
         number: Option<i32>,
         /// The epoch of the state that the leader has read.
         state_epoch: i32,
@@ -86,7 +88,8 @@ pub enum ShareStateOperation {
     Delete,
     /// Reads the start offset without the records' states.
     Summary,
-    /// Reads the high watermark, for the group's lag. The partition's leader answers it, and not a coordinator.
+    /// Reads the high watermark, for the group's lag. The partition's leader answers it, and not a
+    /// coordinator.
     HighWatermark,
 }
 

@@ -1,8 +1,9 @@
-//! The metrics that clients push to a broker (KIP-714): OTLP metrics in Protobuf, of which a few are read.
+//! The metrics that clients push to a broker (KIP-714): OTLP metrics in Protobuf, of which a few
+//! are read.
 //!
-//! Invariants: invalid bytes cause an error, never a panic. The time is proportional to the input, and memory is used
-//! only for known metrics. Times become microseconds and ratios millionths, because clients send floating-point
-//! numbers, and the engine uses none.
+//! Invariants: invalid bytes cause an error, never a panic. The time is proportional to the input,
+//! and memory is used only for known metrics. Times become microseconds and ratios millionths,
+//! because clients send floating-point numbers, and the engine uses none.
 //!
 //! Not here: which metrics clients send, and how often (`engine/telemetry`).
 
@@ -31,7 +32,8 @@ pub struct ClientMetrics {
     /// The longest time between two polls of a consumer, in microseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub between_polls_us: Option<u64>,
-    /// The share of time in which a consumer waits for records, in millionths: the rest is processing.
+    /// The share of time in which a consumer waits for records, in millionths: the rest is
+    /// processing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_ratio: Option<u64>,
     /// The average latency of a consumer's commits, in microseconds.
@@ -39,11 +41,13 @@ pub struct ClientMetrics {
     pub commit_latency_us: Option<u64>,
 }
 
-/// A metric that is read: its name after [`PREFIX`], our units per unit of the metric, and its field.
+/// A metric that is read: its name after [`PREFIX`], our units per unit of the metric, and its
+/// field.
 struct ClientMetricDef {
     name: &'static str,
     factor: f64,
-    /// Whether it is a mean time. For an interval without measurements librdkafka reports 0, and Java's client no number.
+    /// Whether it is a mean time. For an interval without measurements librdkafka reports 0, and
+    /// Java's client no number.
     is_mean: bool,
     field: fn(&mut ClientMetrics) -> &mut Option<u64>,
 }

@@ -1,8 +1,8 @@
-//! OffsetCommit and OffsetFetch in version 10: they use topic ids, so an offset of a deleted topic does not apply to a
-//! new one of the same name (KIP-848).
+//! OffsetCommit and OffsetFetch in version 10: they use topic ids, so an offset of a deleted topic
+//! does not apply to a new one of the same name (KIP-848).
 //!
-//! `kafka-protocol` supports both up to version 9, which has names in the same places. So a body of version 10 is read
-//! and written as one of version 9, with the text of a topic's id as its name.
+//! `kafka-protocol` supports both up to version 9, which has names in the same places. So a body of
+//! version 10 is read and written as one of version 9, with the text of a topic's id as its name.
 //!
 //! Invariant: bytes are checked before they are read.
 

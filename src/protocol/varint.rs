@@ -1,6 +1,8 @@
-//! Varints: numbers in groups of seven bits, the lowest first. Messages have unsigned ones, records zigzag-encoded ones.
+//! Varints: numbers in groups of seven bits, the lowest first. Messages have unsigned ones, records
+//! zigzag-encoded ones.
 //!
-//! Invariant: a reader takes at most the given number of bytes, and drops the bits that do not fit its result.
+//! Invariant: a reader takes at most the given number of bytes, and drops the bits that do not fit
+//! its result.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 

@@ -1,8 +1,8 @@
-//! The response to ApiVersions: the table of `api.rs` and the cluster's features, as far as each version of the
-//! response can contain them.
+//! The response to ApiVersions: the table of `api.rs` and the cluster's features, as far as each
+//! version of the response can contain them.
 //!
-//! Every version of this request is answered, because a client sends it before it knows the supported versions
-//! (KIP-511).
+//! Every version of this request is answered, because a client sends it before it knows the
+//! supported versions (KIP-511).
 
 use crate::api::ApiKey;
 use crate::codec::{self, EncodedKafkaFrame, RequestDecodeError, RequestHeader, Response};
@@ -73,9 +73,9 @@ fn api_version_ranges() -> Vec<ApiVersion> {
     ApiKey::ALL.iter().map(one).collect()
 }
 
-/// The response to an unsupported request; `None` if the connection is closed without one, as in Kafka. Only
-/// ApiVersions with too high a version gets a response: version 0 with UNSUPPORTED_VERSION and the table, so that the
-/// client can retry with a supported version.
+/// The response to an unsupported request; `None` if the connection is closed without one, as in
+/// Kafka. Only ApiVersions with too high a version gets a response: version 0 with
+/// UNSUPPORTED_VERSION and the table, so that the client can retry with a supported version.
 pub fn unsupported_version_response(error: &RequestDecodeError) -> Option<EncodedKafkaFrame> {
     let RequestDecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, correlation_id, .. } =
         *error

@@ -1,18 +1,20 @@
-//! Checks the bytes of a message against its [`Schema`], field by field, before `kafka-protocol` decodes them.
+//! Checks the bytes of a message against its [`Schema`], field by field, before `kafka-protocol`
+//! decodes them.
 //!
-//! The crate trusts the lengths in a message: it allocates a claimed number of elements before it reads the first one.
-//! After this check every length and count is backed by bytes, no required field is null, tagged fields have their
-//! claimed length, and the number of elements is bounded, so decoding allocates a bounded multiple of the frame.
+//! The crate trusts the lengths in a message: it allocates a claimed number of elements before it
+//! reads the first one. After this check every length and count is backed by bytes, no required
+//! field is null, tagged fields have their claimed length, and the number of elements is bounded,
+//! so decoding allocates a bounded multiple of the frame.
 //!
-//! [`validate`] allocates nothing. With a [`KafkaMessageFieldVisitor`], the same code returns the position of each field (`field_tree.rs`). Values
-//! and record batches are not checked.
+//! [`validate`] allocates nothing. With a [`KafkaMessageFieldVisitor`], the same code returns the
+//! position of each field (`field_tree.rs`). Values and record batches are not checked.
 
 use crate::schema::{Field, FieldType, Schema};
 use crate::varint::{self, VarintError};
 use std::ops::Range;
 
-/// The maximum number of elements in a request (of arrays of anything but numbers, and unknown tagged fields). Each can
-/// take some 150 bytes in memory, however short it is in the message.
+/// The maximum number of elements in a request (of arrays of anything but numbers, and unknown
+/// tagged fields). Each can take some 150 bytes in memory, however short it is in the message.
 pub const MAX_REQUEST_ELEMENTS: usize = 1 << 18;
 /// The maximum number of elements in a response: enough for the metadata of a million partitions.
 pub(crate) const MAX_RESPONSE_ELEMENTS: usize = 1 << 22;
@@ -25,7 +27,8 @@ pub enum WireDecodeError {
     Truncated {
         /// Kafka's name of the field.
         field: &'static str,
-        /// What the field's type or length requires, in bytes; for an array the minimum for its elements.
+        /// What the field's type or length requires, in bytes; for an array the minimum for its
+        /// elements.
         needed: usize,
         /// The remaining bytes.
         remaining: usize,
@@ -87,7 +90,8 @@ pub trait KafkaMessageFieldVisitor {
     );
     /// The structure or array that was opened last ends.
     fn exit_container(&mut self, at: usize);
-    /// A value: the position of all its bytes, and of the part without its length; `None` if it is null.
+    /// A value: the position of all its bytes, and of the part without its length; `None` if it is
+    /// null.
     fn visit_value(
         &mut self,
         field: &'static str,
@@ -125,7 +129,8 @@ pub fn validate(
     walk(bytes, 0, schema, version, elements, &mut ())
 }
 
-/// Checks that `bytes` from `at` on are exactly one message of a version, and passes its fields to `visit`.
+/// Checks that `bytes` from `at` on are exactly one message of a version, and passes its fields to
+/// `visit`.
 ///
 /// # Errors
 /// If they are not, or have more than `elements` elements; the fields before the error are valid.
@@ -194,8 +199,8 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
         Ok(self.bytes[range].try_into().expect("N bytes"))
     }
 
-    /// A number of up to 32 bits in groups of seven. The crate stops after five bytes whatever the fifth contains, and
-    /// drops bits that do not fit. Both are errors here.
+    /// A number of up to 32 bits in groups of seven. The crate stops after five bytes whatever the
+    /// fifth contains, and drops bits that do not fit. Both are errors here.
     fn read_varint(&mut self, field: &'static str) -> Result<u32, WireDecodeError> {
         let mut rest = &self.bytes[self.at..];
         let value =
@@ -322,7 +327,8 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
                 None => false,
             },
             _ => match self.read_length(field, kind == FieldType::String)? {
-                // The old encoding cannot represent longer ones, and Kafka has the same limit in both.
+                // The old encoding cannot represent longer ones, and Kafka has the same limit in
+                // both.
                 Some(length) if kind == FieldType::String && length > MAX_STRING_BYTES => {
                     return Err(WireDecodeError::LongString { field, length });
                 }

@@ -1,8 +1,9 @@
-//! The schemas that `produce`, `consume` and other readers and writers need. Each is requested from the registry, ours or
-//! a remote one, and the `CACHED_SCHEMAS_MAX` that were used last are kept.
+//! The schemas that `produce`, `consume` and other readers and writers need. Each is requested from
+//! the registry, ours or a remote one, and the `CACHED_SCHEMAS_MAX` that were used last are kept.
 //!
-//! Invariants: if a registry does not respond, a stream of records waits once in `RETRY_BACKOFF`, not for each record. A
-//! record that does not fit its schema is returned with the reason. Credentials are sent only to the registry.
+//! Invariants: if a registry does not respond, a stream of records waits once in `RETRY_BACKOFF`,
+//! not for each record. A record that does not fit its schema is returned with the reason.
+//! Credentials are sent only to the registry.
 //!
 //! Not here: the use of the decoded text.
 
@@ -62,8 +63,8 @@ pub struct SchemaCache {
 }
 
 impl SchemaCache {
-    /// The cache for a cluster's registry; `None`: it has no registry configured. Fails if the configuration is
-    /// invalid.
+    /// The cache for a cluster's registry; `None`: it has no registry configured. Fails if the
+    /// configuration is invalid.
     ///
     /// # Errors
     /// What is wrong with the configuration.
@@ -154,8 +155,8 @@ impl SchemaCache {
         found
     }
 
-    /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May wait for the registry.
-    /// `id_header` is that of [`wire::id_header`].
+    /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May
+    /// wait for the registry. `id_header` is that of [`wire::id_header`].
     pub fn decode(&self, bytes: &[u8], id_header: Option<&[u8]>) -> Option<Result<String, String>> {
         let (id, value): (_, Cow<[u8]>) = match id_header.and_then(wire::split_id_header) {
             Some((id, indexes)) => (id, [indexes, bytes].concat().into()),
@@ -182,7 +183,8 @@ impl SchemaCache {
             .collect())
     }
 
-    /// A version of a subject as the registry describes it: with `version`, `id` and `schema`. `None` is the latest version.
+    /// A version of a subject as the registry describes it: with `version`, `id` and `schema`.
+    /// `None` is the latest version.
     ///
     /// # Errors
     /// If there is none, or the registry does not respond.
@@ -191,7 +193,8 @@ impl SchemaCache {
         self.fetch_json(&format!("/subjects/{}/versions/{version}", percent_encode(subject)))
     }
 
-    /// Registers a schema unless the subject has it, and returns its version as [`SchemaCache::fetch_version`] does.
+    /// Registers a schema unless the subject has it, and returns its version as
+    /// [`SchemaCache::fetch_version`] does.
     ///
     /// # Errors
     /// Why the registry refuses it, or that it does not respond.
@@ -203,7 +206,8 @@ impl SchemaCache {
         self.send_request(&path, Some(&body))
     }
 
-    /// Registers the files that a schema needs, each under its own subject, and then the schema. Returns their versions.
+    /// Registers the files that a schema needs, each under its own subject, and then the schema.
+    /// Returns their versions.
     ///
     /// # Errors
     /// Why the registry refuses one, or that it does not respond.

@@ -1,7 +1,9 @@
-//! JSON with the original order of fields and all digits of numbers, because the text of a schema is its identity.
+//! JSON with the original order of fields and all digits of numbers, because the text of a schema
+//! is its identity.
 //!
-//! The values of `serde_json` store numbers with a point or more than 64 bits as floats, and sort fields. Its features
-//! `arbitrary_precision` and `preserve_order` would change that for the whole program, so this module has a parser of its own.
+//! The values of `serde_json` store numbers with a point or more than 64 bits as floats, and sort
+//! fields. Its features `arbitrary_precision` and `preserve_order` would change that for the whole
+//! program, so this module has a parser of its own.
 
 use kafkarium_command::decimal::Decimal;
 use std::collections::HashSet;

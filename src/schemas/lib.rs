@@ -1,13 +1,15 @@
 //! Schemas: decoding and encoding of records, and the schema registry.
 //!
-//! A record from a schema registry's serializer has the id of its schema in a prefix or a header ([`wire`]). The [`registry`] returns the schema with that id.
-//! [`ParsedSchema`] converts the rest to JSON and back, and checks whether one schema can read the records of another.
+//! A record from a schema registry's serializer has the id of its schema in a prefix or a header
+//! ([`wire`]). The [`registry`] returns the schema with that id. [`ParsedSchema`] converts the rest
+//! to JSON and back, and checks whether one schema can read the records of another.
 //!
-//! Invariants: no schema and no record causes a panic or endless work. The error for a record that does not fit its schema has the place and the
-//! reason.
+//! Invariants: no schema and no record causes a panic or endless work. The error for a record that
+//! does not fit its schema has the place and the reason.
 //!
-//! Consumers use [`TopicSchemas`] and producers a [`SchemaSerializer`]. Their schemas come from files ([`local`]) or from a
-//! [`SchemaCache`](cache::SchemaCache), which requests each schema from a registry once.
+//! Consumers use [`TopicSchemas`] and producers a [`SchemaSerializer`]. Their schemas come from
+//! files ([`local`]) or from a [`SchemaCache`](cache::SchemaCache), which requests each schema from
+//! a registry once.
 //!
 //! Not here: the registry's REST interface (`http`).
 #![forbid(unsafe_code)]
@@ -106,7 +108,8 @@ impl RawSchema {
         RawSchema { kind, schema, references: Vec::new(), metadata: None, rule_set: None }
     }
 
-    /// Its name in every registry. Without rules it is Confluent's: the MD5 of its text, references and metadata.
+    /// Its name in every registry. Without rules it is Confluent's: the MD5 of its text, references
+    /// and metadata.
     pub fn guid(&self) -> Uuid {
         fn add_texts(json: &Json, hash: &mut Md5) {
             json.as_str().into_iter().for_each(|text| hash.update(text));
@@ -130,7 +133,8 @@ impl RawSchema {
         Uuid::from_bytes(hash.finalize().into())
     }
 
-    /// Its identity, which ignores comments, white space, and the order of fields that the specification defines.
+    /// Its identity, which ignores comments, white space, and the order of fields that the
+    /// specification defines.
     pub fn fingerprint(&self) -> SchemaFingerprint {
         let normalized = match self.kind {
             SchemaType::Avro => Json::parse(&self.schema).map_or_else(
@@ -209,8 +213,9 @@ pub enum ParsedSchema {
 }
 
 impl ParsedSchema {
-    /// Parses a schema and replaces its text by the canonical form. `others` are all schemas that it needs, with their names there, each after those
-    /// that it needs itself; `normalize`: the order of unknown fields does not count.
+    /// Parses a schema and replaces its text by the canonical form. `others` are all schemas that
+    /// it needs, with their names there, each after those that it needs itself; `normalize`: the
+    /// order of unknown fields does not count.
     ///
     /// # Errors
     /// Why it is invalid.
@@ -249,7 +254,8 @@ impl ParsedSchema {
         Ok(ParsedSchema::Avro(avro))
     }
 
-    /// The text of an Avro schema with its references included. `None`: it is another type, or invalid.
+    /// The text of an Avro schema with its references included. `None`: it is another type, or
+    /// invalid.
     fn inline_references(
         text: &RawSchema,
         others: &[(String, Arc<RawSchema>)],
@@ -269,8 +275,8 @@ impl ParsedSchema {
         ))
     }
 
-    /// An error that prevents the registration of a schema, but not its use. With `normalize`, Avro's defaults have to fit their fields, as
-    /// in Confluent's registry.
+    /// An error that prevents the registration of a schema, but not its use. With `normalize`,
+    /// Avro's defaults have to fit their fields, as in Confluent's registry.
     fn registration_error(&self, normalize: bool) -> Option<String> {
         match self {
             ParsedSchema::Avro(schema) => schema.registration_error(normalize),
@@ -300,7 +306,8 @@ impl ParsedSchema {
         }
     }
 
-    /// The bytes of a JSON value, which follow the schema's id. With JSON Schema they are the original text.
+    /// The bytes of a JSON value, which follow the schema's id. With JSON Schema they are the
+    /// original text.
     ///
     /// # Errors
     /// What does not fit, and why.
@@ -388,8 +395,8 @@ impl fmt::Display for SchemaMismatchError {
     }
 }
 
-/// The options of a compatibility check, and the names of the two schemas in its messages: `the new schema`, `version
-/// 2`.
+/// The options of a compatibility check, and the names of the two schemas in its messages:
+/// `the new schema`, `version 2`.
 #[derive(Debug, Clone, Copy)]
 pub struct SchemaCompatibilityOptions<'a> {
     pub reader: &'a str,
@@ -470,7 +477,8 @@ impl CompatibilityLevel {
         )
     }
 
-    /// The incompatibilities of a new schema with an older one, whose name is `name`. `is_lenient` as in [`SchemaCompatibilityOptions`].
+    /// The incompatibilities of a new schema with an older one, whose name is `name`. `is_lenient`
+    /// as in [`SchemaCompatibilityOptions`].
     pub fn find_incompatibilities(
         self,
         new: &ParsedSchema,

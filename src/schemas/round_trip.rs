@@ -1,7 +1,9 @@
-//! Compares a value with what a consumer reads of it. Encoders round numbers to floats and times to their unit.
+//! Compares a value with what a consumer reads of it. Encoders round numbers to floats and times to
+//! their unit.
 //!
-//! Another spelling is no change: `1.50` and `1.5`, a time in another zone, the symbol of an enum for its number. Neither is
-//! the nearest float for a fraction, since floats are inexact by their definition.
+//! Another spelling is no change: `1.50` and `1.5`, a time in another zone, the symbol of an enum
+//! for its number. Neither is the nearest float for a fraction, since floats are inexact by their
+//! definition.
 
 use super::{Json, SchemaMismatchError};
 use jiff::Timestamp;
@@ -85,7 +87,8 @@ fn is_changed(given: &Json, read: &Json) -> bool {
     }
 }
 
-/// Whether a float may stand for a number with other digits. An integer, which may be an id, has to be exact.
+/// Whether a float may stand for a number with other digits. An integer, which may be an id, has to
+/// be exact.
 fn is_nearest_float(given: &Decimal, read: &Decimal) -> bool {
     if !given.is_integer() || given.as_str().contains(['e', 'E']) {
         return read.to_f64() != 0.0;

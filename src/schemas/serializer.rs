@@ -1,7 +1,7 @@
 //! [`SchemaSerializer`]: encodes keys and values with a schema of a registry or of a file.
 //!
-//! Invariant: a value is written as it is, or refused. It never gets another type to fit the schema, and is read back as
-//! the same value (`round_trip`).
+//! Invariant: a value is written as it is, or refused. It never gets another type to fit the
+//! schema, and is read back as the same value (`round_trip`).
 
 use super::local::LocalSchema;
 use super::round_trip::check_unchanged;
@@ -46,7 +46,8 @@ impl SchemaSerializer {
         self.value_types
     }
 
-    /// The types that the schema allows for a field of an object. `None`: it has no rule for the field.
+    /// The types that the schema allows for a field of an object. `None`: it has no rule for the
+    /// field.
     pub fn field_types(&self, name: &str) -> Option<FieldTypes> {
         match &self.schema {
             SerializerSchema::Registered { schema, .. } => schema.field_types(name),
@@ -95,7 +96,8 @@ impl SchemaSerializer {
         Ok(())
     }
 
-    /// Whether the schema takes input that looks like this value only as a text: `8001` for a string.
+    /// Whether the schema takes input that looks like this value only as a text: `8001` for a
+    /// string.
     fn can_only_be_text(&self, value: &Json) -> bool {
         let allowed = self.value_types;
         match value {

@@ -54,7 +54,8 @@ impl TopicSchemaFile {
         self.part == part && self.specificity(topic).is_some()
     }
 
-    /// How closely it matches a topic: a name wins over a prefix, and a long prefix over a short one.
+    /// How closely it matches a topic: a name wins over a prefix, and a long prefix over a short
+    /// one.
     fn specificity(&self, topic: &str) -> Option<usize> {
         match self.topics.strip_suffix('*') {
             Some(prefix) => topic.starts_with(prefix).then_some(prefix.len()),
@@ -104,8 +105,8 @@ impl TopicSchemas {
             .map_or(Ok(()), |serializer| serializer.serialize_in_place(part, bytes))
     }
 
-    /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May wait for the registry.
-    /// `id_header` is that of [`wire::id_header`].
+    /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May
+    /// wait for the registry. `id_header` is that of [`wire::id_header`].
     pub fn decode(
         &self,
         topic: &str,
@@ -132,7 +133,8 @@ impl TopicSchemas {
         Some(decoded.map_err(|error: SchemaMismatchError| format!("{}: {error}", schema.name())))
     }
 
-    /// Replaces a record's key and value by their JSON, and an invalid one by the reason and its bytes. False if neither has a schema.
+    /// Replaces a record's key and value by their JSON, and an invalid one by the reason and its
+    /// bytes. False if neither has a schema.
     pub fn decode_in_place(&self, record: &mut ConsumerRecord) -> bool {
         let mut is_any = false;
         let Record { key, value, headers, .. } = &mut record.record;

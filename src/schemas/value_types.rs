@@ -1,5 +1,5 @@
-//! [`ValueTypes`]: the types that a schema allows for a value or a field. They decide whether `8001` without quotes is a
-//! number or a text.
+//! [`ValueTypes`]: the types that a schema allows for a value or a field. They decide whether
+//! `8001` without quotes is a number or a text.
 //!
 //! Not here: validation. A value of an allowed type can still be invalid.
 

@@ -1,5 +1,6 @@
-//! How a record names its schema. Its prefix is a zero byte and the schema's id in four bytes, followed by the value.
-//! A header can have the same instead, or a one and the schema's GUID (Confluent's `SchemaId`).
+//! How a record names its schema. Its prefix is a zero byte and the schema's id in four bytes,
+//! followed by the value. A header can have the same instead, or a one and the schema's GUID
+//! (Confluent's `SchemaId`).
 
 use crate::KeyOrValue;
 use bytes::Bytes;
@@ -13,8 +14,8 @@ const GUID_MAGIC: u8 = 1;
 /// The bytes before the value.
 const HEADER_LEN: usize = 5;
 
-/// The id of a record's schema, and its value. `None`: it has no such prefix. No schema has the id 0, so small integers of eight bytes have
-/// none.
+/// The id of a record's schema, and its value. `None`: it has no such prefix. No schema has the id
+/// 0, so small integers of eight bytes have none.
 pub fn split_schema_id(bytes: &[u8]) -> Option<(i32, &[u8])> {
     let (head, value) = bytes.split_at_checked(HEADER_LEN)?;
     let id = i32::from_be_bytes(head[1..].try_into().expect("four bytes"));

@@ -1,8 +1,8 @@
-//! Finds the tables of a query: topics, CSV files, or tables about the cluster ([`system_tables`](super::system_tables)). SQLite reports
-//! unknown names one by one.
+//! Finds the tables of a query: topics, CSV files, or tables about the cluster
+//! ([`system_tables`](super::system_tables)). SQLite reports unknown names one by one.
 //!
-//! Invariants: a name has to match exactly. SQLite ignores case, so names that differ only in case cannot be used
-//! together.
+//! Invariants: a name has to match exactly. SQLite ignores case, so names that differ only in case
+//! cannot be used together.
 
 use super::statement::{quote_identifier, sqlite_error_message};
 use super::{QueryError, SqlContext, csv_table, hints, system_tables, system_vtab};
@@ -61,7 +61,8 @@ impl TableCatalog {
         &mut self.transport
     }
 
-    /// Adds the missing table of a statement that could not be prepared. Any other error is returned.
+    /// Adds the missing table of a statement that could not be prepared. Any other error is
+    /// returned.
     ///
     /// # Errors
     /// What is wrong with the statement, with a solution if there is one.

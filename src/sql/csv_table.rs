@@ -1,10 +1,12 @@
-//! CSV files as tables, with commas, semicolons or tabs. The first line has the names of the columns.
+//! CSV files as tables, with commas, semicolons or tabs. The first line has the names of the
+//! columns.
 //!
-//! Invariant: a cell is a number only if no digit is lost. The code `1E3` and the version `1.10` stay text, and so does
-//! the rest of their column, which is then compared and sorted by value ([`DIGITS_COLLATION`]). An empty cell is null, and
-//! everything else is text, such as `007`.
+//! Invariant: a cell is a number only if no digit is lost. The code `1E3` and the version `1.10`
+//! stay text, and so does the rest of their column, which is then compared and sorted by value
+//! ([`DIGITS_COLLATION`]). An empty cell is null, and everything else is text, such as `007`.
 //!
-//! If a comma is not the separator, it can be the decimal sign, in a column that has only such numbers.
+//! If a comma is not the separator, it can be the decimal sign, in a column that has only such
+//! numbers.
 //!
 //! Not here: rows and decimal signs (`kafkarium_text`).
 

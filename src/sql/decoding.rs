@@ -1,4 +1,5 @@
-//! Decodes the bytes of records to text for SQL, also with schemas, and encodes inserted records with schema files.
+//! Decodes the bytes of records to text for SQL, also with schemas, and encodes inserted records
+//! with schema files.
 
 use super::lock_unpoisoned;
 use bytes::Bytes;
@@ -36,8 +37,8 @@ impl ToSql for DecodedSqlValue<'_> {
 
 /// Decodes the keys and values of records into cells. The default has no schemas.
 ///
-/// Data with a schema becomes JSON. Of everything else UTF-8 is text and the rest bytes, also of data that does not fit its schema: it stays
-/// the same if it is written to another topic.
+/// Data with a schema becomes JSON. Of everything else UTF-8 is text and the rest bytes, also of
+/// data that does not fit its schema: it stays the same if it is written to another topic.
 #[derive(Debug, Default)]
 pub struct SqlValueDecoder {
     schemas: Option<Arc<TopicSchemas>>,
@@ -86,7 +87,8 @@ impl SqlValueDecoder {
             .map_or(DecodedSqlValue::Blob(bytes), |text| DecodedSqlValue::Text(Cow::Borrowed(text)))
     }
 
-    /// Encodes the key and the value of an inserted record with the schema files of its topic. `cells` are those of its row: a blob is encoded already.
+    /// Encodes the key and the value of an inserted record with the schema files of its topic.
+    /// `cells` are those of its row: a blob is encoded already.
     ///
     /// # Errors
     /// Which of them does not fit, and why.
@@ -143,7 +145,8 @@ impl SqlRecordRow {
     }
 }
 
-/// Headers as a JSON object in their order, each value as text, or as `{"hex": …}` where it is none. A name may come more than once.
+/// Headers as a JSON object in their order, each value as text, or as `{"hex": …}` where it is
+/// none. A name may come more than once.
 pub(super) fn headers_to_json(headers: &[(String, Option<Bytes>)]) -> Option<String> {
     let entry = |(name, value): &(String, Option<Bytes>)| {
         let value = match value.as_deref().map(|bytes| (bytes, std::str::from_utf8(bytes))) {

@@ -1,4 +1,5 @@
-//! The SQL function `ago('5 min')`, which SQLite lacks: a time like those in the column `timestamp`.
+//! The SQL function `ago('5 min')`, which SQLite lacks: a time like those in the column
+//! `timestamp`.
 
 use super::SqlContext;
 use kafkarium_command::values::parse_duration;

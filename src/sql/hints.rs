@@ -31,7 +31,8 @@ pub(super) fn unquoted_topic<'a>(
     topics.filter(is_unquoted).max_by_key(|name| name.len())
 }
 
-/// The message about an unknown column, with the column, text or JSON field that may be meant; `None` for other messages.
+/// The message about an unknown column, with the column, text or JSON field that may be meant;
+/// `None` for other messages.
 pub(super) fn explain_unknown_column(
     db: &Connection,
     sql: &str,

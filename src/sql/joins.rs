@@ -1,8 +1,9 @@
-//! Joins on an expression other than the key: `on p.value->>'order' = o.value->>'id'`. A topic that would be read again
-//! for every row of another table is copied into a temporary table with an index on that expression.
+//! Joins on an expression other than the key: `on p.value->>'order' = o.value->>'id'`. A topic that
+//! would be read again for every row of another table is copied into a temporary table with an
+//! index on that expression.
 //!
-//! SQLite's query plan shows which indexes it would use: they are tried on empty tables. The statement itself does not
-//! change.
+//! SQLite's query plan shows which indexes it would use: they are tried on empty tables. The
+//! statement itself does not change.
 //!
 //! Invariant: a topic that a statement writes to is never replaced.
 
@@ -25,7 +26,8 @@ const INDEX_PREFIX: &str = "kafkarium_join_";
 const COLUMNS: &str = "partition integer, offset integer, timestamp integer, key text, value \
                        text, headers text, topic text";
 
-/// The topic that a step reads from the cluster without a key: `SCAN p VIRTUAL TABLE INDEX 0:p= payments`.
+/// The topic that a step reads from the cluster without a key:
+/// `SCAN p VIRTUAL TABLE INDEX 0:p= payments`.
 fn scanned_topic(step: &QueryPlanStep) -> Option<&str> {
     let (_, index) = step.detail.split_once(" VIRTUAL TABLE INDEX ")?;
     let (codes, rest) = index.split_once(':')?.1.split_once(' ')?;

@@ -1,4 +1,5 @@
-//! `json_each` and `json_tree` of SQLite, except that a value that is not JSON has no rows instead of ending the query.
+//! `json_each` and `json_tree` of SQLite, except that a value that is not JSON has no rows instead
+//! of ending the query.
 //!
 //! For JSON they return SQLite's own result, from a second connection.
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
@@ -38,7 +39,8 @@ struct JsonEachTable {
     builtin_db: Arc<Mutex<Connection>>,
 }
 
-// SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on one thread at a time.
+// SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on
+// one thread at a time.
 unsafe impl Send for JsonEachTable {}
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab`, as the trait wants it.

@@ -1,8 +1,8 @@
-//! Finds the members of JSON objects and arrays, and keeps them for the last few texts: a record is parsed once, however
-//! many of its fields a query reads.
+//! Finds the members of JSON objects and arrays, and keeps them for the last few texts: a record is
+//! parsed once, however many of its fields a query reads.
 //!
-//! Invariant: a text has an index only if SQLite reads the same members in it. JSON5, names with escapes and very deep
-//! nesting are left to SQLite.
+//! Invariant: a text has an index only if SQLite reads the same members in it. JSON5, names with
+//! escapes and very deep nesting are left to SQLite.
 
 use serde::de::{Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
@@ -60,7 +60,8 @@ impl JsonIndex {
         member.map(|member| &self.text[member.value.clone()])
     }
 
-    /// Reduces an object to the members that have these names, and returns its new text; `None` if it is no object.
+    /// Reduces an object to the members that have these names, and returns its new text; `None` if
+    /// it is no object.
     pub(crate) fn project(&mut self, names: &[String]) -> Option<String> {
         if self.kind != Some(JsonKind::Object) {
             return None;

@@ -1,8 +1,9 @@
-//! The operators `->` and `->>`. They differ from SQLite's in two results: null for a value that is not JSON, instead of
-//! the end of the query, and text for an integer beyond 64 bits, instead of a rounded number.
+//! The operators `->` and `->>`. They differ from SQLite's in two results: null for a value that is
+//! not JSON, instead of the end of the query, and text for an integer beyond 64 bits, instead of a
+//! rounded number.
 //!
-//! Invariant: every other result is SQLite's. Usual paths and values are read from a [`JsonIndexCache`], and SQLite
-//! evaluates the rest in a second connection.
+//! Invariant: every other result is SQLite's. Usual paths and values are read from a
+//! [`JsonIndexCache`], and SQLite evaluates the rest in a second connection.
 
 use super::json_index::{JsonIndexCache, JsonPathStep};
 use super::lock_unpoisoned;
@@ -13,11 +14,13 @@ use std::borrow::Cow;
 use std::ffi::c_uint;
 use std::sync::{Arc, Mutex};
 
-/// How SQLite marks text that is JSON (`JSON_SUBTYPE`), so that `json_object` and others take it as it is.
+/// How SQLite marks text that is JSON (`JSON_SUBTYPE`), so that `json_object` and others take it as
+/// it is.
 const JSON_SUBTYPE: c_uint = 74;
 /// The first integer that SQLite cannot store.
 const INTEGER_LIMIT: f64 = 9_223_372_036_854_775_808.0;
-/// The longest decimal fraction that Rust and SQLite are known to round alike. SQLite's powers of ten have only 96 bits.
+/// The longest decimal fraction that Rust and SQLite are known to round alike. SQLite's powers of
+/// ten have only 96 bits.
 const DECIMAL_CHARS_MAX: usize = 15;
 
 /// What an operator returns for a member.
@@ -132,8 +135,8 @@ impl JsonOperator {
     }
 }
 
-/// The first step of an operator's path, `city` or `$.items[0]`, and the rest of the path; `None` for other forms
-/// (<https://sqlite.org/json1.html#jptr>).
+/// The first step of an operator's path, `city` or `$.items[0]`, and the rest of the path; `None`
+/// for other forms (<https://sqlite.org/json1.html#jptr>).
 pub(super) fn split_first_step(path: &str) -> Option<(JsonPathStep<'_>, &str)> {
     if path.bytes().any(|byte| matches!(byte, b'"' | b'\\' | 0)) {
         return None;
@@ -156,7 +159,8 @@ fn split_step(path: &str) -> Option<(JsonPathStep<'_>, &str)> {
     Some((JsonPathStep::Index(index), rest))
 }
 
-/// Valid JSON without the white space between its tokens. Numbers and escapes stay as they are written, as in SQLite.
+/// Valid JSON without the white space between its tokens. Numbers and escapes stay as they are
+/// written, as in SQLite.
 fn minify(json: &str) -> String {
     let mut is_in_string = false;
     let mut is_escaped = false;

@@ -1,10 +1,12 @@
 //! SQL on topics: SQLite reads a topic from the cluster, as a table, while a query runs.
 //!
-//! Invariants: a query sees each topic as it was when the query started, and only records of committed transactions. Data that is read ahead, kept
-//! for a join or waiting to be written is bounded or in a file. Values are passed to SQLite as values, so the content of a record is never parsed as
-//! SQL.
+//! Invariants: a query sees each topic as it was when the query started, and only records of
+//! committed transactions. Data that is read ahead, kept for a join or waiting to be written is
+//! bounded or in a file. Values are passed to SQLite as values, so the content of a record is never
+//! parsed as SQL.
 //!
-//! SQLite blocks and a client does not, so a query runs on a thread of its caller, and the [`SqlSession`] has another thread for its clients.
+//! SQLite blocks and a client does not, so a query runs on a thread of its caller, and the
+//! [`SqlSession`] has another thread for its clients.
 //!
 //! Not here: the output of results.
 #![deny(unsafe_code)]
@@ -126,7 +128,8 @@ impl SqlContext {
         self.now_ms.load(Ordering::Relaxed)
     }
 
-    /// Counts a value for the monitor, as JSON or as one that `->` and `->>` cannot read, if the query reads fields.
+    /// Counts a value for the monitor, as JSON or as one that `->` and `->>` cannot read, if the
+    /// query reads fields.
     fn count_value_format(&self, value: &DecodedSqlValue<'_>) {
         if !self.reads_json.load(Ordering::Relaxed) {
             return;
@@ -376,7 +379,8 @@ impl SqlSession {
         self.system_tables.set_event_source(event_source);
     }
 
-    /// Runs statements one after another and shows their results. Its [`SqlQueryProgressHandle`] can end it early, with a partial result.
+    /// Runs statements one after another and shows their results. Its [`SqlQueryProgressHandle`]
+    /// can end it early, with a partial result.
     ///
     /// # Errors
     /// Why the first one that failed did.

@@ -1,7 +1,8 @@
-//! SQLite's math functions (<https://sqlite.org/lang_mathfunc.html>). The bundled library has them only with a compiler
-//! flag from the environment, which `cargo install` does not set.
+//! SQLite's math functions (<https://sqlite.org/lang_mathfunc.html>). The bundled library has them
+//! only with a compiler flag from the environment, which `cargo install` does not set.
 //!
-//! Invariant: as in SQLite, the result is null if an argument is no number or is outside the function's domain.
+//! Invariant: as in SQLite, the result is null if an argument is no number or is outside the
+//! function's domain.
 
 use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::types::{Value, ValueRef};

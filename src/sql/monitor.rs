@@ -1,4 +1,5 @@
-//! The progress of a running query, and its cancellation. The reader, SQLite and the caller are three threads.
+//! The progress of a running query, and its cancellation. The reader, SQLite and the caller are
+//! three threads.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,17 +1,19 @@
-//! Projection pushdown: finds the fields of `value` that a statement reads, so that a topic passes only those to SQLite.
+//! Projection pushdown: finds the fields of `value` that a statement reads, so that a topic passes
+//! only those to SQLite.
 //!
-//! For `group by` and windows SQLite sorts whole columns, through a temporary file, and evaluates `sum(value->>'total')`
-//! afterwards. Without a projection it would sort the whole topic.
+//! For `group by` and windows SQLite sorts whole columns, through a temporary file, and evaluates
+//! `sum(value->>'total')` afterwards. Without a projection it would sort the whole topic.
 //!
-//! Invariant: a projection never changes a result. A statement that might use `value` in any other way has none.
+//! Invariant: a projection never changes a result. A statement that might use `value` in any other
+//! way has none.
 
 use super::json_index::JsonPathStep;
 use super::json_operators::split_first_step;
 use super::statement::{tokenize, unquote};
 use rusqlite::Connection;
 
-/// The top-level fields of `value` that a statement reads from the topics in the schema `temp`; `None` if it needs whole
-/// values, or does not sort them.
+/// The top-level fields of `value` that a statement reads from the topics in the schema `temp`;
+/// `None` if it needs whole values, or does not sort them.
 pub(super) fn projected_fields(
     db: &Connection,
     sql: &str,
@@ -19,7 +21,8 @@ pub(super) fn projected_fields(
     let tokens = tokenize(sql);
     let sorts = tokens.iter().any(|token| is_any_of(token, &["group", "over"]));
     let Some(fields) = sorts.then(|| named_fields(&tokens)).flatten() else { return Ok(None) };
-    // Views, triggers and other virtual tables can read a topic too, but only those of its own schema.
+    // Views, triggers and other virtual tables can read a topic too, but only those of its own
+    // schema.
     let other_readers = "select 1 from temp.sqlite_schema where type in ('view', 'trigger') \
         or rootpage = 0 and sql not like '% using topic' and sql not like '% using told'";
     Ok((!db.prepare(other_readers)?.exists([])?).then_some(fields))
@@ -29,7 +32,8 @@ fn is_any_of(token: &str, words: &[&str]) -> bool {
     words.iter().any(|word| token.eq_ignore_ascii_case(word))
 }
 
-/// The fields in all `value->>'field'` of a statement; `None` if it may read the column in another way too.
+/// The fields in all `value->>'field'` of a statement; `None` if it may read the column in another
+/// way too.
 fn named_fields(tokens: &[&str]) -> Option<Vec<String>> {
     // In `insert into totals (key, value) select` no column is read before `select`.
     let is_insert = is_any_of(tokens.first()?, &["insert"]);
@@ -47,7 +51,8 @@ fn named_fields(tokens: &[&str]) -> Option<Vec<String>> {
         if reads_unnamed_columns {
             return None;
         }
-        // SQLite accepts a string as the name of a column in `o.'value'` and `using (key, 'value')`.
+        // SQLite accepts a string as the name of a column in `o.'value'` and
+        // `using (key, 'value')`.
         let may_be_column = !token.starts_with('\'') || follows(&[".", "(", ","]);
         if may_be_column && unquote(token).eq_ignore_ascii_case("value") {
             fields.push(field_of_column(before, behind)?);
@@ -63,8 +68,8 @@ fn field_of_column(mut before: &[&str], behind: &[&str]) -> Option<String> {
     while let [rest @ .., _table, "."] = before {
         before = rest;
     }
-    // These operators have the precedence of `->>`, so the column is their operand. A sign binds more tightly, but it gives
-    // the same for a whole object as for a part of it.
+    // These operators have the precedence of `->>`, so the column is their operand. A sign binds
+    // more tightly, but it gives the same for a whole object as for a part of it.
     if matches!(before.last(), Some(&("|" | "->" | "->>"))) {
         return None;
     }

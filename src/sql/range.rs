@@ -1,9 +1,11 @@
-//! The range of a topic that conditions on `partition`, `offset` and `timestamp` select, so that the rest is not read.
+//! The range of a topic that conditions on `partition`, `offset` and `timestamp` select, so that
+//! the rest is not read.
 //!
-//! Invariant: no matching record is left out. SQLite checks every condition again, so the range can be too large but
-//! never too small.
+//! Invariant: no matching record is left out. SQLite checks every condition again, so the range can
+//! be too large but never too small.
 //!
-//! An upper bound of time does not reduce the range: clients set timestamps, so an older record can follow a newer one.
+//! An upper bound of time does not reduce the range: clients set timestamps, so an older record can
+//! follow a newer one.
 
 use rusqlite::types::ValueRef;
 use rusqlite::vtab::IndexConstraintOp;
@@ -59,7 +61,8 @@ impl Default for TopicScanRange {
     }
 }
 
-/// Encodes a constraint as two characters for SQLite's index string; `None` if it cannot narrow a scan.
+/// Encodes a constraint as two characters for SQLite's index string; `None` if it cannot narrow a
+/// scan.
 pub(crate) fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Option<[char; 2]> {
     let column = match column {
         PARTITION => 'p',
@@ -104,7 +107,8 @@ impl TopicScanRange {
     /// Narrows the range by a constraint.
     ///
     /// # Errors
-    /// If a time is compared with text that is no number: that would be true or false for every record.
+    /// If a time is compared with text that is no number: that would be true or false for every
+    /// record.
     pub(crate) fn apply_constraint(
         &mut self,
         [column, operator]: [char; 2],

@@ -1,7 +1,8 @@
 //! A query that repeats while the console shows its result.
 //!
-//! Invariants: it changes nothing. The pause between two runs is several times as long as a run, so that a large topic
-//! is not read all the time. An error is shown with the last result, and the query repeats.
+//! Invariants: it changes nothing. The pause between two runs is several times as long as a run, so
+//! that a large topic is not read all the time. An error is shown with the last result, and the
+//! query repeats.
 
 use super::cell::{format_cell, to_number};
 use super::decoding::SqlValueDecoder;
@@ -50,8 +51,8 @@ pub struct RepeatingQuery {
 }
 
 impl RepeatingQuery {
-    /// Runs the query, and again after `interval` or later. Known schemas decode the records, and `event_source` returns
-    /// the events.
+    /// Runs the query, and again after `interval` or later. Known schemas decode the records, and
+    /// `event_source` returns the events.
     pub fn start(
         workload: &WorkloadTasks,
         sql: &str,

@@ -1,5 +1,5 @@
-//! Keeps a topic that a join reads repeatedly in a temporary database: the cluster is read once, and an index finds
-//! keys.
+//! Keeps a topic that a join reads repeatedly in a temporary database: the cluster is read once,
+//! and an index finds keys.
 //!
 //! Invariant: the memory is bounded, because SQLite uses a file, which is deleted at the end.
 

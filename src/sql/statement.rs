@@ -64,7 +64,8 @@ pub(super) fn tokenize(sql: &str) -> Vec<&str> {
     tokens
 }
 
-/// The length in bytes of the quoted token that a text begins with. A doubled quote does not end it.
+/// The length in bytes of the quoted token that a text begins with. A doubled quote does not end
+/// it.
 fn quoted_len(text: &str, quote: char) -> usize {
     let mut end = 0;
     while text[end..].starts_with(quote) {

@@ -1,8 +1,8 @@
-//! Tables about the cluster: `kafkarium_topics`, `kafkarium_partitions`, `kafkarium_groups`, `kafkarium_settings`, and
-//! `kafkarium_facts` with the events that this program has observed.
+//! Tables about the cluster: `kafkarium_topics`, `kafkarium_partitions`, `kafkarium_groups`,
+//! `kafkarium_settings`, and `kafkarium_facts` with the events that this program has observed.
 //!
-//! They are requested when a statement reads them, with the requests of the corresponding commands, and for a single
-//! group or topic if the statement needs only that one (`system_vtab`).
+//! They are requested when a statement reads them, with the requests of the corresponding commands,
+//! and for a single group or topic if the statement needs only that one (`system_vtab`).
 
 use kafkarium_admin::Transport;
 use kafkarium_command::{
@@ -26,7 +26,8 @@ pub(super) struct SystemTable {
     pub columns: &'static [&'static str],
     /// The column by which a request can be filtered.
     pub filter_column: Option<&'static str>,
-    /// Returns all rows, or at least those with this value in [`filter_column`](SystemTable::filter_column).
+    /// Returns all rows, or at least those with this value in
+    /// [`filter_column`](SystemTable::filter_column).
     pub fetch_rows: fn(&mut SystemTableSources<'_>, Option<&str>) -> Result<Vec<Value>, String>,
 }
 

@@ -1,7 +1,8 @@
-//! The tables about the cluster (`system_tables`) as virtual tables, which send their requests once, when a statement reads
-//! them.
+//! The tables about the cluster (`system_tables`) as virtual tables, which send their requests
+//! once, when a statement reads them.
 //!
-//! Invariant: a statement about one group or topic requests only that one; a statement about many requests all at once.
+//! Invariant: a statement about one group or topic requests only that one; a statement about many
+//! requests all at once.
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
 use super::lock_unpoisoned;
@@ -120,7 +121,8 @@ struct SystemVirtualTable {
     cache: Arc<SystemTableCache>,
 }
 
-// SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on one thread at a time.
+// SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on
+// one thread at a time.
 unsafe impl Send for SystemVirtualTable {}
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab`, as the trait wants it.

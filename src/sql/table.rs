@@ -1,7 +1,9 @@
-//! A topic as a virtual table of SQLite: `partition, offset, timestamp, key, value, headers, topic`.
+//! A topic as a virtual table of SQLite:
+//! `partition, offset, timestamp, key, value, headers, topic`.
 //!
-//! A query that reads the topic once gets its records directly from the cluster. For a join that reads it repeatedly,
-//! they are stored ([`spool`](super::spool)). Inserted rows are written as records ([`writer`](super::writer)).
+//! A query that reads the topic once gets its records directly from the cluster. For a join that
+//! reads it repeatedly, they are stored ([`spool`](super::spool)). Inserted rows are written as
+//! records ([`writer`](super::writer)).
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
 use super::decoding::{DecodedSqlValue, KeyOrValue, SqlRecordRow};
@@ -44,11 +46,13 @@ pub(super) struct TopicVirtualTable {
     base: ffi::sqlite3_vtab,
     topic: Arc<str>,
     shared: Arc<SqlContext>,
-    /// Whether it is in the schema `temp`. Only those tables apply a [`projection`](super::projection).
+    /// Whether it is in the schema `temp`. Only those tables apply a
+    /// [`projection`](super::projection).
     is_temporary: bool,
 }
 
-// SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on one thread at a time.
+// SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on
+// one thread at a time.
 unsafe impl Send for TopicVirtualTable {}
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab`, as the trait wants it.
@@ -191,7 +195,8 @@ pub(super) struct SqlTopicTableCursor {
     /// Rows that were read and not returned yet, the last first.
     rows: Vec<SqlRecordRow>,
     row: Option<SqlRecordRow>,
-    /// The value of `row` if it is text. SQLite requests a column again for each expression that names it.
+    /// The value of `row` if it is text. SQLite requests a column again for each expression that
+    /// names it.
     value_text: OnceCell<Option<String>>,
 }
 

@@ -1,6 +1,7 @@
 //! Provides the records of a topic to SQLite: a task reads ahead into a channel.
 //!
-//! Invariants: it ends at the offsets that were the end when the query started. The amount of buffered data is bounded.
+//! Invariants: it ends at the offsets that were the end when the query started. The amount of
+//! buffered data is bounded.
 
 use super::monitor::SqlQueryProgressHandle;
 use super::range::TopicScanRange;
@@ -104,7 +105,8 @@ impl TopicScanReader {
         }
     }
 
-    /// The next records, those of one partition in their order, with its number; `None` behind the last. Waits for them.
+    /// The next records, those of one partition in their order, with its number; `None` behind the
+    /// last. Waits for them.
     ///
     /// # Errors
     /// Why nothing more can be read.

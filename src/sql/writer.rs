@@ -1,7 +1,7 @@
 //! Writes the rows that a statement inserts into a topic as records, in transactions.
 //!
-//! Invariants: a transaction commits only complete records. If a statement fails, uncommitted records are not written.
-//! The amount of waiting data is bounded.
+//! Invariants: a transaction commits only complete records. If a statement fails, uncommitted
+//! records are not written. The amount of waiting data is bounded.
 
 use bytes::Bytes;
 use kafkarium_client::metadata::{TopicPartition, partition_for_key};
@@ -24,7 +24,8 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-/// Bytes of a transaction for one partition, which gets one batch of it (`max.message.bytes`), and for all of them.
+/// Bytes of a transaction for one partition, which gets one batch of it (`max.message.bytes`), and
+/// for all of them.
 const PARTITION_BYTES: usize = 512 << 10;
 const TRANSACTION_BYTES: usize = 8 << 20;
 /// Records that wait for the writer.
@@ -69,7 +70,8 @@ fn cell_to_integer(name: &str, cell: ValueRef<'_>) -> Result<Option<i64>, String
     }
 }
 
-/// The record for a row. The cluster assigns its offset, and its topic is the one that it is written to.
+/// The record for a row. The cluster assigns its offset, and its topic is the one that it is
+/// written to.
 ///
 /// # Errors
 /// Which column has an invalid value.

@@ -1,15 +1,16 @@
 //! The journal's files, and the writes in them that are not in the database yet.
 //!
-//! Writes are collected in segments of the size of one flush. Clients come first: a load is acknowledged at the speed of
-//! the journal, and flushes get the time that it leaves (`load_meter.rs`). Under peak load full segments wait until its end, or until
-//! the journal is full. Meanwhile they are synced one at a time, and clients wait if that falls behind.
+//! Writes are collected in segments of the size of one flush. Clients come first: a load is
+//! acknowledged at the speed of the journal, and flushes get the time that it leaves
+//! (`load_meter.rs`). Under peak load full segments wait until its end, or until the journal is
+//! full. Meanwhile they are synced one at a time, and clients wait if that falls behind.
 //!
-//! Segments whose batches are mostly deleted are flushed at once, because that costs little and frees their files:
-//! overwriting a file takes less than half the time of filling a new one. In a long load synced segments leave the page
-//! cache, whose memory the next ones reuse.
+//! Segments whose batches are mostly deleted are flushed at once, because that costs little and
+//! frees their files: overwriting a file takes less than half the time of filling a new one. In a
+//! long load synced segments leave the page cache, whose memory the next ones reuse.
 //!
-//! Invariants: segments are flushed and synced in the order of their writes. A sync for votes and metadata covers all
-//! of them, in any segment, and waits only for the records around them.
+//! Invariants: segments are flushed and synced in the order of their writes. A sync for votes and
+//! metadata covers all of them, in any segment, and waits only for the records around them.
 //!
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
 
@@ -32,8 +33,8 @@ use std::time::{Duration, Instant};
 
 /// Small spare files that a broker keeps for reuse without a load.
 const SPARE_SEGMENTS: usize = 3;
-/// Writes that are already synced in the journal wait so many times longer for their flush: nothing depends on it, and
-/// an idle broker does no work.
+/// Writes that are already synced in the journal wait so many times longer for their flush: nothing
+/// depends on it, and an idle broker does no work.
 const SYNCED_FLUSH_FACTOR: u32 = 30;
 /// Spare files can use one in so many free bytes of the disk, which all brokers share.
 const SPARE_DISK_DIVISOR: u64 = 16;
@@ -81,7 +82,8 @@ enum FlushThreadTaskKind {
     Nothing,
 }
 
-/// A broker's write-ahead journal: the current segment, the full segments that wait for a flush, and spare files.
+/// A broker's write-ahead journal: the current segment, the full segments that wait for a flush,
+/// and spare files.
 #[derive(Debug)]
 pub(crate) struct WriteAheadJournal {
     directory: PathBuf,
@@ -108,7 +110,8 @@ pub(crate) struct WriteAheadJournal {
     spare_max: usize,
     /// Whether one of them is larger than a new file.
     has_large_spare: bool,
-    /// When the last large segment ended: large spare files, and more than [`SPARE_SEGMENTS`], are kept for a while after that.
+    /// When the last large segment ended: large spare files, and more than [`SPARE_SEGMENTS`], are
+    /// kept for a while after that.
     filled_at: Instant,
     encoder: JournalEncoder,
     generation: u64,
@@ -117,7 +120,8 @@ pub(crate) struct WriteAheadJournal {
 }
 
 impl WriteAheadJournal {
-    /// A journal that continues in a new segment after those in `full_segments`. `last_op_by_log` has their last write to each log.
+    /// A journal that continues in a new segment after those in `full_segments`. `last_op_by_log`
+    /// has their last write to each log.
     pub(crate) fn new(
         directory: PathBuf,
         current: JournalSegment,
@@ -166,7 +170,8 @@ impl WriteAheadJournal {
     ) -> io::Result<()> {
         shared.check_write_fault()?;
         if ops.is_empty() {
-            // A segment without writes would have the same first number as the next, and its removal would hide that one.
+            // A segment without writes would have the same first number as the next, and its
+            // removal would hide that one.
             return self.sync(sync, shared);
         }
         if self.bytes >= options.flush_bytes {
@@ -261,7 +266,8 @@ impl WriteAheadJournal {
             .next_removal(options, shared, now)
             .map(|(at, _)| (at, FlushThreadTaskKind::Remove));
         let writes = self.next_flush_or_sync(options, shared, now);
-        // A few records that stay must not keep many deleted ones on the disk. Their flushes leave half the time to syncs.
+        // A few records that stay must not keep many deleted ones on the disk. Their flushes leave
+        // half the time to syncs.
         let (ended, elapsed) = self.last_flush;
         let freeing = self
             .is_segment_mostly_deleted(self.full_segments.len() / 2, shared)
@@ -409,7 +415,8 @@ impl WriteAheadJournal {
         }
     }
 
-    /// Takes a segment out of [`DiskStoreShared::unsynced_bytes`]. Those from before a restart are not in it: most are on the disk.
+    /// Takes a segment out of [`DiskStoreShared::unsynced_bytes`]. Those from before a restart are
+    /// not in it: most are on the disk.
     fn deduct_unsynced_bytes(&self, waiting: &SealedJournalSegment, shared: &DiskStoreShared) {
         if waiting.last_op > self.opened_op {
             shared.unsynced_bytes.fetch_sub(waiting.bytes, Ordering::SeqCst);
@@ -434,8 +441,8 @@ impl WriteAheadJournal {
         self.last_flush = (Instant::now(), elapsed);
     }
 
-    /// Takes the oldest waiting segment, and further ones while all cost no more than a full one. Begins a new one if
-    /// only the current one has writes.
+    /// Takes the oldest waiting segment, and further ones while all cost no more than a full one.
+    /// Begins a new one if only the current one has writes.
     ///
     /// # Errors
     /// The disk's error.
@@ -528,7 +535,8 @@ impl WriteAheadJournal {
             self.has_large_spare |= segment.file_length() > GROWTH_BYTES;
             match segment.mark_reusable() {
                 Ok(path) => self.spare_files.push(path),
-                // A file that cannot be retired or removed does no harm: its writes are flushed, replay skips them.
+                // A file that cannot be retired or removed does no harm: its writes are flushed,
+                // replay skips them.
                 Err(_) => drop(files::remove_file(&path)),
             }
         }

@@ -1,13 +1,15 @@
-//! The file below the database, with a checksum for each of its blocks, because redb does not check the pages that it
-//! reads. A block with a wrong checksum is returned as zeros, which redb reports as an invalid page
-//! (`StorageError::Corrupted`); all others stay readable.
+//! The file below the database, with a checksum for each of its blocks, because redb does not check
+//! the pages that it reads. A block with a wrong checksum is returned as zeros, which redb reports
+//! as an invalid page (`StorageError::Corrupted`); all others stay readable.
 //!
-//! The checksums are in a file beside the database (`store.sums`): two copies of the database's first block, which is
-//! written in place, then pages of 1,023 checksums, each with its own checksum. A database without this file (of
-//! 0adaa24), or with a stale one, gets a new one after redb has verified it (`redb/open.rs`).
+//! The checksums are in a file beside the database (`store.sums`): two copies of the database's
+//! first block, which is written in place, then pages of 1,023 checksums, each with its own
+//! checksum. A database without this file (of 0adaa24), or with a stale one, gets a new one after
+//! redb has verified it (`redb/open.rs`).
 //!
-//! Invariants: a checksum is written before the database's first block refers to its block, so checksums match after
-//! any end of the process. A damaged page of checksums loses the protection, and no data.
+//! Invariants: a checksum is written before the database's first block refers to its block, so
+//! checksums match after any end of the process. A damaged page of checksums loses the protection,
+//! and no data.
 
 use crate::files::{self, DataFile};
 use crate::lock_unpoisoned;
@@ -55,7 +57,8 @@ pub(crate) struct BlockChecksums {
 }
 
 impl ChecksummedFile {
-    /// Opens or creates a database's file and its checksums. Restores the first block from its copy if it is neither of the last two written.
+    /// Opens or creates a database's file and its checksums. Restores the first block from its copy
+    /// if it is neither of the last two written.
     ///
     /// # Errors
     /// The disk's error.
@@ -87,7 +90,8 @@ pub(crate) fn checksums_path(database: &Path) -> PathBuf {
 pub(crate) enum ChecksumState {
     /// Its first block is one of the last two that were written with checksums.
     Current,
-    /// Its first block is another: it is damaged, or a program without checksums has changed the file.
+    /// Its first block is another: it is damaged, or a program without checksums has changed the
+    /// file.
     Stale,
     /// There is no valid copy of its first block.
     Missing,
@@ -135,7 +139,8 @@ pub(crate) fn write_checksums(database: &Path) -> io::Result<()> {
 }
 
 impl BlockChecksums {
-    /// Reads the checksums of a database. Also returns the bytes that restore its first block: none unless that is [`ChecksumState::Stale`].
+    /// Reads the checksums of a database. Also returns the bytes that restore its first block: none
+    /// unless that is [`ChecksumState::Stale`].
     ///
     /// # Errors
     /// The disk's error.
@@ -159,7 +164,8 @@ impl BlockChecksums {
         Ok((sums, header))
     }
 
-    /// Whether the whole blocks that begin at an offset match their checksums, as far as those are known.
+    /// Whether the whole blocks that begin at an offset match their checksums, as far as those are
+    /// known.
     pub(crate) fn matches(&self, offset: u64, blocks: &[u8]) -> bool {
         let known = self.by_block.get(block_index(offset)..).unwrap_or_default();
         blocks

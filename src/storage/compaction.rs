@@ -1,7 +1,8 @@
 //! Compacts the store of a broker that does not run: `kafkarium data compact`.
 //!
-//! Invariants: the next start finds the same logs, values and loss markers as without a compaction, and the same kind of
-//! shutdown. That holds after a kill or a full disk at any point, except that the shutdown may then count as unclean.
+//! Invariants: the next start finds the same logs, values and loss markers as without a compaction,
+//! and the same kind of shutdown. That holds after a kill or a full disk at any point, except that
+//! the shutdown may then count as unclean.
 //!
 //! Not here: the compaction of a topic's records (`engine/log`).
 
@@ -9,12 +10,14 @@ use crate::recovery::{self, DATABASE_FILE, RecoveredStore};
 use crate::{StoreError, StoreOptions, dirs, files};
 use std::path::{Path, PathBuf};
 
-/// The log directories of a broker that have files. An empty one stays empty, because a start recognises a missing disk by that.
+/// The log directories of a broker that have files. An empty one stays empty, because a start
+/// recognises a missing disk by that.
 pub fn used_log_dirs(broker_directory: &Path) -> Vec<PathBuf> {
     dirs::existing_log_dirs(broker_directory).filter(|folder| !dirs::is_empty_dir(folder)).collect()
 }
 
-/// Moves the journal of a log directory into its database, and returns the unused space of both to the file system.
+/// Moves the journal of a log directory into its database, and returns the unused space of both to
+/// the file system.
 ///
 /// # Errors
 /// If the store is in use, the disk fails or is full, or a page of the database is damaged.

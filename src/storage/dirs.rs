@@ -1,8 +1,9 @@
-//! The store of a broker with several log directories (`log.dirs`): each directory has a store of its own, and an operation goes to the one that its log or
-//! named value is in.
+//! The store of a broker with several log directories (`log.dirs`): each directory has a store of
+//! its own, and an operation goes to the one that its log or named value is in.
 //!
-//! Invariants: a step counts as persisted when every directory that it wrote to has persisted it, and all earlier steps. The first directory knows how many
-//! there are, so one that is missing counts as lost, not as empty. Loss markers are read from every directory, and removed in all.
+//! Invariants: a step counts as persisted when every directory that it wrote to has persisted it,
+//! and all earlier steps. The first directory knows how many there are, so one that is missing
+//! counts as lost, not as empty. Loss markers are read from every directory, and removed in all.
 //!
 //! Not here: the choice of a log's directory (`engine/replica/log_dirs.rs`).
 
@@ -62,7 +63,8 @@ struct MultiDirPersistTracker {
 }
 
 impl MultiDirPersistTracker {
-    /// A directory has persisted everything up to a step. Returns the step to report, if there is one.
+    /// A directory has persisted everything up to a step. Returns the step to report, if there is
+    /// one.
     fn mark_persisted(&mut self, index: usize, seq: u64) -> Option<u64> {
         while self.waiting[index].front().is_some_and(|first| *first <= seq) {
             self.waiting[index].pop_front();
@@ -147,7 +149,8 @@ impl MultiDirStore {
             .unwrap_or(0)
     }
 
-    /// Stores the loss marker in the first directory, before the missing one gets files and is not empty any more.
+    /// Stores the loss marker in the first directory, before the missing one gets files and is not
+    /// empty any more.
     fn mark_dir_lost(&mut self, dir: LogDirNumber, folder: &Path) -> Result<(), StoreError> {
         let reason = format!("log directory {} was empty: {}", dir.0, folder.display());
         let first = &mut self.stores[0];

@@ -1,8 +1,8 @@
-//! The store with files, as the broker's thread uses it. It writes to memory and passes every write on to the storage
-//! threads. It reads from memory, and older data from the database.
+//! The store with files, as the broker's thread uses it. It writes to memory and passes every write
+//! on to the storage threads. It reads from memory, and older data from the database.
 //!
-//! Invariants: no write blocks, except small ones that an idle journal takes at once (into the page cache, without a
-//! sync). A batch is found exactly once, in memory or in the database.
+//! Invariants: no write blocks, except small ones that an idle journal takes at once (into the page
+//! cache, without a sync). A batch is found exactly once, in memory or in the database.
 //!
 //! Not here: the threads (`storage_thread.rs`, `flush_thread.rs`).
 
@@ -38,7 +38,8 @@ use std::thread::JoinHandle;
 
 /// Groups up to this size may be journaled on the broker's thread.
 const INLINE_BYTES: u64 = 32 * 1024;
-/// ... while no more than this waits for a flush: with more, the disk is busy and a write may have to wait for it.
+/// ... while no more than this waits for a flush: with more, the disk is busy and a write may have
+/// to wait for it.
 const INLINE_BACKLOG_BYTES: u64 = 2 * 1024 * 1024;
 /// The most capacity that is reserved for followers while clients wait, in bytes.
 const FOLLOWER_RESERVE_BYTES: u64 = 288 * 1024 * 1024;
@@ -160,8 +161,8 @@ impl DiskStore {
         })
     }
 
-    /// Gives the journal everything written since the last call. True if it is safe already; otherwise
-    /// `StorageThreadEvent::Persisted { seq }` follows.
+    /// Gives the journal everything written since the last call. True if it is safe already;
+    /// otherwise `StorageThreadEvent::Persisted { seq }` follows.
     pub(crate) fn persist(&mut self, seq: u64, sync: bool) -> bool {
         let ops = std::mem::take(&mut self.unpersisted);
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
@@ -183,7 +184,8 @@ impl DiskStore {
         false
     }
 
-    /// Writes to the journal on this thread if that cannot take long; returns the writes if it could.
+    /// Writes to the journal on this thread if that cannot take long; returns the writes if it
+    /// could.
     fn try_persist_inline(&self, ops: Vec<StorageOp>, sync: bool) -> Result<bool, Vec<StorageOp>> {
         let must_wait =
             sync || self.options.durability == Durability::Sync || self.shared.has_injected_delay();
@@ -216,7 +218,8 @@ impl DiskStore {
         }
     }
 
-    /// Syncs everything written so far on this thread. Only before the first [`DiskStore::persist`].
+    /// Syncs everything written so far on this thread. Only before the first
+    /// [`DiskStore::persist`].
     ///
     /// # Errors
     /// The disk's error.
@@ -237,7 +240,8 @@ impl DiskStore {
         self.was_clean = true;
     }
 
-    /// Closes the store: everything is flushed to the database, or synced in the journal if it is much, and the store is marked as clean.
+    /// Closes the store: everything is flushed to the database, or synced in the journal if it is
+    /// much, and the store is marked as clean.
     ///
     /// # Errors
     /// If the disk has failed; the store is as after a crash then.
@@ -252,8 +256,8 @@ impl DiskStore {
             .map_err(|error| StoreError::Io { path: self.directory.clone(), error })
     }
 
-    /// Ends at once and leaves the files as the end of the process, or a power loss, would have left them. Returns the
-    /// remaining logs.
+    /// Ends at once and leaves the files as the end of the process, or a power loss, would have
+    /// left them. Returns the remaining logs.
     ///
     /// # Errors
     /// If the files cannot be truncated.
@@ -303,8 +307,8 @@ impl DiskStore {
         }
     }
 
-    /// Whether clients may write: they wait earlier than followers, whose records some leader has already accepted.
-    /// They do not wait for a full disk, because they get an error.
+    /// Whether clients may write: they wait earlier than followers, whose records some leader has
+    /// already accepted. They do not wait for a full disk, because they get an error.
     pub(crate) fn has_client_write_capacity(&self) -> bool {
         let capacity = self.unflushed_limit_bytes();
         self.shared.disk_space.is_full()
@@ -351,7 +355,8 @@ impl DiskStore {
         self.written_bytes.saturating_sub(self.shared.flushed_bytes.load(Ordering::Acquire))
     }
 
-    /// Adds the batches of a log that end within an offset range and are not in memory, as [`LogDatabase::read`] does.
+    /// Adds the batches of a log that end within an offset range and are not in memory, as
+    /// [`LogDatabase::read`] does.
     fn read_uncached(
         &self,
         log: LogId,
@@ -390,7 +395,8 @@ impl DiskStore {
         Ok(true)
     }
 
-    /// Visits the headers of the batches of a log that end within an offset range and are not in memory.
+    /// Visits the headers of the batches of a log that end within an offset range and are not in
+    /// memory.
     fn scan_uncached_headers(
         &self,
         log: LogId,

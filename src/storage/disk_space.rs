@@ -6,8 +6,9 @@
 //! | below three eighths of it | followers, compaction, and moves between log directories |
 //! | too little for a flush | that flush; its writes stay in the journal |
 //!
-//! Metadata, commits of groups and deletions always continue. Other programs can fill a disk to the last byte, so on a small
-//! one a file holds half a reserve more. It is deleted when space runs out (`files.rs`).
+//! Metadata, commits of groups and deletions always continue. Other programs can fill a disk to the
+//! last byte, so on a small one a file holds half a reserve more. It is deleted when space runs out
+//! (`files.rs`).
 //!
 //! Not here: the injected fault `disk full` (`faults.rs`), and returning space (`reclaim.rs`).
 
@@ -16,7 +17,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, TryLockError};
 
-/// The reserve for each broker on a disk, in bytes: a segment of the journal, and its copy in the database.
+/// The reserve for each broker on a disk, in bytes: a segment of the journal, and its copy in the
+/// database.
 const RESERVE_BYTES_PER_BROKER: u64 = 12 * 1024 * 1024;
 /// A reserve takes at most one in so many bytes of a disk.
 const RESERVE_DISK_DIVISOR: u64 = 4;
@@ -135,8 +137,8 @@ impl DiskSpaceMonitor {
         self.free_bytes().saturating_sub(bytes) > self.reserve_bytes / 16
     }
 
-    /// Whether batches may be added, while `queued_bytes` wait for the journal. Every other broker may write those too.
-    /// If not, [`DiskSpaceMonitor::take_awaited`] becomes true.
+    /// Whether batches may be added, while `queued_bytes` wait for the journal. Every other broker
+    /// may write those too. If not, [`DiskSpaceMonitor::take_awaited`] becomes true.
     pub(crate) fn fits_batches(&self, queued_bytes: impl Fn() -> u64) -> bool {
         let fits = || {
             self.free_bytes().saturating_sub(queued_bytes() * self.brokers)
@@ -158,7 +160,8 @@ impl DiskSpaceMonitor {
     /// Creates the reserve file of a data folder, if the disk is small and has room for it.
     pub(crate) fn keep_reserve_file(&self, data_folder: &Path) {
         if self.free_bytes() < RESERVE_FILE_BELOW_BYTES && !self.is_scarce_after(0) {
-            // Not every file system can allocate space in advance. The thresholds hold without the file.
+            // Not every file system can allocate space in advance. The thresholds hold without the
+            // file.
             let _ = files::create_reserve_file(data_folder, self.reserve_bytes / 2);
         }
     }

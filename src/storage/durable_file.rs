@@ -1,8 +1,9 @@
-//! Small important files: each is written completely or not at all, and exists twice with a checksum.
+//! Small important files: each is written completely or not at all, and exists twice with a
+//! checksum.
 //!
-//! Invariants: a file is synced before it gets its name, and its folder after that, so a power loss leaves no empty
-//! file. If the two copies differ, the newest one with a correct checksum counts. Files of 0adaa24 have neither
-//! checksum nor copy, and are read as they are.
+//! Invariants: a file is synced before it gets its name, and its folder after that, so a power loss
+//! leaves no empty file. If the two copies differ, the newest one with a correct checksum counts.
+//! Files of 0adaa24 have neither checksum nor copy, and are read as they are.
 
 use crate::files::{self, DataFile, with_suffix};
 use serde::Serialize;
@@ -40,7 +41,8 @@ pub fn backup_path(path: &Path) -> PathBuf {
     with_suffix(path, ".copy")
 }
 
-/// Whether a file and its copy are the same. After a kill between their writes, or after damage, they are not.
+/// Whether a file and its copy are the same. After a kill between their writes, or after damage,
+/// they are not.
 pub fn matches_backup(path: &Path) -> bool {
     matches!((std::fs::read(path), std::fs::read(backup_path(path))), (Ok(file), Ok(copy)) if file == copy)
 }
@@ -60,7 +62,8 @@ pub fn write_json_with_backup<T: Serialize>(path: &Path, value: &T) -> io::Resul
     write_atomic(&backup_path(path), text.as_bytes())
 }
 
-/// The value in a file, or in its copy if the file is damaged or missing. `None` if both are missing.
+/// The value in a file, or in its copy if the file is damaged or missing. `None` if both are
+/// missing.
 ///
 /// # Errors
 /// The disk's error; `InvalidData` if both are damaged.

@@ -1,8 +1,8 @@
-//! The injected faults of a broker's disk, and the state that its threads share: the progress of writes, and whether
-//! the disk has failed.
+//! The injected faults of a broker's disk, and the state that its threads share: the progress of
+//! writes, and whether the disk has failed.
 //!
-//! Invariants: `journaled_op >= synced_op`, `journaled_op >= flushed_op`. A failed store stays failed until it is
-//! opened again.
+//! Invariants: `journaled_op >= synced_op`, `journaled_op >= flushed_op`. A failed store stays
+//! failed until it is opened again.
 //!
 //! Not here: the broker's reaction to a failed store.
 
@@ -33,7 +33,8 @@ pub(crate) struct DiskStoreShared {
     pub synced_op: AtomicU64,
     /// The last write that is in the database.
     pub flushed_op: AtomicU64,
-    /// Bytes of batches that were journaled since the store was opened, with those that recovery found unflushed.
+    /// Bytes of batches that were journaled since the store was opened, with those that recovery
+    /// found unflushed.
     pub journaled_bytes: AtomicU64,
     /// Bytes of batches flushed since the store was opened.
     pub flushed_bytes: AtomicU64,
@@ -47,7 +48,8 @@ pub(crate) struct DiskStoreShared {
     pub flush_requested: AtomicBool,
     /// Bytes of batches that may wait on the disk, as far as that is known.
     pub capacity_bytes: AtomicU64,
-    /// Bytes of batches in full segments that are not synced, of those written since the store was opened.
+    /// Bytes of batches in full segments that are not synced, of those written since the store was
+    /// opened.
     pub unsynced_bytes: AtomicU64,
     /// Bytes of batches that were read from memory since the last check.
     pub hot_read_bytes: AtomicU64,
@@ -120,8 +122,8 @@ impl DiskStoreShared {
         self.closing.load(Ordering::Acquire) || self.is_killed()
     }
 
-    /// Sleeps as long as the disk is slow; not on the broker's thread. The end of the fault or of the store ends the sleep,
-    /// however long the delay is.
+    /// Sleeps as long as the disk is slow; not on the broker's thread. The end of the fault or of
+    /// the store ends the sleep, however long the delay is.
     pub(crate) fn sleep_injected_delay(&self) {
         const POLL_MS: u64 = 50;
         let mut slept_ms = 0;
@@ -196,8 +198,9 @@ impl DiskStoreShared {
     }
 }
 
-/// Damages what a broker wrote last and has not flushed, as a bad sector would: a byte of the newest record that the
-/// journal still holds. Returns whether there was one. The broker must not run.
+/// Damages what a broker wrote last and has not flushed, as a bad sector would: a byte of the
+/// newest record that the journal still holds. Returns whether there was one. The broker must not
+/// run.
 ///
 /// # Errors
 /// The disk's error.
@@ -235,8 +238,9 @@ pub struct CorruptedBatch {
     pub base_offset: i64,
 }
 
-/// Damages a flushed batch of a broker that does not run: in a partition, or in the largest one; the batch with an
-/// offset, or the last one. The next read detects it by its CRC. `None` if there is none.
+/// Damages a flushed batch of a broker that does not run: in a partition, or in the largest one;
+/// the batch with an offset, or the last one. The next read detects it by its CRC. `None` if there
+/// is none.
 ///
 /// # Errors
 /// The disk's error.

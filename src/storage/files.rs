@@ -1,8 +1,10 @@
-//! The calls that change a file of a data folder. The process can end after each of them, so [`observe_changes`] lets tests check
-//! every state that a kill can leave. Each can find the disk full, which [`simulate_disk`] lets them check.
+//! The calls that change a file of a data folder. The process can end after each of them, so
+//! [`observe_changes`] lets tests check every state that a kill can leave. Each can find the disk
+//! full, which [`simulate_disk`] lets them check.
 //!
-//! Invariants: new files and folders are for their owner only, because logs have SCRAM keys and delegation tokens. Other
-//! modules change a data folder only through this one (the test `tidy` checks it).
+//! Invariants: new files and folders are for their owner only, because logs have SCRAM keys and
+//! delegation tokens. Other modules change a data folder only through this one (the test `tidy`
+//! checks it).
 
 use crate::lock_unpoisoned;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
@@ -56,7 +58,8 @@ static TEST_HOOKS: RwLock<Vec<(PathBuf, TestHook)>> = RwLock::new(Vec::new());
 #[derive(Debug)]
 pub struct DirectoryWatchGuard(PathBuf);
 
-/// Calls `observer` after each change below a folder. No other change begins there until it returns.
+/// Calls `observer` after each change below a folder. No other change begins there until it
+/// returns.
 pub fn observe_changes(
     folder: &Path,
     observer: impl FnMut() + Send + 'static,
@@ -64,7 +67,8 @@ pub fn observe_changes(
     add_hook(folder, TestHook::Observer(Arc::new(Mutex::new(observer))))
 }
 
-/// Puts a folder on a disk whose space `measure` reports, before each change too. Without a free byte only removals succeed.
+/// Puts a folder on a disk whose space `measure` reports, before each change too. Without a free
+/// byte only removals succeed.
 pub fn simulate_disk(
     folder: &Path,
     measure: impl Fn() -> DiskSpace + Send + Sync + 'static,
@@ -91,7 +95,8 @@ impl Drop for DirectoryWatchGuard {
     }
 }
 
-/// Runs one call that changes the file or folder at `path`. If the disk is full, runs it again without the reserve file.
+/// Runs one call that changes the file or folder at `path`. If the disk is full, runs it again
+/// without the reserve file.
 pub(super) fn run_observed_change<T>(
     path: &Path,
     mut call: impl FnMut() -> io::Result<T>,
@@ -161,8 +166,8 @@ pub(super) fn create_reserve_file(data_folder: &Path, bytes: u64) -> io::Result<
     DataFile::open_or_create(&path)?.run_observed_change(allocate)
 }
 
-/// Removes the reserve file of the data folder that contains `path`. Its space is free afterwards, also if another
-/// thread has removed it.
+/// Removes the reserve file of the data folder that contains `path`. Its space is free afterwards,
+/// also if another thread has removed it.
 pub(super) fn release_reserve_file(path: &Path) {
     // A removal frees the name before the space, so other threads wait for its end.
     static REMOVAL: Mutex<()> = Mutex::new(());
@@ -256,7 +261,8 @@ pub fn remove_file(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Removes a file or a folder with its content, if it exists. Does not follow links. A kill can leave any part of a folder.
+/// Removes a file or a folder with its content, if it exists. Does not follow links. A kill can
+/// leave any part of a folder.
 pub fn remove_all(path: &Path) -> io::Result<()> {
     let is_folder = path.symlink_metadata().is_ok_and(|found| found.is_dir());
     if is_folder { run_removal(path, || fs::remove_dir_all(path)) } else { remove_file(path) }
@@ -269,7 +275,8 @@ pub fn create_folder(path: &Path) -> io::Result<()> {
 
 /// Whether a folder with an entry of this name can count as empty.
 pub fn is_system_entry(name: &str) -> bool {
-    // `._NAME` has the attributes of a file on macOS, and `.Trash-1000` the deleted files of a user.
+    // `._NAME` has the attributes of a file on macOS, and `.Trash-1000` the deleted files of a
+    // user.
     SYSTEM_ENTRIES.contains(&name) || name.starts_with("._") || name.starts_with(".Trash")
 }
 
@@ -291,13 +298,14 @@ pub fn sync_folder(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Removes the permissions of group and others from a folder and its content: earlier versions and copies leave them.
-/// Does not follow links in the folder.
+/// Removes the permissions of group and others from a folder and its content: earlier versions and
+/// copies leave them. Does not follow links in the folder.
 pub fn restrict_to_owner(path: &Path) {
     let Ok(found) = fs::metadata(path) else { return };
     let mode = found.permissions().mode();
     if mode & GROUP_AND_OTHERS != 0 {
-        // Some file systems have no permissions, and the files of a shared volume may have another owner.
+        // Some file systems have no permissions, and the files of a shared volume may have another
+        // owner.
         let _ = run_observed_change(path, || {
             fs::set_permissions(path, Permissions::from_mode(mode & !GROUP_AND_OTHERS))
         });

@@ -1,8 +1,9 @@
-//! The changes that a flush makes in the database: all writes since the last one, combined. A batch that was appended
-//! and truncated in between is never written, and only the last version of a named value is.
+//! The changes that a flush makes in the database: all writes since the last one, combined. A batch
+//! that was appended and truncated in between is never written, and only the last version of a
+//! named value is.
 //!
-//! Invariants: the result equals that of applying the writes one by one (`tests.rs` compares both). The bounds follow
-//! the same rules as in the tail ([`LogOffsetBounds`]).
+//! Invariants: the result equals that of applying the writes one by one (`tests.rs` compares both).
+//! The bounds follow the same rules as in the tail ([`LogOffsetBounds`]).
 //!
 //! Not here: the database (`redb/mod.rs`) and the thread (`flush_thread.rs`).
 
@@ -179,7 +180,8 @@ impl StorageFlushChanges {
             let appended: u64 = change.appends.iter().map(batch_size).sum();
             let rewritten: u64 =
                 change.rewrites.iter().flat_map(|rewrite| &rewrite.batches).map(batch_size).sum();
-            // A page has up to twice the size of its value, unless that is a full one of the stream.
+            // A page has up to twice the size of its value, unless that is a full one of the
+            // stream.
             appended + appended.min(VALUE_SIZE as u64) + rewritten * 2 + LOG_PAGE_BYTES
         };
         let values: u64 = self.meta.values().flatten().map(|value| value.len() as u64).sum();
@@ -221,7 +223,8 @@ impl UnflushedLogChanges {
         }
     }
 
-    /// Replaces batches here if they were appended since the last flush, and others in the database.
+    /// Replaces batches here if they were appended since the last flush, and others in the
+    /// database.
     fn replace_batches(&mut self, range: Range<i64>, mut batches: Vec<Batch>) {
         let boundary = self.appends.first().map_or(i64::MAX, |first| first.header.base_offset);
         let index_of = |list: &[Batch], offset| {

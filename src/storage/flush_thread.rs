@@ -1,6 +1,8 @@
-//! The thread of a broker's store that writes to the database, while the journal's thread accepts further writes.
+//! The thread of a broker's store that writes to the database, while the journal's thread accepts
+//! further writes.
 //!
-//! Invariants: a flush begins only if the disk has space for it. Until then its writes stay in the journal.
+//! Invariants: a flush begins only if the disk has space for it. Until then its writes stay in the
+//! journal.
 //!
 //! Not here: when a task is due (`backlog.rs`, `storage_thread.rs`).
 
@@ -126,7 +128,8 @@ impl FlushThread {
     fn commit_if_it_fits(&mut self, changes: &StorageFlushChanges) -> Result<bool, DatabaseError> {
         let space = &self.shared.disk_space;
         let needed_bytes = changes.needed_disk_bytes();
-        // On a nearly full disk one store flushes at a time, so that what it has measured is still free.
+        // On a nearly full disk one store flushes at a time, so that what it has measured is still
+        // free.
         let large_write = space.is_scarce_after(needed_bytes).then(try_lock_large_write);
         if let Some(lock) = &large_write {
             space.measure();
@@ -139,7 +142,8 @@ impl FlushThread {
         Ok(true)
     }
 
-    /// Returns the space of deleted batches without a flush, which may be waiting for just that space.
+    /// Returns the space of deleted batches without a flush, which may be waiting for just that
+    /// space.
     fn free_deleted_batches(&mut self, starts: &SyncedLogStarts) -> Result<(), DatabaseError> {
         let last_op = self.shared.flushed_op.load(Ordering::Acquire);
         let mut deletions = StorageFlushChanges { last_op, ..StorageFlushChanges::default() };

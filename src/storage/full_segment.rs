@@ -1,6 +1,7 @@
 //! Full segments of the journal on their way to the database, and how a flush reads them back.
 //!
-//! Invariant: only batches that [`SyncedLogStarts::drop_deleted_batches`] removes from the flush are read without their bodies.
+//! Invariant: only batches that [`SyncedLogStarts::drop_deleted_batches`] removes from the flush
+//! are read without their bodies.
 //!
 //! Not here: when they are flushed (`backlog.rs`).
 

@@ -1,6 +1,7 @@
 //! Reads the store of a broker that is down.
 //!
-//! Opening a store recovers it, which changes its files and removes the mark of a clean shutdown. So this opens a copy.
+//! Opening a store recovers it, which changes its files and removes the mark of a clean shutdown.
+//! So this opens a copy.
 
 use crate::{BrokerStore, StoreError, StoreOptions, files, noop_listener};
 use kafkarium_engine::io::LogReader;

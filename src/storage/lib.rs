@@ -1,13 +1,18 @@
-//! A broker's store: logs of record batches and small named values, with the guarantees of the durability mode.
+//! A broker's store: logs of record batches and small named values, with the guarantees of the
+//! durability mode.
 //!
-//! The path of a write: memory (`tail.rs`, readable at once) → journal (`journal/mod.rs`, survives the end of the process and, after a sync, a power
-//! failure) → flush to the database (`flush.rs`, `redb/mod.rs`), each second or, on a busy broker, later. A broker's thread has a [`BrokerStore`];
-//! its background threads are in `storage_thread.rs` and `flush_thread.rs`, and `memory.rs` is the store without files.
+//! The path of a write: memory (`tail.rs`, readable at once) → journal (`journal/mod.rs`, survives
+//! the end of the process and, after a sync, a power failure) → flush to the database (`flush.rs`,
+//! `redb/mod.rs`), each second or, on a busy broker, later. A broker's thread has a
+//! [`BrokerStore`]; its background threads are in `storage_thread.rs` and `flush_thread.rs`, and
+//! `memory.rs` is the store without files.
 //!
-//! Invariants: persisted data survives every end of the process, and synced data every power failure. After a restart both are a prefix of what was
-//! written. The broker's thread never waits for a write.
+//! Invariants: persisted data survives every end of the process, and synced data every power
+//! failure. After a restart both are a prefix of what was written. The broker's thread never waits
+//! for a write.
 //!
-//! Not here: what is written and why (the engine), and the active faults (`live/fault_injection.rs`).
+//! Not here: what is written and why (the engine), and the active faults
+//! (`live/fault_injection.rs`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
@@ -98,7 +103,8 @@ pub struct StoreOptions {
     pub brokers_on_disk: u8,
     /// The folder of the whole cluster, which has the reserve file.
     pub data_folder: Option<PathBuf>,
-    /// Bytes that all brokers on the machine have read from their files. They count as load for each, because a flush of any takes time from that reader.
+    /// Bytes that all brokers on the machine have read from their files. They count as load for
+    /// each, because a flush of any takes time from that reader.
     pub cold_read_bytes: Arc<AtomicU64>,
     /// When a write counts as persisted.
     pub durability: Durability,
@@ -106,21 +112,27 @@ pub struct StoreOptions {
     pub max_unflushed_bytes: u64,
     /// Bytes of batches kept in memory for readers.
     pub hot_bytes: u64,
-    /// redb's own cache, in bytes. If it has room for twice the changes of a flush, redb writes them once, and else reads them back and writes them again.
+    /// redb's own cache, in bytes. If it has room for twice the changes of a flush, redb writes
+    /// them once, and else reads them back and writes them again.
     pub cache_bytes: usize,
     /// Bytes of batches in a segment of the journal, and so in a flush.
     pub flush_bytes: u64,
-    /// Bytes of batches that make a flush due, except under peak load: what a start after `kill -9` may have to read.
+    /// Bytes of batches that make a flush due, except under peak load: what a start after `kill -9`
+    /// may have to read.
     pub backlog_bytes: u64,
-    /// Bytes of batches that may wait for a sync before clients wait. With more, the operating system would start to write
-    /// them all at once, and a vote would wait behind them until the quorum elects another leader.
+    /// Bytes of batches that may wait for a sync before clients wait. With more, the operating
+    /// system would start to write them all at once, and a vote would wait behind them until the
+    /// quorum elects another leader.
     pub unsynced_bytes: u64,
-    /// Bytes of waiting batches beyond which segments leave the page cache after their sync. Filling memory that was just
-    /// freed takes a quarter of the time on a virtual machine, and other programs keep their cached files.
+    /// Bytes of waiting batches beyond which segments leave the page cache after their sync.
+    /// Filling memory that was just freed takes a quarter of the time on a virtual machine, and
+    /// other programs keep their cached files.
     pub cached_bytes: u64,
-    /// Bytes of flushed segments whose files are kept for reuse during a load, and for `busy_interval` after it.
+    /// Bytes of flushed segments whose files are kept for reuse during a load, and for
+    /// `busy_interval` after it.
     pub spare_bytes: u64,
-    /// Bytes that a broker writes and reads in a quarter of a second when its clients leave no time for flushes.
+    /// Bytes that a broker writes and reads in a quarter of a second when its clients leave no time
+    /// for flushes.
     pub peak_load_bytes: u64,
     /// Age of a write that makes a flush due.
     pub flush_interval: Duration,
@@ -162,7 +174,8 @@ pub enum StorageThreadEvent {
     },
     /// The store accepts writes again.
     HasCapacity,
-    /// The disk has become too full for new records, or has space again: see [`StoreFaultControl::disk_shortage`].
+    /// The disk has become too full for new records, or has space again: see
+    /// [`StoreFaultControl::disk_shortage`].
     DiskSpaceChanged,
     /// The disk has failed: nothing more will be persisted until the store is opened again.
     Failed {
@@ -267,8 +280,8 @@ impl BrokerStore {
         BrokerStore { inner: StoreBackend::Memory(Box::new(memory)), control }
     }
 
-    /// Makes everything written since the last call safe. True if it is already; otherwise [`StorageThreadEvent::Persisted`]
-    /// with `seq` follows.
+    /// Makes everything written since the last call safe. True if it is already; otherwise
+    /// [`StorageThreadEvent::Persisted`] with `seq` follows.
     pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
         match &mut self.inner {
             StoreBackend::Disk(disk) => disk.persist(seq, sync),
@@ -330,8 +343,9 @@ impl BrokerStore {
         }
     }
 
-    /// Whether clients may write; if not, [`StorageThreadEvent::HasCapacity`] follows. They wait earlier than followers
-    /// ([`LogReader::has_write_capacity`]), so that a slow disk delays producers before followers leave the ISR.
+    /// Whether clients may write; if not, [`StorageThreadEvent::HasCapacity`] follows. They wait
+    /// earlier than followers ([`LogReader::has_write_capacity`]), so that a slow disk delays
+    /// producers before followers leave the ISR.
     pub fn has_client_write_capacity(&self) -> bool {
         match &self.inner {
             StoreBackend::Disk(disk) => disk.has_client_write_capacity(),
@@ -459,23 +473,27 @@ impl StoreFaultControl {
         StoreFaultControl { memory_bytes: Arc::default(), disks }
     }
 
-    /// Every write to the disk takes so much longer from now on; zero ends it. Without files nothing happens.
+    /// Every write to the disk takes so much longer from now on; zero ends it. Without files
+    /// nothing happens.
     pub fn set_disk_delay(&self, delay: Duration) {
         self.disks.iter().for_each(|disk| disk.shared.set_disk_delay(delay));
     }
 
-    /// Makes the disk refuse writes from now on, or accept them again (after a restart of the broker).
+    /// Makes the disk refuse writes from now on, or accept them again (after a restart of the
+    /// broker).
     pub fn set_disk_full(&self, is_full: bool) {
         self.disks.iter().for_each(|disk| disk.shared.set_disk_full(is_full));
     }
 
-    /// Makes every read and write fail from now on, or heals the disk (after a restart of the broker).
+    /// Makes every read and write fail from now on, or heals the disk (after a restart of the
+    /// broker).
     pub fn set_disk_failing(&self, is_failing: bool) {
         self.disks.iter().for_each(|disk| disk.shared.set_disk_failing(is_failing));
     }
 
-    /// Damages a batch that is in the database: the one that holds an offset, or the log's last one. Found by its next
-    /// reader. Returns the offset it begins at; `None` if it is not there (it may not have been flushed yet).
+    /// Damages a batch that is in the database: the one that holds an offset, or the log's last
+    /// one. Found by its next reader. Returns the offset it begins at; `None` if it is not there
+    /// (it may not have been flushed yet).
     ///
     /// # Errors
     /// The disk's error.
@@ -488,7 +506,8 @@ impl StoreFaultControl {
         disk.tables.corrupt_batch(log, offset).map_err(std::io::Error::other)
     }
 
-    /// Damages the newest record in the journal of a log's directory: found at the next start, if it is not flushed before.
+    /// Damages the newest record in the journal of a log's directory: found at the next start, if
+    /// it is not flushed before.
     pub fn corrupt_journal_tail(&self, log: LogId) {
         if let Some(disk) = self.disks.get(log.dir().index()) {
             drop(disk.jobs.send(storage_thread::JournalJob::CorruptTail));
@@ -513,7 +532,8 @@ impl StoreFaultControl {
         self.disks.iter().find_map(|disk| disk.shared.disk_space.shortage())
     }
 
-    /// The free bytes of each log directory's disk that records can use. They are 0 only while it is too full.
+    /// The free bytes of each log directory's disk that records can use. They are 0 only while it
+    /// is too full.
     pub fn usable_bytes(&self) -> impl Iterator<Item = u64> {
         self.disks.iter().map(|disk| disk.shared.disk_space.usable_bytes())
     }
@@ -541,7 +561,8 @@ pub fn panic_message(panic: &(dyn Any + Send)) -> String {
     text.unwrap_or_else(|| "a panic without a message".to_owned())
 }
 
-/// Takes a lock even after a panic: every change under it is complete at once, so its data is valid.
+/// Takes a lock even after a panic: every change under it is complete at once, so its data is
+/// valid.
 fn lock_unpoisoned<T: ?Sized>(lock: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

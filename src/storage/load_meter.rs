@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 pub(crate) const LOAD_WINDOW: Duration = Duration::from_millis(250);
 /// A broker is busy while it writes and reads more than this in [`LOAD_WINDOW`].
 const BUSY_BYTES: u64 = 4 * 1024 * 1024;
-/// A broker that is not busy pauses so many times as long as a flush took, to leave the machine to other programs.
+/// A broker that is not busy pauses so many times as long as a flush took, to leave the machine to
+/// other programs.
 const IDLE_PAUSE_FACTOR: u32 = 2;
 
 /// How busy clients keep a broker.
@@ -23,8 +24,8 @@ pub(crate) enum ClientLoadLevel {
 }
 
 impl ClientLoadLevel {
-    /// The pause after a flush that took so long: flushes get the part of the time that clients leave. `None`: they
-    /// leave nothing.
+    /// The pause after a flush that took so long: flushes get the part of the time that clients
+    /// leave. `None`: they leave nothing.
     pub(crate) fn pause_after_flush(self, flush: Duration) -> Option<Duration> {
         match self {
             ClientLoadLevel::Idle => Some(flush * IDLE_PAUSE_FACTOR),

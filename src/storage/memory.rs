@@ -1,12 +1,14 @@
-//! The store without files, for `--durability memory` and for the simulator: everything stays in the tail.
+//! The store without files, for `--durability memory` and for the simulator: everything stays in
+//! the tail.
 //!
-//! The host owns it, so it survives a broker's `kill`. For `powerloss` it can return to its last sync: it keeps the
-//! inverse of every write since then, which is cheaper than a copy.
+//! The host owns it, so it survives a broker's `kill`. For `powerloss` it can return to its last
+//! sync: it keeps the inverse of every write since then, which is cheaper than a copy.
 //!
-//! Invariants: [`MemoryStore::simulate_power_loss`] restores exactly the state of the last [`MemoryStore::mark_synced`]. A store
-//! that is never synced keeps one inverse for each write.
+//! Invariants: [`MemoryStore::simulate_power_loss`] restores exactly the state of the last
+//! [`MemoryStore::mark_synced`]. A store that is never synced keeps one inverse for each write.
 //!
-//! Not here: the calls of `mark_synced`, and the deletion of old records at the memory limit, which retention does.
+//! Not here: the calls of `mark_synced`, and the deletion of old records at the memory limit, which
+//! retention does.
 
 use crate::WriteSeq;
 use crate::tail::{
@@ -44,8 +46,8 @@ enum StorageUndoOp {
 }
 
 impl MemoryStore {
-    /// An empty store. Beyond `limit_bytes` of batches it has no capacity, and [`LogReader::bytes_over_limit`] returns how much
-    /// to delete.
+    /// An empty store. Beyond `limit_bytes` of batches it has no capacity, and
+    /// [`LogReader::bytes_over_limit`] returns how much to delete.
     pub fn new(limit_bytes: Option<u64>) -> MemoryStore {
         MemoryStore { limit_bytes, ..MemoryStore::default() }
     }

@@ -1,7 +1,8 @@
-//! Compacted batches that are not in the database yet. They hide the database's own batches in their range.
+//! Compacted batches that are not in the database yet. They hide the database's own batches in
+//! their range.
 //!
-//! Invariants: ranges do not overlap; a later one replaces what it covers. A range is removed only after its flush, so
-//! no read returns the log before its compaction.
+//! Invariants: ranges do not overlap; a later one replaces what it covers. A range is removed only
+//! after its flush, so no read returns the log before its compaction.
 //!
 //! Not here: batches in memory (`tail.rs` replaces them in place).
 

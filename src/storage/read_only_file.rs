@@ -1,6 +1,8 @@
-//! A backend for redb that leaves the file unchanged: redb writes whenever it opens, repairs or closes a database, and these writes stay in memory.
+//! A backend for redb that leaves the file unchanged: redb writes whenever it opens, repairs or
+//! closes a database, and these writes stay in memory.
 //!
-//! redb's own `ReadOnlyDatabase` takes no backend, so it cannot verify our checksums, and it refuses a database that was not closed.
+//! redb's own `ReadOnlyDatabase` takes no backend, so it cannot verify our checksums, and it
+//! refuses a database that was not closed.
 
 use crate::checksummed_file::{BLOCK_BYTES, BlockChecksums};
 use crate::files::DataFile;

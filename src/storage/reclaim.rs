@@ -1,10 +1,11 @@
 //! Returns the space of deleted records from a database to the file system, while its broker runs.
 //!
-//! redb reuses free pages, but its file shrinks only by a compaction, during which nothing can be read. So the database is
-//! copied to a new file instead, and compacted in place only if the disk has no room for the copy.
+//! redb reuses free pages, but its file shrinks only by a compaction, during which nothing can be
+//! read. So the database is copied to a new file instead, and compacted in place only if the disk
+//! has no room for the copy.
 //!
-//! Invariants: a copy costs at most [`DELETED_LOG_DIVISOR`] times the space that it frees, unless the disk is nearly full. A
-//! stop does not wait for a copy.
+//! Invariants: a copy costs at most [`DELETED_LOG_DIVISOR`] times the space that it frees, unless
+//! the disk is nearly full. A stop does not wait for a copy.
 //!
 //! Not here: the journal's spare files (`backlog.rs`), and the copy itself (`redb/vacuum.rs`).
 
@@ -27,7 +28,8 @@ pub(crate) fn is_worthwhile(database: &LogDatabase, shared: &DiskStoreShared) ->
         && (usage.unused_bytes >= usage.file_bytes / divisor || shared.disk_space.is_full())
 }
 
-/// Returns the unused space, unless another store of this process does so now. No flush may run meanwhile.
+/// Returns the unused space, unless another store of this process does so now. No flush may run
+/// meanwhile.
 ///
 /// # Errors
 /// The disk's error; the database refuses further writes then.
@@ -49,7 +51,8 @@ pub(crate) fn reclaim_space(
     };
     space.measure();
     match reclaimed {
-        // A reader of the damaged page reports it, and the flush that has to change it repairs the file.
+        // A reader of the damaged page reports it, and the flush that has to change it repairs the
+        // file.
         Err(DatabaseError::Damaged(_)) => {
             database.forget_unused_space();
             Ok(())

@@ -1,9 +1,9 @@
-//! The start offsets of logs, and deleted logs, so that deleted records in the journal are neither read back nor
-//! written to the database.
+//! The start offsets of logs, and deleted logs, so that deleted records in the journal are neither
+//! read back nor written to the database.
 //!
-//! Invariants: a new start counts only after its write is on the disk, so after a crash or a power loss no record is
-//! missing without a reason. It counts until the log is truncated below it or starts again. The start of a deleted log
-//! is beyond every offset.
+//! Invariants: a new start counts only after its write is on the disk, so after a crash or a power
+//! loss no record is missing without a reason. It counts until the log is truncated below it or
+//! starts again. The start of a deleted log is beyond every offset.
 
 use crate::flush::{StorageFlushChanges, StoredLogMetadata};
 use crate::tail::InMemoryLogTail;
@@ -14,7 +14,8 @@ use kafkarium_protocol::ids::LogId;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Mutex;
 
-/// Log start offsets that the database does not have yet. The broker's thread records them for the store's threads.
+/// Log start offsets that the database does not have yet. The broker's thread records them for the
+/// store's threads.
 #[derive(Debug, Default)]
 pub(crate) struct UnflushedLogStartOffsets(Mutex<LogStartFsyncState>);
 
@@ -79,7 +80,8 @@ impl UnflushedLogStartOffsets {
         !state.unsynced.is_empty() || !state.synced_starts.0.is_empty()
     }
 
-    /// The starts for a flush that ends with a write. Those up to that write are forgotten: the database gets them.
+    /// The starts for a flush that ends with a write. Those up to that write are forgotten: the
+    /// database gets them.
     pub(crate) fn take_for_flush(&self, last_op: WriteSeq) -> SyncedLogStarts {
         let synced_starts = &mut lock_unpoisoned(&self.0).synced_starts;
         let taken = synced_starts.clone();
@@ -87,7 +89,8 @@ impl UnflushedLogStartOffsets {
         taken
     }
 
-    /// Bytes of a segment's batches that are deleted, as an estimate: a log counts if all its batches there are.
+    /// Bytes of a segment's batches that are deleted, as an estimate: a log counts if all its
+    /// batches there are.
     pub(crate) fn deleted_bytes(&self, appended: &mut JournalBytesByLog) -> u64 {
         let state = lock_unpoisoned(&self.0);
         if appended.version != state.version {
@@ -112,8 +115,8 @@ impl SyncedLogStarts {
         header.last_offset() >= self.start_offset(log)
     }
 
-    /// Removes the batches before the starts from a flush, and makes it delete those of a database with `rows`. So their space is
-    /// free before the flushes in between need it.
+    /// Removes the batches before the starts from a flush, and makes it delete those of a database
+    /// with `rows`. So their space is free before the flushes in between need it.
     pub(crate) fn drop_deleted_batches(
         &self,
         changes: &mut StorageFlushChanges,
@@ -136,13 +139,15 @@ impl SyncedLogStarts {
 pub(crate) struct JournalBytesByLog {
     /// Each log with the highest end offset of its batches, and their bytes.
     logs: Vec<(LogId, i64, u64)>,
-    /// The last result of [`UnflushedLogStartOffsets::deleted_bytes`], and the version of the starts then.
+    /// The last result of [`UnflushedLogStartOffsets::deleted_bytes`], and the version of the
+    /// starts then.
     deleted_bytes: u64,
     version: u64,
 }
 
 impl JournalBytesByLog {
-    /// Sums up a segment's writes. Nothing counts as deleted beside compacted batches: such a segment is read whole.
+    /// Sums up a segment's writes. Nothing counts as deleted beside compacted batches: such a
+    /// segment is read whole.
     pub(crate) fn from_ops(ops: &[StorageOp]) -> JournalBytesByLog {
         let mut logs: HashMap<LogId, (i64, u64)> = HashMap::new();
         for op in ops {

@@ -1,8 +1,10 @@
-//! The thread of a broker's store that writes and syncs the journal in groups, and gives the flush's thread its tasks. The
-//! broker's own thread makes small writes to an idle journal, which saves two thread switches for a single record.
+//! The thread of a broker's store that writes and syncs the journal in groups, and gives the
+//! flush's thread its tasks. The broker's own thread makes small writes to an idle journal, which
+//! saves two thread switches for a single record.
 //!
-//! Invariants: writes reach the journal in the order of their numbers. A segment is removed only when everything in it
-//! is in the database. After an error no write is journaled, flushed or acknowledged.
+//! Invariants: writes reach the journal in the order of their numbers. A segment is removed only
+//! when everything in it is in the database. After an error no write is journaled, flushed or
+//! acknowledged.
 //!
 //! Not here: when a flush is due (`backlog.rs`), recovery (`recovery/mod.rs`), reads (`disk.rs`).
 
@@ -24,7 +26,8 @@ use std::time::{Duration, Instant};
 
 /// Groups are gathered into one write up to this size.
 const GROUP_BYTES: u64 = 1024 * 1024;
-/// A stop flushes waiting writes only up to this part of a usual flush, so that it takes well below a second.
+/// A stop flushes waiting writes only up to this part of a usual flush, so that it takes well below
+/// a second.
 const STOP_FLUSH_DIVISOR: u64 = 2;
 
 /// How often the free space of the disk is measured without writes.
@@ -296,8 +299,8 @@ impl JournalThread {
         }
     }
 
-    /// Flushes everything and removes the journal's files. If that takes too long for a stop, syncs the journal, which
-    /// the next start replays.
+    /// Flushes everything and removes the journal's files. If that takes too long for a stop, syncs
+    /// the journal, which the next start replays.
     fn shut_down(&mut self) {
         loop {
             while self.progress.busy_since.is_some() {

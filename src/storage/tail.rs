@@ -1,13 +1,14 @@
-//! The part of a broker's store in memory: each log's name, start and end, all small named values, and the newest
-//! batches of each log as shared bytes.
+//! The part of a broker's store in memory: each log's name, start and end, all small named values,
+//! and the newest batches of each log as shared bytes.
 //!
-//! A log has three parts: flushed batches are in the database, batches that left the memory before their flush are in
-//! the journal, and the rest is here.
+//! A log has three parts: flushed batches are in the database, batches that left the memory before
+//! their flush are in the journal, and the rest is here.
 //!
-//! Invariants: a write can be read at once. The batches in memory are consecutive and reach the end of the log.
-//! Everything before [`InMemoryLogTail::cold_end`] is in the database (or nowhere, in memory mode), except compacted ranges
-//! that are not flushed yet, which hide it (`overlay.rs`). A batch leaves the memory only after it is in the journal,
-//! so a reader always finds its newest version.
+//! Invariants: a write can be read at once. The batches in memory are consecutive and reach the end
+//! of the log. Everything before [`InMemoryLogTail::cold_end`] is in the database (or nowhere, in
+//! memory mode), except compacted ranges that are not flushed yet, which hide it (`overlay.rs`). A
+//! batch leaves the memory only after it is in the journal, so a reader always finds its newest
+//! version.
 //!
 //! Not here: files, threads, and whether a write is safe.
 
@@ -21,13 +22,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, ControlFlow, Range};
 use std::sync::Arc;
 
-/// How many batches can be only in the journal, at 40 bytes of memory each. A load of very small batches is flushed earlier.
+/// How many batches can be only in the journal, at 40 bytes of memory each. A load of very small
+/// batches is flushed earlier.
 const EVICTED_MAX: usize = 300_000;
-/// A batch leaves memory after so many later ones. If those are deleted soon, the limit of bytes is never reached.
+/// A batch leaves memory after so many later ones. If those are deleted soon, the limit of bytes is
+/// never reached.
 const EVICTION_ORDER_MAX: usize = 250_000;
 
-/// The start and end offset of a log, and the rules by which operations move them. Memory and database use the same
-/// rules.
+/// The start and end offset of a log, and the rules by which operations move them. Memory and
+/// database use the same rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LogOffsetBounds {
     /// The first offset.
@@ -125,7 +128,8 @@ pub(crate) struct InMemoryLogTail {
     pub topic: Arc<str>,
     /// Its first and last offsets.
     pub bounds: LogOffsetBounds,
-    /// The database holds the batches that end at or below this offset; whatever it has beyond is out of date.
+    /// The database holds the batches that end at or below this offset; whatever it has beyond is
+    /// out of date.
     pub cold_end: i64,
     /// The batches that only the journal holds, in order.
     evicted: VecDeque<JournalOnlyBatch>,
@@ -252,13 +256,14 @@ impl InMemoryLogTail {
     }
 }
 
-/// The part of a broker's store that is in memory: all logs with their newest batches, and all named values.
+/// The part of a broker's store that is in memory: all logs with their newest batches, and all
+/// named values.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LogStoreCache {
     logs: BTreeMap<LogId, InMemoryLogTail>,
     meta: BTreeMap<String, Bytes>,
-    /// Hot batches in the order of their writes, for eviction; entries of batches that were removed otherwise are
-    /// skipped. `None`: never evicts.
+    /// Hot batches in the order of their writes, for eviction; entries of batches that were removed
+    /// otherwise are skipped. `None`: never evicts.
     eviction_order: Option<VecDeque<(WriteSeq, LogId)>>,
     /// Logs that have something in their overlay, or in the journal alone.
     unflushed: BTreeSet<LogId>,
@@ -307,7 +312,8 @@ impl LogStoreCache {
         self.iter().map(|(id, log)| summarize_log(id, log, log.bounds.end)).collect()
     }
 
-    /// What would be known of every log if nothing after write number `op` had happened (truncations stay).
+    /// What would be known of every log if nothing after write number `op` had happened
+    /// (truncations stay).
     pub(crate) fn log_summaries_at_op(&self, op: WriteSeq) -> Vec<StoreLogSummary> {
         self.iter().map(|(id, log)| summarize_log(id, log, log.end_offset_at_op(op))).collect()
     }
@@ -327,7 +333,8 @@ impl LogStoreCache {
             .collect()
     }
 
-    /// Applies a write. Operations on logs that do not exist are without effect: their log was deleted before.
+    /// Applies a write. Operations on logs that do not exist are without effect: their log was
+    /// deleted before.
     ///
     /// # Panics
     /// If a log is made twice, or a batch begins below its log's end.
@@ -432,7 +439,8 @@ impl LogStoreCache {
     ) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.size_bytes();
-        // Replacements of hot batches get the number of the last one, so that the numbers keep rising.
+        // Replacements of hot batches get the number of the last one, so that the numbers keep
+        // rising.
         let op = found.cached_batches_in(range).last().map(|hot| hot.op);
         let is_cold = |batch: &&Batch| op.is_none() || batch.header.base_offset < found.hot_start;
         let cold = batches.iter().take_while(is_cold).cloned().collect::<Vec<_>>();
@@ -488,8 +496,9 @@ impl LogStoreCache {
         });
     }
 
-    /// Removes batches from memory that are in the journal (write number at most `journaled`), the oldest first, until
-    /// at most `keep_bytes` are left. Writes up to `flushed` are in the database.
+    /// Removes batches from memory that are in the journal (write number at most `journaled`), the
+    /// oldest first, until at most `keep_bytes` are left. Writes up to `flushed` are in the
+    /// database.
     pub(crate) fn evict(&mut self, keep_bytes: u64, flushed: WriteSeq, journaled: WriteSeq) {
         self.drop_flushed(flushed);
         let Some(order) = &mut self.eviction_order else { return };
@@ -498,7 +507,8 @@ impl LogStoreCache {
         {
             if let Some(found) = self.logs.get_mut(&log) {
                 while let Some(first) = found.hot.front().filter(|hot| hot.op <= op) {
-                    // A compacted batch is nowhere else until its flush, and cannot follow batches that are only in the journal.
+                    // A compacted batch is nowhere else until its flush, and cannot follow batches
+                    // that are only in the journal.
                     let must_stay = first.is_compacted
                         && (first.rewritten > flushed || !found.evicted.is_empty());
                     if must_stay || self.evicted_count >= EVICTED_MAX && first.op > flushed {
@@ -540,8 +550,8 @@ impl LogStoreCache {
     }
 }
 
-/// Adds batches while their total size stays within `max_bytes`, and the first one in any case. Returns whether all
-/// were added.
+/// Adds batches while their total size stays within `max_bytes`, and the first one in any case.
+/// Returns whether all were added.
 pub(crate) fn collect_within_max_bytes<'a>(
     batches: impl Iterator<Item = &'a Batch>,
     max_bytes: usize,

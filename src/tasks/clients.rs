@@ -60,7 +60,8 @@ impl WorkloadTasks {
             .collect()
     }
 
-    /// Pauses or resumes a background consumer, if it runs. Without `rate`, it reads as fast as at its start.
+    /// Pauses or resumes a background consumer, if it runs. Without `rate`, it reads as fast as at
+    /// its start.
     pub fn set_consumer_faults(&self, name: &str, is_paused: bool, rate: Option<RecordRate>) {
         let readers = lock_ignoring_poison(&self.shared.consumers);
         if let Some(reader) = readers.get(name).filter(|reader| reader.is_running()) {

@@ -1,8 +1,8 @@
-//! The console's requests to brokers on sockets: commands, reading and writing records, and queries that repeat while
-//! their result is shown. Hosted and attached clusters share this code.
+//! The console's requests to brokers on sockets: commands, reading and writing records, and queries
+//! that repeat while their result is shown. Hosted and attached clusters share this code.
 //!
-//! Invariants: no call waits for a broker: slow requests have a thread of their own, or use the workload's runtime.
-//! Reading ends when this value is dropped.
+//! Invariants: no call waits for a broker: slow requests have a thread of their own, or use the
+//! workload's runtime. Reading ends when this value is dropped.
 //!
 //! Not here: commands (each host's `execute`), and the view (`observation`).
 
@@ -19,7 +19,8 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::Builder;
 use std::time::Duration;
 
-/// Commands that only a simulated cluster can execute. A console of brokers on sockets does not offer them.
+/// Commands that only a simulated cluster can execute. A console of brokers on sockets does not
+/// offer them.
 pub const SIM_ONLY_COMMANDS: [&str; 8] = [
     "step",
     "rewind",
@@ -34,7 +35,8 @@ pub const SIM_ONLY_COMMANDS: [&str; 8] = [
 /// Returns the events of the cluster with this id, an object each; or why not.
 pub type EventRowsFn = Arc<dyn Fn(Option<&str>) -> Result<Vec<Value>, String> + Send + Sync>;
 
-/// Starts a query that repeats at an interval. The crate `sql` has the implementation, so that hosts build without it.
+/// Starts a query that repeats at an interval. The crate `sql` has the implementation, so that
+/// hosts build without it.
 pub type StartSqlQuery =
     fn(&WorkloadTasks, &str, Duration, EventRowsFn) -> Box<dyn RunningSqlQuery>;
 
@@ -55,7 +57,8 @@ impl<T> Default for ReplyChannel<T> {
     }
 }
 
-/// The commands, record readers and SQL query that a console has running against brokers on sockets.
+/// The commands, record readers and SQL query that a console has running against brokers on
+/// sockets.
 #[derive(Debug, Default)]
 pub struct ConsoleClientTasks {
     last_id: u64,
@@ -173,7 +176,8 @@ impl ConsoleClientTasks {
         std::mem::take(&mut self.tails).into_iter().for_each(|tail| workload.close_tail(tail));
     }
 
-    /// Runs a line that the user has not typed. [`ConsoleClientTasks::take_background_reply`] returns its reply.
+    /// Runs a line that the user has not typed. [`ConsoleClientTasks::take_background_reply`]
+    /// returns its reply.
     pub fn run_in_background(
         &self,
         line: &str,

@@ -1,9 +1,10 @@
 //! The task for a group member until it leaves: for `consume --name`, and for the demo workload.
 //!
-//! Invariants: a paused member does nothing, like a suspended process. A member that is stopped leaves its group, also
-//! when its handle is dropped.
+//! Invariants: a paused member does nothing, like a suspended process. A member that is stopped
+//! leaves its group, also when its handle is dropped.
 //!
-//! Not here: the processing of records (`consumers`), and the consumers for the ledger (`ledger_consumer`).
+//! Not here: the processing of records (`consumers`), and the consumers for the ledger
+//! (`ledger_consumer`).
 
 use super::{WorkloadShared, lock_ignoring_poison};
 use kafkarium_base::time::Instant;

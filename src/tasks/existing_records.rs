@@ -1,7 +1,7 @@
 //! Reads the existing records of a topic, without waiting for new ones.
 //!
-//! Invariants: only records of committed transactions are returned. A partition without a leader is skipped after
-//! [`IDLE_TIMEOUT`].
+//! Invariants: only records of committed transactions are returned. A partition without a leader is
+//! skipped after [`IDLE_TIMEOUT`].
 //!
 //! Not here: following a topic (`tail`), and the command `consume` (`one_shot`).
 

@@ -1,7 +1,7 @@
 //! The task for the consumer of a load.
 //!
-//! It is in no group, because group members can be paused, slowed down and killed, and the ledger has to find every
-//! record.
+//! It is in no group, because group members can be paused, slowed down and killed, and the ledger
+//! has to find every record.
 
 use super::{WorkloadShared, lock_ignoring_poison};
 use kafkarium_client::consumer::StartOffset;

@@ -1,4 +1,5 @@
-//! [`WorkloadTasks`]: the handle of the clients that run on sockets. Each is a state machine, driven by a task of a small runtime that the host provides.
+//! [`WorkloadTasks`]: the handle of the clients that run on sockets. Each is a state machine,
+//! driven by a task of a small runtime that the host provides.
 //!
 //! Invariant: each task ends when it is stopped or the handle is dropped.
 #![forbid(unsafe_code)]
@@ -103,8 +104,8 @@ pub struct WorkloadTasks {
 }
 
 impl WorkloadTasks {
-    /// Clients that run on a runtime and begin with these servers (`HOST:PORT,…`) of a cluster that uses plain text, such as our own.
-    /// Otherwise as [`WorkloadTasks::with_config`].
+    /// Clients that run on a runtime and begin with these servers (`HOST:PORT,…`) of a cluster that
+    /// uses plain text, such as our own. Otherwise as [`WorkloadTasks::with_config`].
     pub fn new(
         runtime: Handle,
         bootstrap_servers: &str,
@@ -127,7 +128,8 @@ impl WorkloadTasks {
         self.shared.schemas()
     }
 
-    /// Clients on a runtime, for a cluster with this access and this `group.min.session.timeout.ms`: brokers refuse members with shorter sessions. Nothing runs
+    /// Clients on a runtime, for a cluster with this access and this
+    /// `group.min.session.timeout.ms`: brokers refuse members with shorter sessions. Nothing runs
     /// yet.
     pub fn with_config(
         runtime: Handle,
@@ -159,7 +161,8 @@ impl WorkloadTasks {
         }
     }
 
-    /// Tasks that start from now on use these servers, unless they [log in](WorkloadTasks::set_connection_config).
+    /// Tasks that start from now on use these servers, unless they [log
+    /// in](WorkloadTasks::set_connection_config).
     pub fn set_bootstrap_servers(&self, servers: &str) {
         let mut config = lock_ignoring_poison(&self.shared.connection_config);
         if config.tls.is_none() {
@@ -187,7 +190,8 @@ impl WorkloadTasks {
         lock_ignoring_poison(&self.shared.schemas).files = files;
     }
 
-    /// Sets the speed of cluster time: thousandths of real time; 0 while it is paused. Loads follow it.
+    /// Sets the speed of cluster time: thousandths of real time; 0 while it is paused. Loads follow
+    /// it.
     pub fn set_clock_speed(&self, permille: u32) {
         *lock_ignoring_poison(&self.shared.speed) = ClockSpeed { permille };
     }
@@ -218,7 +222,8 @@ impl WorkloadTasks {
         true
     }
 
-    /// Ends the load with a name, or all, the demo included. Returns the names of those that ran. Records in flight are still tracked for a moment.
+    /// Ends the load with a name, or all, the demo included. Returns the names of those that ran.
+    /// Records in flight are still tracked for a moment.
     pub(crate) fn stop_load(&self, name: Option<&str>) -> Vec<String> {
         let loads = lock_ignoring_poison(&self.loads);
         let selected = loads
@@ -235,7 +240,8 @@ impl WorkloadTasks {
         names
     }
 
-    /// A topic is deleted, or about to be: loads that write to it alone end, and its records are no longer followed.
+    /// A topic is deleted, or about to be: loads that write to it alone end, and its records are no
+    /// longer followed.
     pub fn on_topic_deleted(&self, topic: &str) {
         lock_ignoring_poison(&self.loads)
             .values()

@@ -1,4 +1,5 @@
-//! A background producer on sockets: the task for a [`LoadProducer`], and the consumer of its records.
+//! A background producer on sockets: the task for a [`LoadProducer`], and the consumer of its
+//! records.
 //!
 //! Not here: which records are written when (`load`), and the ledger (`ledger`).
 
@@ -185,7 +186,8 @@ impl LoadTaskRunner {
         if are_there { StartOffset::Latest } else { StartOffset::Earliest }
     }
 
-    /// Returns the topics without those that another client has created first; `None` if the cluster is not ready.
+    /// Returns the topics without those that another client has created first; `None` if the
+    /// cluster is not ready.
     async fn create_demo_topics(&self, topics: &[String]) -> Option<Vec<String>> {
         let Response::CreateTopics(response) =
             self.send_request(demo::create_topics_request()).await?
@@ -240,7 +242,8 @@ impl LoadTaskRunner {
         (AbortOnDrop(tokio::spawn(reading)), ready)
     }
 
-    /// Starts the group that reads the demo. Commands can pause, slow or kill members, as with `consume --name`.
+    /// Starts the group that reads the demo. Commands can pause, slow or kill members, as with
+    /// `consume --name`.
     fn start_demo_consumers(&self, start: StartOffset) {
         let LoadRecordSource::Demo(scope) = &self.source else { return };
         let mut readers = lock_ignoring_poison(&self.shared.consumers);

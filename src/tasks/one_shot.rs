@@ -20,8 +20,8 @@ pub(super) const CLIENT_ID: &str = "kafkarium";
 /// How long one poll may wait.
 const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Writes records and waits for each one's end. The schema files of `schemas` encode their `parts`. `on_error` gets
-/// the last error of a broker while records wait.
+/// Writes records and waits for each one's end. The schema files of `schemas` encode their `parts`.
+/// `on_error` gets the last error of a broker while records wait.
 ///
 /// # Errors
 /// Why the first one that failed did.
@@ -106,7 +106,8 @@ pub(super) async fn consume_until_done(
     Ok(decode_records(records, schemas.as_ref()).await)
 }
 
-/// A record as the console shows it, with key and value decoded by their schemas. Decoding may send a request to a registry.
+/// A record as the console shows it, with key and value decoded by their schemas. Decoding may send
+/// a request to a registry.
 pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&TopicSchemas>) -> DisplayRecord {
     let mut decoded = read.clone();
     if !schemas.is_some_and(|schemas| schemas.decode_in_place(&mut decoded)) {

@@ -15,8 +15,8 @@ use tokio::task::JoinHandle;
 /// How long one poll may wait.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The task that continues partition moves. It ends when it is dropped; the cluster completes the moves that have
-/// started.
+/// The task that continues partition moves. It ends when it is dropped; the cluster completes the
+/// moves that have started.
 #[derive(Debug)]
 pub(crate) struct ReassignerTask {
     task: JoinHandle<()>,

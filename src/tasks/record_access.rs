@@ -1,7 +1,9 @@
-//! Writes a list of records, and reads or waits for records that match: `produce` and `consume` of the test kits.
+//! Writes a list of records, and reads or waits for records that match: `produce` and `consume` of
+//! the test kits.
 //!
-//! Invariants: a read returns every matching record up to the end of every partition, or an error. Only a wait that
-//! has its count at its timeout returns less. Records of aborted and open transactions are left out.
+//! Invariants: a read returns every matching record up to the end of every partition, or an error.
+//! Only a wait that has its count at its timeout returns less. Records of aborted and open
+//! transactions are left out.
 //!
 //! Not here: the commands `produce` and `consume` (`one_shot`).
 
@@ -41,7 +43,8 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
 const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl WorkloadTasks {
-    /// Writes records with `acks=all`, and returns their positions in the same order. Blocks until all are acknowledged.
+    /// Writes records with `acks=all`, and returns their positions in the same order. Blocks until
+    /// all are acknowledged.
     ///
     /// # Errors
     /// Why the first record failed. Others may be written.
@@ -60,7 +63,8 @@ impl WorkloadTasks {
         self.run_to_end(produce(self.connection_config(CLIENT_ID), topic.to_owned(), records))
     }
 
-    /// Reads the records that a query selects, ordered by partition and offset. Blocks until it has them.
+    /// Reads the records that a query selects, ordered by partition and offset. Blocks until it has
+    /// them.
     ///
     /// # Errors
     /// If the query is invalid, the result is too large, or the time is over.

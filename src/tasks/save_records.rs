@@ -123,8 +123,8 @@ impl RecordSaver {
     }
 }
 
-/// A record as a JSON object. With `schemas` key and value are decoded; bytes that do not fit stay, with the reason
-/// beside them.
+/// A record as a JSON object. With `schemas` key and value are decoded; bytes that do not fit stay,
+/// with the reason beside them.
 pub fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSchemas>) -> Value {
     let mut object = json!({
         "topic": record.partition.topic, "partition": record.partition.partition, "offset": record.record.offset,

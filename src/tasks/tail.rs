@@ -1,7 +1,7 @@
 //! Runs the scan of a topic on sockets until it is closed, and returns its records on request.
 //!
-//! Invariants: it reads only [`BUFFER_ITEMS_MAX`] items and [`BUFFER_BYTES_MAX`] bytes ahead, and one more step. Closing it closes its
-//! connections.
+//! Invariants: it reads only [`BUFFER_ITEMS_MAX`] items and [`BUFFER_BYTES_MAX`] bytes ahead, and
+//! one more step. Closing it closes its connections.
 //!
 //! Not here: the merge of the partitions (`workload::scan`), and the display of records.
 

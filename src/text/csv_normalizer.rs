@@ -1,7 +1,8 @@
-//! Normalises the bytes of a CSV table to RFC 4180: no spaces around cells, lines that end with `\n`, closed quotes.
+//! Normalises the bytes of a CSV table to RFC 4180: no spaces around cells, lines that end with
+//! `\n`, closed quotes.
 //!
-//! Invariants: line numbers stay those of the file, so an empty line becomes a row of empty cells. Text in quotes does
-//! not change.
+//! Invariants: line numbers stay those of the file, so an empty line becomes a row of empty cells.
+//! Text in quotes does not change.
 
 use std::io::{self, BufRead, Read};
 

@@ -1,7 +1,8 @@
-//! The decimal sign of a CSV column. `sql` and `produce` share these rules, so that both read the same numbers.
+//! The decimal sign of a CSV column. `sql` and `produce` share these rules, so that both read the
+//! same numbers.
 //!
-//! With semicolons or tabs between cells, a column has decimal commas if all of its cells are such numbers and one of them
-//! is not a number with a point. Then `1.200` is 1200.
+//! With semicolons or tabs between cells, a column has decimal commas if all of its cells are such
+//! numbers and one of them is not a number with a point. Then `1.200` is 1200.
 
 use serde::de::IgnoredAny;
 
@@ -35,7 +36,8 @@ impl CsvNumberStats {
         !self.contradicts_comma
     }
 
-    /// Whether the column has decimal commas, in a file with this separator. With tabs, `1,200` alone does not show that.
+    /// Whether the column has decimal commas, in a file with this separator. With tabs, `1,200`
+    /// alone does not show that.
     pub fn uses_decimal_comma(self, separator: u8) -> bool {
         let is_possible = separator == b';' || separator == b'\t' && self.has_decimal_comma;
         is_possible && self.contradicts_point && !self.contradicts_comma

@@ -1,7 +1,8 @@
 //! The rows of a CSV table, as spreadsheets save it.
 //!
-//! Invariants: the separator comes from the header line, or from a first line such as `sep=;`. Spaces around a cell are
-//! ignored unless they are in quotes. Each row and each error has its line number in the file.
+//! Invariants: the separator comes from the header line, or from a first line such as `sep=;`.
+//! Spaces around a cell are ignored unless they are in quotes. Each row and each error has its line
+//! number in the file.
 
 use super::csv_normalizer::CsvNormalizer;
 use super::{BomDecodingReader, decode_utf8};

@@ -1,7 +1,8 @@
 //! Decodes text files and pipes from editors, Windows and spreadsheets.
 //!
-//! Invariants: a byte-order mark selects UTF-8 or UTF-16 and is never part of the text. Bytes without one pass
-//! unchanged. A pipe is read only until its first line is complete before the encoding is decided.
+//! Invariants: a byte-order mark selects UTF-8 or UTF-16 and is never part of the text. Bytes
+//! without one pass unchanged. A pipe is read only until its first line is complete before the
+//! encoding is decided.
 
 use std::io::{self, Read};
 
@@ -150,7 +151,8 @@ pub fn decode_utf8(bytes: &[u8]) -> Result<&str, String> {
 mod tests {
     use super::*;
 
-    /// Returns one byte per read, then an error: this detects a reader that reads more than it needs.
+    /// Returns one byte per read, then an error: this detects a reader that reads more than it
+    /// needs.
     struct ByteByByteReader<'a>(&'a [u8], bool);
 
     impl Read for ByteByByteReader<'_> {

@@ -1,7 +1,8 @@
 //! Keeps text of clients from acting as a command: on a terminal, and in a spreadsheet.
 //!
-//! Invariants: all output goes through [`sanitized_stdout`], [`sanitized_stderr`] or [`escape_controls`] (`tests/slow/tidy.rs` checks it). A terminal
-//! gets no control character but line feed and tab from them. Pipes and files get the bytes unchanged.
+//! Invariants: all output goes through [`sanitized_stdout`], [`sanitized_stderr`] or
+//! [`escape_controls`] (`tests/slow/tidy.rs` checks it). A terminal gets no control character but
+//! line feed and tab from them. Pipes and files get the bytes unchanged.
 //!
 //! Not here: the screens of the console, whose buffer drops control characters.
 
@@ -9,7 +10,8 @@ use std::fmt::Write as _;
 use std::io::{self, IsTerminal, Stderr, Stdout, Write};
 use std::sync::LazyLock;
 
-/// A standard stream that escapes control characters if it is a terminal. Each write has to end with a whole character.
+/// A standard stream that escapes control characters if it is a terminal. Each write has to end
+/// with a whole character.
 #[derive(Debug)]
 pub struct TerminalSanitizingWriter<W> {
     stream: W,
@@ -40,7 +42,8 @@ impl<W: Write> Write for TerminalSanitizingWriter<W> {
     }
 }
 
-/// Whether a terminal interprets a character: C0 except line feed and tab, DEL, C1, and Unicode's `Bidi_Control`.
+/// Whether a terminal interprets a character: C0 except line feed and tab, DEL, C1, and Unicode's
+/// `Bidi_Control`.
 pub fn is_control(character: char) -> bool {
     match character {
         '\n' | '\t' => false,
@@ -51,7 +54,8 @@ pub fn is_control(character: char) -> bool {
     }
 }
 
-/// Escapes control characters as JSON does (`\u001b`), so that JSON keeps its meaning. Invalid UTF-8 becomes `\xff`.
+/// Escapes control characters as JSON does (`\u001b`), so that JSON keeps its meaning. Invalid
+/// UTF-8 becomes `\xff`.
 pub fn escape_controls(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
@@ -72,8 +76,8 @@ pub fn escape_controls(bytes: &[u8]) -> String {
     text
 }
 
-/// Whether a spreadsheet would run the text of a CSV cell: it begins with `=` or `@`, or with `+` or `-` and contains a
-/// letter. Numbers such as `-1e5` and phone numbers are no formulas.
+/// Whether a spreadsheet would run the text of a CSV cell: it begins with `=` or `@`, or with `+`
+/// or `-` and contains a letter. Numbers such as `-1e5` and phone numbers are no formulas.
 pub fn is_csv_formula(cell: &[u8]) -> bool {
     // Spreadsheets skip tabs and line breaks before a formula.
     let start =

@@ -1,4 +1,5 @@
-//! JSON of records as users write it: fields in their order, repeated names too, and each value with its own spelling.
+//! JSON of records as users write it: fields in their order, repeated names too, and each value
+//! with its own spelling.
 //!
 //! `serde_json` parses the text. Not here: JSON as a value (`schemas/json.rs`).
 

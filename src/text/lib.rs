@@ -1,8 +1,9 @@
-//! Files and pipes from users, as editors, Windows and spreadsheets write them: text ([`BomDecodingReader`]) and rows of tables ([`CsvRowReader`]).
+//! Files and pipes from users, as editors, Windows and spreadsheets write them: text
+//! ([`BomDecodingReader`]) and rows of tables ([`CsvRowReader`]).
 //!
-//! All code that reads a user's file uses this crate, so a file that works in one place works everywhere. Every input that is
-//! read into memory goes through [`read_whole`], and all output to a terminal through [`escape`]. [`replace_file()`] writes every
-//! file that may exist.
+//! All code that reads a user's file uses this crate, so a file that works in one place works
+//! everywhere. Every input that is read into memory goes through [`read_whole`], and all output to
+//! a terminal through [`escape`]. [`replace_file()`] writes every file that may exist.
 //!
 //! Not here: the meaning of the text.
 #![forbid(unsafe_code)]

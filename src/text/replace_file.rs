@@ -1,7 +1,7 @@
 //! Replaces a user's file, so that a full disk or a kill leaves its old content.
 //!
-//! Invariants: links stay links, and a file keeps its owner, its permissions and its extended attributes, which hold the ACL
-//! on Linux. A pipe or a device only receives the bytes.
+//! Invariants: links stay links, and a file keeps its owner, its permissions and its extended
+//! attributes, which hold the ACL on Linux. A pipe or a device only receives the bytes.
 //!
 //! Not here: the files of a data folder (`storage/durable_file.rs`).
 
@@ -45,8 +45,8 @@ pub fn replace_file(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Re
     }
 }
 
-/// The path of a regular or missing file, without symbolic links at its end. `None` for anything else, such as a pipe or
-/// `/dev/stdout`.
+/// The path of a regular or missing file, without symbolic links at its end. `None` for anything
+/// else, such as a pipe or `/dev/stdout`.
 pub fn regular_file_path(path: &Path) -> Option<PathBuf> {
     let mut path = path.to_owned();
     for _ in 0..LINKS_MAX {
@@ -62,7 +62,8 @@ pub fn regular_file_path(path: &Path) -> Option<PathBuf> {
     None
 }
 
-/// Whether the folder is not writable, a new file cannot get the access rights of the old one, or a container has mounted the file alone.
+/// Whether the folder is not writable, a new file cannot get the access rights of the old one, or a
+/// container has mounted the file alone.
 fn is_rename_impossible(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -106,7 +107,8 @@ fn copy_access_rights(old: &File, new: &File) -> io::Result<()> {
 #[cfg(any(target_os = "linux", target_os = "macos"))]
 fn copy_extended_attributes(old: &File, new: &File) -> io::Result<()> {
     let wanted = read_extended_attributes(old)?;
-    // A new file inherits the default ACL of its folder, which may allow more than the old file did.
+    // A new file inherits the default ACL of its folder, which may allow more than the old file
+    // did.
     let inherited = read_extended_attributes(new)?;
 
     for name in inherited.keys().filter(|name| !wanted.contains_key(*name)) {
@@ -185,7 +187,8 @@ mod tests {
     #[test]
     #[cfg(target_os = "linux")]
     fn a_file_keeps_its_acl_and_gets_none_from_its_folder() {
-        // Linux's format: a version, then tag, rights and id for the owner, our user, the group, the mask and others.
+        // Linux's format: a version, then tag, rights and id for the owner, our user, the group,
+        // the mask and others.
         let mut acl = 2_u32.to_le_bytes().to_vec();
         let folder = tempfile::tempdir().expect("a folder");
         let user = folder.path().metadata().expect("it exists").uid();

@@ -1,4 +1,5 @@
-//! [`TextFile`]: a whole file with its encoding and its line endings, so that it can be written back as it was saved.
+//! [`TextFile`]: a whole file with its encoding and its line endings, so that it can be written
+//! back as it was saved.
 
 use crate::UnicodeEncoding;
 

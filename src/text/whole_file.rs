@@ -1,9 +1,10 @@
 //! Reads a file or a pipe into memory, up to a limit. `docs/troubleshooting.md` states the limits.
 //!
-//! Invariant: [`read_whole`] is the only function that reads an input to its end. It counts the bytes that arrive, because
-//! pipes and devices have no size.
+//! Invariant: [`read_whole`] is the only function that reads an input to its end. It counts the
+//! bytes that arrive, because pipes and devices have no size.
 //!
-//! Not here: inputs that are processed piece by piece, such as the records of `produce`, and the files of a store.
+//! Not here: inputs that are processed piece by piece, such as the records of `produce`, and the
+//! files of a store.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
@@ -48,7 +49,8 @@ impl FileSizeLimit {
 /// Reads an input to its end.
 ///
 /// # Errors
-/// The error of the input, or [`ErrorKind::FileTooLarge`] with the limit. The caller adds the name of the input.
+/// The error of the input, or [`ErrorKind::FileTooLarge`] with the limit. The caller adds the name
+/// of the input.
 pub fn read_whole(input: impl Read, limit: FileSizeLimit) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if input.take(limit.bytes() as u64 + 1).read_to_end(&mut bytes)? > limit.bytes() {

@@ -1,12 +1,13 @@
-//! The additional parts of the screen for an attached cluster: whether it may be changed, the age of the data, and
-//! missing rights.
+//! The additional parts of the screen for an attached cluster: whether it may be changed, the age
+//! of the data, and missing rights.
 //!
 //! ```text
 //! kafkarium  1 Cluster …   3 brokers  1 s ago  r   READ-ONLY prod-eu   ● LIVE  12:04:31
 //! ▲ not seen: groups, GROUP_AUTHORIZATION_FAILED. Describe on the groups shows them
 //! ```
-//! Invariant: whether commands can change the cluster is visible at every width, and red while a dialog is open that
-//! can change it. So is the warning ` INSECURE ` if certificates are not checked.
+//! Invariant: whether commands can change the cluster is visible at every width, and red while a
+//! dialog is open that can change it. So is the warning ` INSECURE ` if certificates are not
+//! checked.
 
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};

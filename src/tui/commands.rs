@@ -1,5 +1,5 @@
-//! The commands that change only the console. The `:` prompt lists them with the commands of the cluster, in the same
-//! syntax.
+//! The commands that change only the console. The `:` prompt lists them with the commands of the
+//! cluster, in the same syntax.
 //!
 //! Not here: commands that change the cluster, which belong to the command language.
 

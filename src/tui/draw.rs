@@ -10,8 +10,8 @@
 //! (notices)
 //! h l broker  K kill  p produce  c consume …                  : command  ? help  q quit
 //! ```
-//! Invariants: there is no other input, and the same input gives the same cells. The reduction to 16 colours and to
-//! ASCII comes last, on the finished buffer.
+//! Invariants: there is no other input, and the same input gives the same cells. The reduction to
+//! 16 colours and to ASCII comes last, on the finished buffer.
 
 use super::headline::sentence::{HeadlineSeverity, HeadlineTextTone};
 use super::headline::{self};

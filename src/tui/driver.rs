@@ -1,10 +1,12 @@
-//! The loop around the pure console, without terminal and clock: passes input, replies and views to `update`, runs its commands
-//! on the cluster, and decides when a frame is due. Times are durations since the console started.
+//! The loop around the pure console, without terminal and clock: passes input, replies and views to
+//! `update`, runs its commands on the cluster, and decides when a frame is due. Times are durations
+//! since the console started.
 //!
-//! Invariant: a frame is due only after a change: at most 30 per second, 10 if only offsets and rates have changed, 4 for the
-//! clock alone, none while the cluster is paused.
+//! Invariant: a frame is due only after a change: at most 30 per second, 10 if only offsets and
+//! rates have changed, 4 for the clock alone, none while the cluster is paused.
 //!
-//! Not here: waiting, showing a frame, and commands that need a terminal or a file (the front end, such as `terminal`).
+//! Not here: waiting, showing a frame, and commands that need a terminal or a file (the front end,
+//! such as `terminal`).
 
 use crate::commands;
 use crate::draw::{draw_console, draw_for_file};
@@ -35,7 +37,8 @@ pub struct ConsoleModelDriver {
     pub model: Model,
     /// The least time between two frames.
     pub frame_time: Duration,
-    /// The commands for the front end, which takes them after each call. A [`Cmd::Submit`] has been sent: a recording marks it.
+    /// The commands for the front end, which takes them after each call. A [`Cmd::Submit`] has been
+    /// sent: a recording marks it.
     pub outbox: Vec<Cmd>,
     drawn_at: Option<Duration>,
     /// The kind of change that the next frame has to show.
@@ -93,7 +96,8 @@ impl ConsoleModelDriver {
         self.time_until_frame(now) == Some(Duration::ZERO)
     }
 
-    /// Requests a frame although the model is the same: the screen has another size, or has lost its content.
+    /// Requests a frame although the model is the same: the screen has another size, or has lost
+    /// its content.
     pub fn request_frame(&mut self) {
         self.pending_change = ViewChangeLevel::State;
     }
@@ -103,7 +107,8 @@ impl ConsoleModelDriver {
         self.pending_change = ViewChangeLevel::State;
         self.has_input = true;
 
-        // A key that is typed ahead acts on the screen that the keys before it have opened, although no frame has shown it yet.
+        // A key that is typed ahead acts on the screen that the keys before it have opened,
+        // although no frame has shown it yet.
         if self.last_request.as_ref().is_some_and(|request| *request != self.model.view_request()) {
             self.refresh_view(backend);
         }
@@ -192,7 +197,8 @@ impl ConsoleModelDriver {
         }
     }
 
-    /// Changes that do not come from the cluster: flashes and the clock. There are none while time is paused.
+    /// Changes that do not come from the cluster: flashes and the clock. There are none while time
+    /// is paused.
     fn pending_animation(&self, now: Duration) -> ViewChangeLevel {
         let is_live = matches!(self.model.view.clock, ViewTimeMode::Live { .. });
         let is_flashing = self.event_at.is_some_and(|at| now < at + FLASH_TIME)
@@ -246,7 +252,8 @@ impl OpenTails {
         None
     }
 
-    /// As many records of the tail in a direction as the model takes, and its state; `None` if it is not open.
+    /// As many records of the tail in a direction as the model takes, and its state; `None` if it
+    /// is not open.
     pub fn poll(
         &self,
         backend: &mut impl ConsoleBackend,

@@ -1,7 +1,7 @@
 //! Every symbol of the console, each one cell wide, and its ASCII replacement.
 //!
-//! Invariants: no symbol has an emoji form, which some terminals draw two cells wide. Every non-ASCII character of this
-//! file is in [`replace_non_ascii`].
+//! Invariants: no symbol has an emoji form, which some terminals draw two cells wide. Every
+//! non-ASCII character of this file is in [`replace_non_ascii`].
 //!
 //! Not here: roles. A symbol always stands beside a word or at a place with the same meaning.
 
@@ -74,7 +74,8 @@ pub(crate) const MASKED: &str = "•";
 /// Steps of a spark, lowest first; never the full block, so that rows stay apart.
 pub(crate) const SPARK: [&str; 7] = ["▁", "▂", "▃", "▄", "▅", "▆", "▇"];
 
-/// The ASCII replacement of a symbol; `None` if it is ASCII already, or if it came from the user's data.
+/// The ASCII replacement of a symbol; `None` if it is ASCII already, or if it came from the user's
+/// data.
 fn ascii_replacement(character: char) -> Option<&'static str> {
     Some(match character {
         '◆' => "L",
@@ -139,8 +140,8 @@ mod tests {
     use super::*;
     use unicode_width::UnicodeWidthStr;
 
-    /// A glyph without an entry would show as `?` on every ASCII terminal; one that is two cells wide breaks the
-    /// columns.
+    /// A glyph without an entry would show as `?` on every ASCII terminal; one that is two cells
+    /// wide breaks the columns.
     #[test]
     fn every_glyph_is_one_cell_and_has_an_ascii_form() {
         let single = [

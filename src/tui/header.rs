@@ -4,8 +4,8 @@
 //!  kafkarium  local · 3 brokers   y localhost:9092–9094    2 faults  u undo   ● LIVE  12-31 12:04:31.520 JST
 //!  1 Cluster  2 Partition  4 Groups  5 Topics  7 Faults  9 Learn  ? more
 //! ```
-//! Invariants: the tabs are the same on every screen of one width, and the place of `? more` shows the open one if it has none. Active
-//! faults are shown at every width.
+//! Invariants: the tabs are the same on every screen of one width, and the place of `? more` shows
+//! the open one if it has none. Active faults are shown at every width.
 
 use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::Model;

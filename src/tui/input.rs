@@ -53,7 +53,8 @@ bitflags::bitflags! {
         const CONTROL = 1 << 1;
         const ALT = 1 << 2;
         const META = 1 << 5;
-        /// ESC came directly before the key. Terminals send that both for Alt with the key, and for Esc and then the key.
+        /// ESC came directly before the key. Terminals send that both for Alt with the key, and for
+        /// Esc and then the key.
         const AFTER_ESCAPE = 1 << 7;
     }
 }

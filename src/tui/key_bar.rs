@@ -3,7 +3,8 @@
 //! ```text
 //!  ↵ partitions  b records  p produce  e edit  / filter            : command  ? help  q quit
 //! ```
-//! Invariants: nothing replaces it. It has only keys that work now, each can be clicked, and a wider terminal shows no fewer.
+//! Invariants: nothing replaces it. It has only keys that work now, each can be clicked, and a
+//! wider terminal shows no fewer.
 
 use crate::glyphs::ENTER;
 use crate::model::Model;

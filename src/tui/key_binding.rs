@@ -1,6 +1,7 @@
 //! A row of a key table: its keys, action, help and hint.
 //!
-//! A row has the names of its keys (`j k ↓ ↑`), and binds these keys, so hints, `?` and the manual always match.
+//! A row has the names of its keys (`j k ↓ ↑`), and binds these keys, so hints, `?` and the manual
+//! always match.
 //!
 //! Not here: the tables (`keymap`, and each screen's `keys`).
 
@@ -236,7 +237,8 @@ impl ScreenKeymap {
         self.0.iter().filter(is_listed).map(|row| (&row.requirement, row.keys, row.help))
     }
 
-    /// The present hint row: keys and their words, in order. A page has buttons for the single keys.
+    /// The present hint row: keys and their words, in order. A page has buttons for the single
+    /// keys.
     pub fn hints(self, model: &Model) -> Vec<(&'static str, &'static str)> {
         self.all_hints(model)
             .filter(|(keys, _)| !model.is_in_page || key_for_name(keys).is_none())

@@ -2,8 +2,9 @@
 //!
 //! Shared keys without an action (`↵`, `Tab`) are handled by the screen.
 //!
-//! Invariants: a screen binds a key once, and a shared key only if its row says so (`KeyBinding::overriding_global`). Most
-//! lower-case keys only read, and most upper-case keys change something.
+//! Invariants: a screen binds a key once, and a shared key only if its row says so
+//! (`KeyBinding::overriding_global`). Most lower-case keys only read, and most upper-case keys
+//! change something.
 //!
 //! Not here: keys in text fields and dialogs (`text_input`, `overlays`).
 
@@ -222,7 +223,8 @@ const NAMED_KEYS: [(KeyCode, &str); 11] = [
     (KeyCode::PageDown, "PgDn"),
 ];
 
-/// The key without modifiers that has this name in the tables; `None` if the name is not that of one key.
+/// The key without modifiers that has this name in the tables; `None` if the name is not that of
+/// one key.
 pub fn key_for_name(name: &str) -> Option<KeyCode> {
     let named = NAMED_KEYS
         .into_iter()

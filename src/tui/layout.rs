@@ -172,13 +172,15 @@ const EVENT_ROWS_FROM: u16 = 24;
 const HISTORY_ROWS_FROM: u16 = 50;
 
 impl ScreenLayout {
-    /// The area for dialogs. It leaves out the notices, which have the reply to a form that stays open.
+    /// The area for dialogs. It leaves out the notices, which have the reply to a form that stays
+    /// open.
     pub(crate) fn dialog_area(self) -> Rect {
         let y = self.header + 1;
         Rect { y, height: self.message.y.saturating_sub(y), ..self.area }
     }
 
-    /// The same with rows for notices. They come from the timeline, which keeps its axis if `keeps_axis`, and then from the body.
+    /// The same with rows for notices. They come from the timeline, which keeps its axis if
+    /// `keeps_axis`, and then from the body.
     #[must_use]
     pub(crate) fn with_message_rows(self, rows: u16, keeps_axis: bool) -> ScreenLayout {
         let from_timeline = rows.min(self.timeline.height.saturating_sub(keeps_axis.into()));

@@ -1,11 +1,14 @@
 //! The console: one model, one update function, one view.
 //!
-//! [`update::update`] takes a message, changes the `model` and returns commands as data. [`draw::draw`] draws model and view into a buffer.
-//! [`driver::ConsoleModelDriver`] is the loop around them. A screen is a folder of `screens`, with its `ScreenSpec`; dialogs are a closed enum.
+//! [`update::update`] takes a message, changes the `model` and returns commands as data.
+//! [`draw::draw`] draws model and view into a buffer. [`driver::ConsoleModelDriver`] is the loop
+//! around them. A screen is a folder of `screens`, with its `ScreenSpec`; dialogs are a closed
+//! enum.
 //!
-//! Invariants: only [`kafkarium_view::ConsoleBackend`] gives access to the cluster. `draw` and `update` are pure. Colours are only in
-//! `theme`, symbols in `glyphs`, keys in `keymap` and in each screen's `keys`. Only `terminal` uses a terminal, threads, files, the
-//! environment or the wall clock, so all other modules compile for a browser.
+//! Invariants: only [`kafkarium_view::ConsoleBackend`] gives access to the cluster. `draw` and
+//! `update` are pure. Colours are only in `theme`, symbols in `glyphs`, keys in `keymap` and in
+//! each screen's `keys`. Only `terminal` uses a terminal, threads, files, the environment or the
+//! wall clock, so all other modules compile for a browser.
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

@@ -1,6 +1,7 @@
 //! The console's state: everything that [`super::draw`] needs besides the view of the cluster.
 //!
-//! Invariants: only [`super::update`] changes it. It stores the names of selected items, never their positions.
+//! Invariants: only [`super::update`] changes it. It stores the names of selected items, never
+//! their positions.
 
 use super::headline;
 use super::headline::sentence::HeadlineSeverity;
@@ -54,8 +55,8 @@ pub struct Model {
     pub mouse: bool,
     /// Whether the legend is shown.
     pub legend: bool,
-    /// Whether a web page surrounds the console. It shows the text of lessons, the keys as buttons, and `pending_confirm` as a
-    /// button that must not vanish before a click.
+    /// Whether a web page surrounds the console. It shows the text of lessons, the keys as buttons,
+    /// and `pending_confirm` as a button that must not vanish before a click.
     pub is_in_page: bool,
     /// The open screen.
     pub screen: Screen,
@@ -97,11 +98,13 @@ pub struct Model {
     pub marks: Vec<u64>,
     /// The times from which a simulated cluster was rewound to an event, the latest first.
     pub rewound_from: Vec<u64>,
-    /// The time of the last screenshot, in cluster time, and the number of screenshots with this time.
+    /// The time of the last screenshot, in cluster time, and the number of screenshots with this
+    /// time.
     pub screenshots: (u64, u32),
     /// Whether an audience sees each key and its meaning.
     pub is_presenting: bool,
-    /// Whether presenter mode shows only the picture and its caption, without keys: `play --picture`.
+    /// Whether presenter mode shows only the picture and its caption, without keys:
+    /// `play --picture`.
     pub is_picture_only: bool,
     /// Whether a recorder turns the pages of the lesson, so that it waits for nobody.
     pub is_unattended: bool,
@@ -109,14 +112,17 @@ pub struct Model {
     pub pressed_key: Option<PressedKeyLabel>,
     /// When and where the mouse was pressed last, for the double click.
     pub last_click: Option<(u64, u16, u16)>,
-    /// The time axis when the mouse was pressed on it: a drag refers to it although the timeline moves.
+    /// The time axis when the mouse was pressed on it: a drag refers to it although the timeline
+    /// moves.
     pub drag_axis: Option<TimeAxis>,
     pub schema_file_topics: SchemaFileTopics,
-    /// The user's zone. A simulated cluster is shown in UTC, so that it looks the same on every machine.
+    /// The user's zone. A simulated cluster is shown in UTC, so that it looks the same on every
+    /// machine.
     pub time_zone: LocalTimeZone,
 }
 
-/// The topics for which the host encodes typed keys and values with a schema file: each a name, or a prefix and `*`.
+/// The topics for which the host encodes typed keys and values with a schema file: each a name, or
+/// a prefix and `*`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SchemaFileTopics {
     pub keys: Vec<String>,
@@ -186,9 +192,11 @@ impl Model {
         self.layout_for_view(self.area, &self.view)
     }
 
-    /// The frame for a view. Tabs and ledger have rows even at 80 × 24, but not in a lesson, which needs the rows for its text.
+    /// The frame for a view. Tabs and ledger have rows even at 80 × 24, but not in a lesson, which
+    /// needs the rows for its text.
     pub(crate) fn layout_for_view(&self, area: Rect, view: &ClusterView) -> Option<ScreenLayout> {
-        // One row may replace the axis, so that the body does not move while it shows the effect of a key or a command.
+        // One row may replace the axis, so that the body does not move while it shows the effect of
+        // a key or a command.
         let frame = ScreenLayout::new(area, self.timeline_height())?;
         let rows = notices::height(self, area.width);
         let has_problem =
@@ -218,7 +226,8 @@ impl Model {
         Some(if has_row { frame.with_ledger_row() } else { frame })
     }
 
-    /// Whether the console has neither header nor headline, because the page around it shows the rest of a lesson.
+    /// Whether the console has neither header nor headline, because the page around it shows the
+    /// rest of a lesson.
     pub fn shows_only_lesson_picture(&self) -> bool {
         let is_lesson = self.view.lesson.as_ref().is_some_and(|lesson| lesson.incident.is_none());
         self.is_in_page && is_lesson && self.screen == Screen::Learn
@@ -281,7 +290,8 @@ impl Model {
         }
     }
 
-    /// The length of the timeline. A lesson takes seconds, which would fill only a few columns of the usual length.
+    /// The length of the timeline. A lesson takes seconds, which would fill only a few columns of
+    /// the usual length.
     fn timeline_span_ms(&self) -> u64 {
         const OF_LESSONS_MS: [u64; 3] = [6_000, 12_000, 30_000];
         let is_usual = self.cluster.window_ms == WINDOW_MS && self.view.host.world.is_some();
@@ -299,8 +309,8 @@ impl Model {
         self.filter_input.is_some() || (self.screen_spec().typing_keys)(self).is_some()
     }
 
-    /// The request for the next view: partitions on every screen, because every screen acts on the selected one, and
-    /// the data of the screen. The window has as many rows as the terminal.
+    /// The request for the next view: partitions on every screen, because every screen acts on the
+    /// selected one, and the data of the screen. The window has as many rows as the terminal.
     pub fn view_request(&self) -> ViewRequest {
         let list = &self.cluster.list;
         let shows_histories =
@@ -371,8 +381,8 @@ impl Model {
             && self.cluster.list.filter.is_empty()
     }
 
-    /// The subject of `w`: a partition with a problem that the user selected, else that of the headline. If a broker is
-    /// down, the headline also explains the under-replicated partitions.
+    /// The subject of `w`: a partition with a problem that the user selected, else that of the
+    /// headline. If a broker is down, the headline also explains the under-replicated partitions.
     pub(crate) fn subject_to_explain(&self) -> ExplanationSubject {
         use kafkarium_view::PartitionSeverity::{Healthy, MissingCopy};
         if let Some(row) =

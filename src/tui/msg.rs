@@ -77,10 +77,12 @@ pub struct CommandEffectPreview {
     pub preview: Option<DeleteCommandPreview>,
 }
 
-/// Every request of the console to the loop. It is data, so that a test can check the effect of a key.
+/// Every request of the console to the loop. It is data, so that a test can check the effect of a
+/// key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cmd {
-    /// Run a line: the console's own commands here, all others in the cluster. [`super::update`] resolves it.
+    /// Run a line: the console's own commands here, all others in the cluster. [`super::update`]
+    /// resolves it.
     Run(String),
     /// Open a screen. [`super::update`] resolves it.
     Open(Screen),
@@ -140,7 +142,8 @@ pub enum Cmd {
         /// Whether an existing file is overwritten.
         overwrite: bool,
     },
-    /// The user wants ports or SQL from a simulated cluster. A browser explains how to install the program.
+    /// The user wants ports or SQL from a simulated cluster. A browser explains how to install the
+    /// program.
     ExplainRealBrokers,
     /// Handle the mouse, or leave it to the terminal.
     Mouse(bool),
@@ -148,7 +151,8 @@ pub enum Cmd {
     Redraw,
     /// Request a new view of the cluster at once.
     Refresh,
-    /// Answer whether the user has confirmed the name of an attached cluster before its first fault.
+    /// Answer whether the user has confirmed the name of an attached cluster before its first
+    /// fault.
     ConfirmFaults(bool),
     /// Give the terminal back to the shell until `fg`.
     Suspend,

@@ -1,5 +1,5 @@
-//! The rows above the key bar: the newest message, the steps of a failover, the key that an audience sees, and one row for the
-//! filter that is typed or the effect of a key.
+//! The rows above the key bar: the newest message, the steps of a failover, the key that an
+//! audience sees, and one row for the filter that is typed or the effect of a key.
 //!
 //! Invariant: they cover nothing, because the layout makes room for them ([`height`]).
 
@@ -141,7 +141,8 @@ fn draw_preview(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, row: Rect) {
     }
 }
 
-/// A command as the end of `press K to …`. Those on the console's own clients do not begin with their verb.
+/// A command as the end of `press K to …`. Those on the console's own clients do not begin with
+/// their verb.
 fn format_action(line: &str) -> String {
     match Vec::from_iter(line.split(' '))[..] {
         ["consume", verb @ ("kill" | "pause"), name] => format!("{verb} {name}"),

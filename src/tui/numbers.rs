@@ -1,7 +1,8 @@
 //! Formats numbers and times.
 //!
-//! Invariants: offsets are complete, with commas. Counts of ten thousand or more are short. Rates of bytes have SI units,
-//! and sizes binary ones, like the settings that limit them. An unknown value is an en dash, zero is `0`.
+//! Invariants: offsets are complete, with commas. Counts of ten thousand or more are short. Rates
+//! of bytes have SI units, and sizes binary ones, like the settings that limit them. An unknown
+//! value is an en dash, zero is `0`.
 //!
 //! Not here: widths and alignment.
 
@@ -117,7 +118,8 @@ fn format_time_of_day(time: &ZonedDateTime, decimals: usize) -> String {
     text
 }
 
-/// The date of a local time and a blank; empty if it is the view's. It has the year unless it is a past day of the view's year.
+/// The date of a local time and a blank; empty if it is the view's. It has the year unless it is a
+/// past day of the view's year.
 fn format_date_prefix(view: &ClusterView, time: &ZonedDateTime) -> String {
     let today = view.time_zone.to_zoned(view.wall_ms).date();
     match time.date() {
@@ -127,7 +129,8 @@ fn format_date_prefix(view: &ClusterView, time: &ZonedDateTime) -> String {
     }
 }
 
-/// A local time, with its date unless that is the view's: `12-02 09:14:03.120`. `time::parse_time` reads it.
+/// A local time, with its date unless that is the view's: `12-02 09:14:03.120`. `time::parse_time`
+/// reads it.
 pub(crate) fn format_date_and_time(view: &ClusterView, wall_ms: i64, decimals: usize) -> String {
     let time = view.time_zone.to_zoned(wall_ms);
     format_date_prefix(view, &time) + &format_time_of_day(&time, decimals)

@@ -1,7 +1,8 @@
 //! All writes of the console to a buffer, clipped.
 //!
-//! Invariants: nothing is written outside the buffer. Text that is too long ends after a whole word or number, with `…`. Only a name or a value that
-//! is one long word is shortened within that word, which `…` marks too.
+//! Invariants: nothing is written outside the buffer. Text that is too long ends after a whole word
+//! or number, with `…`. Only a name or a value that is one long word is shortened within that word,
+//! which `…` marks too.
 //!
 //! Not here: layout.
 
@@ -55,7 +56,8 @@ pub(crate) fn styled_width(pieces: &[StyledText<'_>]) -> u16 {
     pieces.iter().fold(0, |sum: u16, (text, _)| sum.saturating_add(width(text)))
 }
 
-/// A name in at most `cells` cells, cut in the middle with `…`. A text of three words or more is no name, and loses its last words.
+/// A name in at most `cells` cells, cut in the middle with `…`. A text of three words or more is no
+/// name, and loses its last words.
 pub(crate) fn truncate_middle(text: &str, cells: u16) -> Cow<'_, str> {
     if text.split_whitespace().nth(2).is_some() {
         return truncate_end(text, cells);
@@ -68,7 +70,8 @@ pub(crate) fn truncate_data(text: &str, cells: u16) -> Cow<'_, str> {
     truncate_keeping_suffix(text, cells, 0)
 }
 
-/// A partition's name, cut like a text, but with more of its end: topics often have the same prefix.
+/// A partition's name, cut like a text, but with more of its end: topics often have the same
+/// prefix.
 pub(crate) fn truncate_partition_name(name: &str, cells: u16) -> Cow<'_, str> {
     truncate_keeping_suffix(name, cells, cells.saturating_sub(1) * 2 / 3)
 }
@@ -102,7 +105,8 @@ const UNITS: [&str; 11] = ["%", "ms", "s", "m", "min", "h", "d", "B", "kB", "MB"
 /// A longer run of letters or digits is no word but a value, in bytes.
 const WORD_BYTES_MAX: usize = 24;
 
-/// How many bytes of a text stay before `…` in `cells` cells; `None` if it fits, or if only blanks and lines do not.
+/// How many bytes of a text stay before `…` in `cells` cells; `None` if it fits, or if only blanks
+/// and lines do not.
 fn kept_byte_len(text: &str, cells: u16) -> Option<usize> {
     // No character has more cells than bytes.
     if text.len() <= usize::from(cells) {
@@ -162,7 +166,8 @@ pub(crate) fn truncate_at_word_boundary(text: &str, cells: u16) -> Cow<'_, str> 
     format!("{first} …").into()
 }
 
-/// Breaks `text` into parts of at most `cells` cells, with all blanks: after the last blank that fits, or within a longer word.
+/// Breaks `text` into parts of at most `cells` cells, with all blanks: after the last blank that
+/// fits, or within a longer word.
 pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut begin = 0;
@@ -186,7 +191,8 @@ pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
     parts
 }
 
-/// `text` broken into lines of at most `cells` cells at spaces; a word that is too long is broken too.
+/// `text` broken into lines of at most `cells` cells at spaces; a word that is too long is broken
+/// too.
 pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
     let available = usize::from(cells.max(1));
     let mut lines = Vec::new();
@@ -248,8 +254,8 @@ impl<'a> Pen<'a> {
         keys.iter().map(|key| one(key) + KEY_GAP).sum::<u16>().saturating_sub(KEY_GAP)
     }
 
-    /// Draws keys with their labels, as many as fit in `cells` cells. A click on a key presses it, and one on its label the first
-    /// key before it. Returns the column after them.
+    /// Draws keys with their labels, as many as fit in `cells` cells. A click on a key presses it,
+    /// and one on its label the first key before it. Returns the column after them.
     pub(crate) fn draw_keys(&mut self, x: u16, y: u16, cells: u16, keys: &[KeyLabel<'_>]) -> u16 {
         let mut end = x;
         for (index, (names, label)) in keys.iter().enumerate() {
@@ -282,7 +288,8 @@ impl<'a> Pen<'a> {
         }
     }
 
-    /// Draws keys so that they end before column `end`; nothing if they do not fit after `start`. Returns where they begin.
+    /// Draws keys so that they end before column `end`; nothing if they do not fit after `start`.
+    /// Returns where they begin.
     pub(crate) fn draw_keys_right(
         &mut self,
         start: u16,
@@ -316,7 +323,8 @@ impl<'a> Pen<'a> {
         pieces.iter().fold(0, |sum: u16, (text, _)| sum.saturating_add(self.text_width(text)))
     }
 
-    /// Writes `text` at (`x`, `y`), shortened to `cells` cells as by [`truncate_end`]. Returns the column after it.
+    /// Writes `text` at (`x`, `y`), shortened to `cells` cells as by [`truncate_end`]. Returns the
+    /// column after it.
     pub(crate) fn draw_text(
         &mut self,
         x: u16,
@@ -333,7 +341,8 @@ impl<'a> Pen<'a> {
         }
     }
 
-    /// Writes the characters that fit into `cells` cells, for a text that the user scrolls. Returns the column after them.
+    /// Writes the characters that fit into `cells` cells, for a text that the user scrolls. Returns
+    /// the column after them.
     pub(crate) fn draw_clipped(
         &mut self,
         x: u16,
@@ -359,7 +368,8 @@ impl<'a> Pen<'a> {
         end
     }
 
-    /// Writes pieces side by side, shortened like one text to `cells` cells. Returns the column after them.
+    /// Writes pieces side by side, shortened like one text to `cells` cells. Returns the column
+    /// after them.
     pub(crate) fn draw_styled(
         &mut self,
         x: u16,
@@ -394,7 +404,8 @@ impl<'a> Pen<'a> {
         at
     }
 
-    /// Writes `text` so that it ends before column `end`, not starting before `start`. Returns where it began.
+    /// Writes `text` so that it ends before column `end`, not starting before `start`. Returns
+    /// where it began.
     pub(crate) fn draw_text_right(
         &mut self,
         start: u16,
@@ -408,7 +419,8 @@ impl<'a> Pen<'a> {
         at
     }
 
-    /// Writes pieces so that they end before column `end`; nothing if they do not fit after `start`.
+    /// Writes pieces so that they end before column `end`; nothing if they do not fit after
+    /// `start`.
     pub(crate) fn draw_styled_right(
         &mut self,
         start: u16,
@@ -446,7 +458,8 @@ impl<'a> Pen<'a> {
         }
     }
 
-    /// Writes a text in the width of an area, from row `y` to the area's end at most. Returns the row after it.
+    /// Writes a text in the width of an area, from row `y` to the area's end at most. Returns the
+    /// row after it.
     pub(crate) fn draw_paragraph(
         &mut self,
         area: Rect,
@@ -516,8 +529,8 @@ impl<'a> Pen<'a> {
         }
     }
 
-    /// Draws a border with rounded corners around `area`, with a title at the left and details at the right. The
-    /// details are left out when both do not fit. Returns the inside.
+    /// Draws a border with rounded corners around `area`, with a title at the left and details at
+    /// the right. The details are left out when both do not fit. Returns the inside.
     pub(crate) fn draw_border(
         &mut self,
         area: Rect,

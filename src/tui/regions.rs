@@ -1,4 +1,5 @@
-//! What the mouse can hit: each part of the screen records its area while it is drawn, so that clicks need no second layout.
+//! What the mouse can hit: each part of the screen records its area while it is drawn, so that
+//! clicks need no second layout.
 //!
 //! Invariant: a region covers those that were recorded before it.
 
@@ -15,7 +16,8 @@ use ratatui::layout::{Position, Rect};
 pub enum Target {
     /// A key for whatever has the focus.
     Key(KeyEvent),
-    /// A key of the screen, by its name in the tables: a tab, or an entry of the help. It closes what is in the way.
+    /// A key of the screen, by its name in the tables: a tab, or an entry of the help. It closes
+    /// what is in the way.
     ScreenKey(&'static str),
     /// A key of the screen for a broker, which a click selects first.
     BrokerKey(BrokerId, &'static str),
@@ -38,7 +40,8 @@ pub enum Target {
 pub struct Regions(pub Vec<(Rect, Target)>);
 
 impl Regions {
-    /// The regions of the frame that a model shows. It is drawn for this, which costs nothing between two inputs.
+    /// The regions of the frame that a model shows. It is drawn for this, which costs nothing
+    /// between two inputs.
     pub fn of(model: &Model) -> Regions {
         draw_and_record(model)
     }

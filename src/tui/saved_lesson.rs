@@ -1,18 +1,20 @@
 //! The text that `save NAME` writes: the latest commands as a lesson.
 //!
-//! Invariant: the output of commands in a simulated cluster comes from a second run with the same seed.
+//! Invariant: the output of commands in a simulated cluster comes from a second run with the same
+//! seed.
 //!
-//! Not here: the content of the lesson (`kafkarium_lessons`), playing it ([`LessonReplayFn`]), and the file.
+//! Not here: the content of the lesson (`kafkarium_lessons`), playing it ([`LessonReplayFn`]), and
+//! the file.
 
 use kafkarium_view::ConsoleBackend;
 use std::time::Duration;
 
-/// Plays a lesson in the simulator. Gets the name of its file and its text, and returns the text with the cluster's
-/// output, or the reason of a failure.
+/// Plays a lesson in the simulator. Gets the name of its file and its text, and returns the text
+/// with the cluster's output, or the reason of a failure.
 pub type LessonReplayFn = fn(&str, &str) -> Result<String, String>;
 
-/// A lesson that takes longer, in cluster time, is not played before it is saved, because that would block the
-/// console.
+/// A lesson that takes longer, in cluster time, is not played before it is saved, because that
+/// would block the console.
 const REPLAY_MAX: Duration = Duration::from_secs(300);
 
 /// The text of the lesson, and the message for the user after it is written to the file `shown`.

@@ -1,7 +1,7 @@
 //! Saves a finished buffer as an SVG picture, as text with colours, or as plain text.
 //!
-//! Invariants: the picture needs no special font: blocks and lines are drawn as shapes. Each run of text is stretched
-//! to its cells, so columns stay aligned in any monospaced font.
+//! Invariants: the picture needs no special font: blocks and lines are drawn as shapes. Each run of
+//! text is stretched to its cells, so columns stay aligned in any monospaced font.
 //!
 //! Not here: the path of the file.
 
@@ -44,7 +44,8 @@ impl Frame {
         }
     }
 
-    /// The start of the picture, and the backgrounds and foregrounds of each row, with one element a line.
+    /// The start of the picture, and the backgrounds and foregrounds of each row, with one element
+    /// a line.
     pub(crate) fn svg_parts(&self, theme: &Theme) -> (String, Vec<[String; 2]>) {
         let (start, mut rows) = svg_parts(&self.buffer, theme);
         rows.extend(self.large_texts.iter().map(|text| [String::new(), text.to_svg()]));
@@ -317,7 +318,8 @@ fn write_text(out: &mut String, text: &str, x: u32, y: u32, color: &str, modifie
     );
 }
 
-/// Escapes a text for XML. Characters that XML forbids, even escaped, become the replacement character.
+/// Escapes a text for XML. Characters that XML forbids, even escaped, become the replacement
+/// character.
 pub fn escape_xml(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
@@ -338,7 +340,8 @@ pub fn escape_xml(text: &str) -> String {
 enum SvgShape {
     /// A block from the bottom, in eighths of the cell.
     Block(u32),
-    /// Quarters of the cell, one bit each: top left, top right, bottom left, bottom right. Large letters consist of them.
+    /// Quarters of the cell, one bit each: top left, top right, bottom left, bottom right. Large
+    /// letters consist of them.
     Quadrants(u8),
     /// Lines from the middle to left, right, top, bottom.
     Lines(bool, bool, bool, bool),

@@ -1,4 +1,5 @@
-//! The text fields of dialogs, filters and editors: their keys, which are those of readline, and their drawing.
+//! The text fields of dialogs, filters and editors: their keys, which are those of readline, and
+//! their drawing.
 
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::pen::Pen;

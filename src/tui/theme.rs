@@ -1,8 +1,8 @@
 //! Roles and themes: drawing code chooses a role, and only this file assigns a colour to it.
 //!
-//! Invariants: no other file of the console names a colour (`tests/it/console/mod.rs` checks it). Text has a contrast
-//! of at least 4.5 : 1 (8 : 1 with high contrast, tested). Without colours, every role with a meaning differs from
-//! plain text by an attribute.
+//! Invariants: no other file of the console names a colour (`tests/it/console/mod.rs` checks it).
+//! Text has a contrast of at least 4.5 : 1 (8 : 1 with high contrast, tested). Without colours,
+//! every role with a meaning differs from plain text by an attribute.
 //!
 //! Not here: symbols and words, which show every state too.
 
@@ -128,8 +128,8 @@ pub struct Theme {
     pub is_background_unknown: bool,
 }
 
-/// One row of the palette: canvas, raise, sel, then the roles in their order, then ink on chips and the colour of all
-/// text behind a dialog.
+/// One row of the palette: canvas, raise, sel, then the roles in their order, then ink on chips and
+/// the colour of all text behind a dialog.
 struct RgbPalette {
     backgrounds: [u32; 3],
     roles: [u32; 14],
@@ -202,7 +202,8 @@ const DARK_ANSI16: Ansi16Palette = Ansi16Palette {
     chip_text: Color::Black,
 };
 
-/// On the terminal's own background, which may be light or dark: its own text colour, and no bright colours.
+/// On the terminal's own background, which may be light or dark: its own text colour, and no bright
+/// colours.
 const TERMINAL_ANSI16: Ansi16Palette = {
     use Color::{Black, Cyan, DarkGray, Green, Magenta, Red, Reset, Yellow};
     let roles = [
@@ -346,7 +347,8 @@ impl Theme {
         }
     }
 
-    /// The fill of a batch of a leader epoch, with text on it. Without colour odd epochs are reversed.
+    /// The fill of a batch of a leader epoch, with text on it. Without colour odd epochs are
+    /// reversed.
     pub(crate) fn epoch_style(&self, epoch: i32) -> Style {
         let index = epoch.rem_euclid(6) as usize;
         match self.palette() {
@@ -356,7 +358,8 @@ impl Theme {
         }
     }
 
-    /// The same for an epoch of the quorum. One epoch fills a healthy screen, so none has the colour of a warning.
+    /// The same for an epoch of the quorum. One epoch fills a healthy screen, so none has the
+    /// colour of a warning.
     pub(crate) fn quorum_epoch_style(&self, epoch: i32) -> Style {
         match self.palette() {
             Some(_) => self.epoch_style([0, 2, 3][epoch.rem_euclid(3) as usize]),
@@ -394,7 +397,8 @@ impl Theme {
         }
     }
 
-    /// Reduces the colours of the finished buffer to those of the terminal. Comes last, with the ASCII table.
+    /// Reduces the colours of the finished buffer to those of the terminal. Comes last, with the
+    /// ASCII table.
     pub(crate) fn reduce_colors(&self, buffer: &mut Buffer) {
         let shows_terminal_background = self.keep_background || self.depth == ColorDepth::Ansi16;
         if self.is_background_unknown && self.name == ThemeName::Dark && shows_terminal_background {
@@ -416,7 +420,8 @@ impl Theme {
     }
 }
 
-/// Replaces the colours of the dark theme by those that are readable on any background. The selection is reversed.
+/// Replaces the colours of the dark theme by those that are readable on any background. The
+/// selection is reversed.
 fn use_terminal_colors(buffer: &mut Buffer) {
     let selection = rgb(DARK.backgrounds[ThemeBackgroundRole::Selection as usize]);
     for cell in &mut buffer.content {
@@ -469,10 +474,11 @@ fn to_ansi256(color: Color) -> Color {
     }
 }
 
-/// Chooses the theme by the user's option and the environment; each argument is the value of the variable with its
-/// name.
+/// Chooses the theme by the user's option and the environment; each argument is the value of the
+/// variable with its name.
 ///
-/// The order is `--theme`, `NO_COLOR` (any value but the empty one), `COLORTERM`, 256 colours, 16 colours.
+/// The order is `--theme`, `NO_COLOR` (any value but the empty one), `COLORTERM`, 256 colours, 16
+/// colours.
 pub(crate) fn select_theme(
     requested: Option<ThemeName>,
     no_color: &str,
@@ -561,7 +567,8 @@ mod tests {
         }
     }
 
-    /// Every colour of the dark theme has an equivalent of its own kind; only greyed text becomes `DarkGray`.
+    /// Every colour of the dark theme has an equivalent of its own kind; only greyed text becomes
+    /// `DarkGray`.
     #[test]
     fn sixteen_colours_keep_the_roles() {
         let theme = Theme::new(ThemeName::Dark).with_color_depth(ColorDepth::Ansi16);

@@ -1,13 +1,14 @@
 //! An attached cluster: whether it may be changed, the age of the data, and what is missing.
 //!
-//! Invariant: missing data has a reason and the right that would provide it; all other data is shown.
+//! Invariant: missing data has a reason and the right that would provide it; all other data is
+//! shown.
 //!
 //! Not here: the data itself, which is the same as for a hosted cluster.
 
 use kafkarium_protocol::ids::BrokerId;
 
-/// The state of the connection to an attached cluster: whether it may be changed, the age of its data, and what is
-/// missing.
+/// The state of the connection to an attached cluster: whether it may be changed, the age of its
+/// data, and what is missing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AttachedClusterStatus {
     /// Whether commands may change the cluster.
@@ -27,9 +28,11 @@ pub struct AttachedClusterStatus {
     /// One of those errors is a refused login.
     pub is_login_refused: bool,
     pub missing: Vec<UnavailableClusterData>,
-    /// Brokers that have not answered since the first request to them: the start of the outage is unknown.
+    /// Brokers that have not answered since the first request to them: the start of the outage is
+    /// unknown.
     pub silent_from_start: Vec<BrokerId>,
-    /// No broker that answers gets a response from a controller. That alone does not show that there is none.
+    /// No broker that answers gets a response from a controller. That alone does not show that
+    /// there is none.
     pub is_controller_silent: bool,
     /// A request for data in view has no response yet.
     pub is_loading: bool,
@@ -60,7 +63,8 @@ pub struct UnavailableClusterData {
     pub kind: AttachedClusterDataKind,
     /// The reason, as Kafka's error if there is one: `CLUSTER_AUTHORIZATION_FAILED`.
     pub reason: String,
-    /// The right that would provide it: `Describe on the cluster shows it`. Empty: the user can do nothing.
+    /// The right that would provide it: `Describe on the cluster shows it`. Empty: the user can do
+    /// nothing.
     pub remedy: String,
 }
 

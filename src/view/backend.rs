@@ -1,8 +1,8 @@
 //! [`ConsoleBackend`]: the console's only access to a cluster, and the data that it exchanges.
 //!
-//! Invariants: a call blocks only while it copies the requested data. Commands and their results are data: the results
-//! arrive later through [`ConsoleBackend::take_replies`] and [`ConsoleBackend::poll_tail`]. A command is a line of the command
-//! language, never a method.
+//! Invariants: a call blocks only while it copies the requested data. Commands and their results
+//! are data: the results arrive later through [`ConsoleBackend::take_replies`] and
+//! [`ConsoleBackend::poll_tail`]. A command is a line of the command language, never a method.
 //!
 //! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
 
@@ -32,13 +32,15 @@ pub trait ConsoleBackend {
     /// All replies since the last call, oldest first.
     fn take_replies(&mut self) -> Vec<ConsoleCommandReply>;
 
-    /// Waits until there may be a reply, for `limit` at most. For callers that have nothing else to do.
+    /// Waits until there may be a reply, for `limit` at most. For callers that have nothing else to
+    /// do.
     fn await_reply(&mut self, limit: Duration) {
         std::thread::sleep(limit);
     }
 
-    /// What the line would do if it ran now, by the live state: `Leaves 1 of 3 voters: no controller until
-    /// one returns.` `None` if there is no effect worth a mention. The line may be incomplete.
+    /// What the line would do if it ran now, by the live state:
+    /// `Leaves 1 of 3 voters: no controller until one returns.` `None` if there is no effect worth
+    /// a mention. The line may be incomplete.
     fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect>;
 
     /// The line that undoes it, if there is one: `start 3` for `kill 3`.
@@ -49,7 +51,8 @@ pub trait ConsoleBackend {
         None
     }
 
-    /// Requests new data at once, for hosts that request it periodically ([`HostCapabilities::refresh`](super::HostCapabilities::refresh)).
+    /// Requests new data at once, for hosts that request it periodically
+    /// ([`HostCapabilities::refresh`](super::HostCapabilities::refresh)).
     fn request_refresh(&mut self) {}
 
     /// Answers the [`FaultPrompt`](super::FaultPrompt) of an attached cluster.
@@ -69,7 +72,8 @@ pub trait ConsoleBackend {
         Err("this cluster does not remember what was done".to_owned())
     }
 
-    /// The recording of the cluster, as a file that `kafkarium open` shows. The time that it takes grows with its size.
+    /// The recording of the cluster, as a file that `kafkarium open` shows. The time that it takes
+    /// grows with its size.
     ///
     /// # Errors
     /// If nothing is recorded.
@@ -86,34 +90,39 @@ pub trait ConsoleBackend {
     /// Starts reading a topic as a consumer without a group would.
     fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId;
 
-    /// The next records, at most `limit`, and the state of the tail. It reads only a little ahead of these calls.
+    /// The next records, at most `limit`, and the state of the tail. It reads only a little ahead
+    /// of these calls.
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate;
 
     /// Ends a tail. Unknown ids are ignored.
     fn close_tail(&mut self, tail: TailId);
 
-    /// Writes records to a new file. The result arrives through [`ConsoleBackend::take_replies`]. `None`: no client can connect to
-    /// this cluster.
+    /// Writes records to a new file. The result arrives through [`ConsoleBackend::take_replies`].
+    /// `None`: no client can connect to this cluster.
     fn save_records(&mut self, _request: &SaveRecordsRequest) -> Option<SubmittedCommandId> {
         None
     }
 
-    /// Runs a line of the command language that changes nothing (`pipelines enrich --records`, `acl list`), for a screen. The result arrives through
+    /// Runs a line of the command language that changes nothing (`pipelines enrich --records`,
+    /// `acl list`), for a screen. The result arrives through
     /// [`ConsoleBackend::poll_read_only_reply`]. For hosts with a cluster.
     fn submit_read_only(&mut self, _line: &str) {}
 
-    /// The result of a [`ConsoleBackend::submit_read_only`], once, after its line. Cheap: called every few milliseconds.
+    /// The result of a [`ConsoleBackend::submit_read_only`], once, after its line. Cheap: called
+    /// every few milliseconds.
     fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
         None
     }
 
-    /// Lets a user log in with a password. It is not in the command language, because lines are shown and kept. The result arrives through
-    /// [`ConsoleBackend::take_replies`]. `None`: this cluster keeps no passwords.
+    /// Lets a user log in with a password. It is not in the command language, because lines are
+    /// shown and kept. The result arrives through [`ConsoleBackend::take_replies`]. `None`: this
+    /// cluster keeps no passwords.
     fn set_password(&mut self, _new: &NewScramCredential) -> Option<SubmittedCommandId> {
         None
     }
 
-    /// Runs an SQL query repeatedly until the next call replaces it; `None` ends it. It changes nothing. For hosts that support it
+    /// Runs an SQL query repeatedly until the next call replaces it; `None` ends it. It changes
+    /// nothing. For hosts that support it
     /// ([`HostCapabilities::sql`](super::HostCapabilities::sql)).
     fn set_sql_query(&mut self, _query: Option<&str>) {}
 
@@ -122,8 +131,8 @@ pub trait ConsoleBackend {
         None
     }
 
-    /// Handles an action of a lesson's reader. It concerns the lesson and not the cluster, so it is no command. Hosts without a lesson
-    /// ([`ClusterView::lesson`]) ignore it.
+    /// Handles an action of a lesson's reader. It concerns the lesson and not the cluster, so it is
+    /// no command. Hosts without a lesson ([`ClusterView::lesson`]) ignore it.
     fn apply_lesson_action(&mut self, _action: LessonReaderAction) {}
 }
 

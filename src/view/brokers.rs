@@ -1,7 +1,7 @@
 //! Brokers in the console.
 //!
-//! Invariant: an unknown value is `None`, never zero: an attached cluster does not report how many bytes a broker
-//! receives.
+//! Invariant: an unknown value is `None`, never zero: an attached cluster does not report how many
+//! bytes a broker receives.
 //!
 //! Not here: the display.
 
@@ -24,8 +24,8 @@ pub struct BrokerCard {
     pub since_ms: u64,
     /// The cause of this state, in a few words: `kill −9`, `you suspended it`. May be empty.
     pub cause: String,
-    /// When the controller fenced it, or will if nothing changes (session timeout). `None`: not fenced, not about to
-    /// be.
+    /// When the controller fenced it, or will if nothing changes (session timeout). `None`: not
+    /// fenced, not about to be.
     pub fenced_at_ms: Option<u64>,
     /// While the controller is about to fence it: the time of its last heartbeat.
     pub last_heartbeat_ms: Option<u64>,
@@ -41,7 +41,8 @@ pub struct BrokerCard {
     pub bytes_out_per_s: Option<u64>,
     /// Records a second appended by the partitions it leads.
     pub records_in_per_s: u64,
-    /// Past values of `bytes_in_per_s`, or of `records_in_per_s` where bytes are not known, oldest first.
+    /// Past values of `bytes_in_per_s`, or of `records_in_per_s` where bytes are not known, oldest
+    /// first.
     pub in_history: Vec<u64>,
     /// Past values of `bytes_out_per_s`, oldest first.
     pub out_history: Vec<u64>,
@@ -84,7 +85,8 @@ pub enum BrokerState {
         /// The error of the last attempt: `connection refused`.
         reason: String,
     },
-    /// Seen from outside: a dedicated controller while there is no active one, which alone reports the others.
+    /// Seen from outside: a dedicated controller while there is no active one, which alone reports
+    /// the others.
     Unknown,
 }
 
@@ -96,7 +98,8 @@ impl BrokerCard {
 }
 
 impl BrokerState {
-    /// The reason of [`BrokerState::Silent`] for a broker that cannot be asked, because its address is unknown.
+    /// The reason of [`BrokerState::Silent`] for a broker that cannot be asked, because its address
+    /// is unknown.
     pub const NOT_LISTED: &str = "the metadata does not list it";
 
     /// Its name for programs, without the reason of a crash.

@@ -12,7 +12,8 @@ use std::sync::Arc;
 pub enum ClientErrorKind {
     /// An error code in a response.
     Response(i16),
-    /// A TLS handshake has failed. The reason is a clause about the client: `it speaks no TLS on a port of TLS`.
+    /// A TLS handshake has failed. The reason is a clause about the client:
+    /// `it speaks no TLS on a port of TLS`.
     TlsHandshake(Arc<str>),
 }
 

@@ -58,14 +58,16 @@ impl ClusterView {
         self.wall_clock.to_wall_ms((self.at_ms, self.wall_ms), at_ms)
     }
 
-    /// Whether it shows the past: of a recording, or of a simulated cluster that was rewound, paused or not.
+    /// Whether it shows the past: of a recording, or of a simulated cluster that was rewound,
+    /// paused or not.
     pub fn is_past(&self) -> bool {
         matches!(self.clock, ViewTimeMode::Rewound { .. })
             || self.host.world.is_some_and(|world| world.is_past)
     }
 }
 
-/// Two times in seconds since 1970 as text: `between 12:04:31 and :34`, `between 12:04:59 and 12:05:02`, `at 12:04:31`.
+/// Two times in seconds since 1970 as text: `between 12:04:31 and :34`,
+/// `between 12:04:59 and 12:05:02`, `at 12:04:31`.
 pub fn format_time_range(from: i64, until: i64) -> String {
     let [hour, minute, second] = hour_minute_second(from);
     if from == until {

@@ -1,10 +1,13 @@
-//! The state of the whole cluster at one moment for programs, and the trait [`ClusterApi`] through which they read it.
+//! The state of the whole cluster at one moment for programs, and the trait [`ClusterApi`] through
+//! which they read it.
 //!
-//! Invariants: unknown values are `None` or missing, never zero. Reading the state does not slow down a console. The
-//! fields are an interface: they keep their names and meanings, and new ones can be added. Their comments are the
-//! descriptions in the OpenAPI document, and `#[schema(as)]` keeps the names that generated clients use.
+//! Invariants: unknown values are `None` or missing, never zero. Reading the state does not slow
+//! down a console. The fields are an interface: they keep their names and meanings, and new ones
+//! can be added. Their comments are the descriptions in the OpenAPI document, and `#[schema(as)]`
+//! keeps the names that generated clients use.
 //!
-//! Not here: the state for people, which has only the visible part (`view`), and the transport (`http`).
+//! Not here: the state for people, which has only the visible part (`view`), and the transport
+//! (`http`).
 //!
 //! Units: offsets count records, `_ms` are milliseconds of the cluster's clock, `bytes` are bytes.
 
@@ -19,11 +22,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
 
-/// A cluster as other programs access it: they run commands, read its state and receive events. Calls come from
-/// several threads at once.
+/// A cluster as other programs access it: they run commands, read its state and receive events.
+/// Calls come from several threads at once.
 pub trait ClusterApi: Send + Sync {
-    /// Executes a command, and blocks until it is done: `kill 2` until the broker is dead, `start 2` until it answers on
-    /// its port and is unfenced, `wait` until its time is over.
+    /// Executes a command, and blocks until it is done: `kill 2` until the broker is dead,
+    /// `start 2` until it answers on its port and is unfenced, `wait` until its time is over.
     fn execute(&self, command: Command) -> Reply;
 
     /// The recent states of the cluster, as a file that `kafkarium open` shows.
@@ -45,8 +48,9 @@ pub trait ClusterApi: Send + Sync {
     /// The present state. Takes as long as the slowest broker's response, 200 ms at most.
     fn report(&self, scope: &ClusterReportScope) -> ClusterReport;
 
-    /// How many records were acknowledged to producers, and how many of them are lost, by topic, since the API was
-    /// started. `None`: acknowledgements are not observed. Takes some seconds if there is much to check.
+    /// How many records were acknowledged to producers, and how many of them are lost, by topic,
+    /// since the API was started. `None`: acknowledgements are not observed. Takes some seconds if
+    /// there is much to check.
     fn topic_ledgers(&self) -> Option<Vec<TopicLedger>> {
         None
     }
@@ -74,8 +78,8 @@ pub trait ClusterApi: Send + Sync {
         Err(RecordAccessError::Unsupported)
     }
 
-    /// The events after the one with this number; 0: all that are retained. If there are none, it may wait for one
-    /// until `timeout`. It sends no request to a broker.
+    /// The events after the one with this number; 0: all that are retained. If there are none, it
+    /// may wait for one until `timeout`. It sends no request to a broker.
     fn events_after(&self, after: u64, timeout: Duration) -> EventPage;
 
     /// Whether a produce with `acks=all` would succeed.
@@ -87,7 +91,8 @@ pub trait ClusterApi: Send + Sync {
     /// Sets the URL where programs reach the cluster over HTTP, for hosts that display it.
     fn set_http_url(&self, _url: &str) {}
 
-    /// How many connections other programs may have open, so that file descriptors remain for the rest.
+    /// How many connections other programs may have open, so that file descriptors remain for the
+    /// rest.
     fn max_connections(&self) -> usize {
         512
     }
@@ -113,8 +118,9 @@ pub struct ClusterEventJson {
     pub json: Value,
 }
 
-/// An event of an attached or simulated cluster as an object: it happened after `after_ms` and at `at_ms` at the latest, both in
-/// milliseconds since 1970 UTC. `wall` converts cluster time to that.
+/// An event of an attached or simulated cluster as an object: it happened after `after_ms` and at
+/// `at_ms` at the latest, both in milliseconds since 1970 UTC. `wall` converts cluster time to
+/// that.
 pub fn event_to_json(event: &TimelineEvent, wall: impl Fn(u64) -> i64) -> Value {
     json!({
         "event": event.kind.name(),
@@ -136,7 +142,8 @@ pub enum ReportItemSelection {
     None,
 }
 
-/// What to include besides the brokers. The rest costs nothing, and is missing from the [`ClusterReport`].
+/// What to include besides the brokers. The rest costs nothing, and is missing from the
+/// [`ClusterReport`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClusterReportScope {
     /// Partitions, by the name of their topic.
@@ -158,7 +165,8 @@ impl ClusterReportScope {
     }
 }
 
-/// The state of the cluster at one moment, for other programs: brokers, partitions, groups and the ledger.
+/// The state of the cluster at one moment, for other programs: brokers, partitions, groups and the
+/// ledger.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct ClusterReport {
     /// The time since the cluster's start.
@@ -227,13 +235,15 @@ pub struct BrokerCounters {
     pub took: BTreeMap<&'static str, ResponseLatency>,
 }
 
-/// The latency of responses since the arrival of the request. For a Fetch it includes the wait for records.
+/// The latency of responses since the arrival of the request. For a Fetch it includes the wait for
+/// records.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, ToSchema)]
 #[schema(as = Took)]
 pub struct ResponseLatency {
     /// Responses since the broker's start.
     pub count: u64,
-    /// Quantiles of the latency over the last five to ten minutes, in milliseconds, by name: `0.50`, `0.99` and so on.
+    /// Quantiles of the latency over the last five to ten minutes, in milliseconds, by name:
+    /// `0.50`, `0.99` and so on.
     pub quantiles: BTreeMap<&'static str, f64>,
 }
 
@@ -249,7 +259,8 @@ pub struct TopicReport {
     pub replicas: u32,
     /// Partitions without a leader.
     pub leaderless: u32,
-    /// Partitions with fewer in-sync replicas than replicas; replicas that a reassignment adds do not count.
+    /// Partitions with fewer in-sync replicas than replicas; replicas that a reassignment adds do
+    /// not count.
     pub under_replicated: u32,
     /// Records that can be read, over all partitions; with compaction it is an upper bound.
     pub records: Option<u64>,
@@ -263,7 +274,8 @@ pub struct TopicReport {
 pub struct PartitionReport {
     pub topic: Arc<str>,
     pub partition: i32,
-    /// `healthy`, `under_replicated`, `stalled` (its high watermark does not move although records wait above it) or `leaderless`.
+    /// `healthy`, `under_replicated`, `stalled` (its high watermark does not move although records
+    /// wait above it) or `leaderless`.
     pub state: &'static str,
     /// The leader, if it can be reached.
     pub leader: Option<i32>,
@@ -271,7 +283,8 @@ pub struct PartitionReport {
     pub leader_epoch: i32,
     /// The in-sync replicas.
     pub isr: Vec<i32>,
-    /// Whether it has fewer in-sync replicas than replicas; replicas that a reassignment adds do not count.
+    /// Whether it has fewer in-sync replicas than replicas; replicas that a reassignment adds do
+    /// not count.
     pub under_replicated: bool,
     /// How many have to be in sync for a write with `acks=all`.
     pub min_isr: Option<u32>,
@@ -301,7 +314,8 @@ pub struct ReplicaReport {
 #[schema(as = GroupCensus)]
 pub struct GroupReport {
     pub name: Arc<str>,
-    /// Kafka's name of its state: `Stable`, `Empty`, `PreparingRebalance`; `NoCoordinator` while it has no coordinator.
+    /// Kafka's name of its state: `Stable`, `Empty`, `PreparingRebalance`; `NoCoordinator` while it
+    /// has no coordinator.
     pub state: &'static str,
     /// Its coordinator, or the last one.
     pub coordinator: i32,
@@ -346,9 +360,11 @@ pub struct TopicLedger {
     pub topic: String,
     /// Records that were acknowledged.
     pub acked: u64,
-    /// Of those, records that can no longer be read although neither retention nor compaction removed them.
+    /// Of those, records that can no longer be read although neither retention nor compaction
+    /// removed them.
     pub lost: u64,
-    /// Of those, records that could not be checked: their partition has no leader, or there are too many.
+    /// Of those, records that could not be checked: their partition has no leader, or there are too
+    /// many.
     pub unchecked: u64,
     /// The ranges of the lost records, the first 100.
     pub losses: Vec<LostOffsetRange>,

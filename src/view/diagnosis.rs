@@ -14,7 +14,8 @@ use std::sync::Arc;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ClusterProblemDiagnosis {
     pub cause: DiagnosisCause,
-    /// Whether every suspect is at fault. Otherwise at least one of them is, and none means that nothing is known.
+    /// Whether every suspect is at fault. Otherwise at least one of them is, and none means that
+    /// nothing is known.
     pub is_certain: bool,
     pub suspects: Vec<FaultSuspect>,
     /// The effect that users notice, in a sentence.
@@ -131,7 +132,8 @@ impl DiagnosisCause {
         )
     }
 
-    /// Whether it is a measured fault of a disk, or of a link between nodes, which holds up replication.
+    /// Whether it is a measured fault of a disk, or of a link between nodes, which holds up
+    /// replication.
     pub fn is_of_replication(self) -> bool {
         use DiagnosisCause as Cause;
         matches!(
@@ -272,7 +274,8 @@ impl fmt::Display for FaultSuspect {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupLagDiagnosis {
     pub group: Arc<str>,
-    /// In records. It is old if the offsets cannot be read now, because a coordinator or a leader is missing.
+    /// In records. It is old if the offsets cannot be read now, because a coordinator or a leader
+    /// is missing.
     pub lag: Measured,
     /// The age of the oldest record that it has not committed, in milliseconds.
     pub age_ms: Measured,

@@ -1,12 +1,14 @@
 //! The bounded buffer in which each stage of the stream of events keeps its newest events.
 //!
-//! Brokers and the host report events, and the observer derives its timeline from them. Programs read the stream with
-//! `ClusterApi::events_after`, in one of two JSON views: a live cluster returns the reported events, and every other
-//! cluster returns the timeline (`event_to_json`). SQL's table of events reads the timeline too. The HTTP API caches the
-//! encoded view, so that an event is encoded once for all readers, and keeps its id when a simulated cluster is rewound.
+//! Brokers and the host report events, and the observer derives its timeline from them. Programs
+//! read the stream with `ClusterApi::events_after`, in one of two JSON views: a live cluster
+//! returns the reported events, and every other cluster returns the timeline (`event_to_json`).
+//! SQL's table of events reads the timeline too. The HTTP API caches the encoded view, so that an
+//! event is encoded once for all readers, and keeps its id when a simulated cluster is rewound.
 //!
-//! Invariants: the oldest events are dropped first. Numbers start at 1 and rise by one, so a reader's position is the
-//! number of its last event, and the distance to the oldest event is what it has missed.
+//! Invariants: the oldest events are dropped first. Numbers start at 1 and rise by one, so a
+//! reader's position is the number of its last event, and the distance to the oldest event is what
+//! it has missed.
 //!
 //! Not here: the content of events, and waiting for new ones.
 

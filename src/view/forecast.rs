@@ -1,7 +1,7 @@
 //! What a command is predicted to do, as values and as sentences.
 //!
-//! Invariant: a sentence about the future is made from a [`PredictedOutcome`]. The simulator tries those on copies of a cluster
-//! (`cluster/sim/assessment`).
+//! Invariant: a sentence about the future is made from a [`PredictedOutcome`]. The simulator tries
+//! those on copies of a cluster (`cluster/sim/assessment`).
 //!
 //! Not here: the prediction itself (`observation/forecast`).
 
@@ -127,7 +127,8 @@ impl PredictedOutcome {
     }
 }
 
-/// The only partition of the users, or else their number. Internal partitions count only if there are no others.
+/// The only partition of the users, or else their number. Internal partitions count only if there
+/// are no others.
 pub fn format_partition_names(names: &[PartitionName]) -> String {
     let count = PartitionCount::of(names).shortened();
     match names.iter().min_by_key(|name| name.is_internal()) {

@@ -1,7 +1,7 @@
 //! Consumer groups in the console.
 //!
-//! Invariants: the rows are those in view, and the details those of one group. Lag is measured up to the high
-//! watermark.
+//! Invariants: the rows are those in view, and the details those of one group. Lag is measured up
+//! to the high watermark.
 //!
 //! Not here: the display.
 
@@ -113,7 +113,8 @@ pub struct GroupSummary {
     pub row: GroupRow,
     /// The topics that it reads, by name.
     pub topics: Vec<Arc<str>>,
-    /// The age of the oldest record that it has not committed, in milliseconds. A current one can be two seconds too low.
+    /// The age of the oldest record that it has not committed, in milliseconds. A current one can
+    /// be two seconds too low.
     pub age_ms: Measured,
     pub trend: GroupLagTrend,
     /// The records that wait for a commit in the topics that it still reads.
@@ -123,7 +124,8 @@ pub struct GroupSummary {
 }
 
 impl GroupSummary {
-    /// The lag without the topics that the group has left, and with the records that wait for a first commit.
+    /// The lag without the topics that the group has left, and with the records that wait for a
+    /// first commit.
     pub fn waiting(&self) -> Measured {
         match (self.row.lag, self.waiting_records) {
             (Measured::Unknown, waiting) => waiting.into(),
@@ -174,7 +176,8 @@ pub struct StuckGroup {
     pub behind: u64,
 }
 
-/// What a group is doing. Classic groups prepare and complete a rebalance, those of KIP-848 assign and reconcile.
+/// What a group is doing. Classic groups prepare and complete a rebalance, those of KIP-848 assign
+/// and reconcile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub enum GroupState {
     /// It has no members.
@@ -204,13 +207,15 @@ pub struct GroupDetail {
     pub stable_until_ms: Option<u64>,
     /// The deadline of its state: members that miss it are removed.
     pub state_ends_ms: Option<u64>,
-    /// Whether its members read while it rebalances: those of KIP-848 do, and those of cooperative assignors.
+    /// Whether its members read while it rebalances: those of KIP-848 do, and those of cooperative
+    /// assignors.
     pub reads_during_rebalance: bool,
     /// Whether it is a group of KIP-848.
     pub is_consumer_protocol: bool,
     /// Whether it is a group of Kafka Streams whose tasks are known (KIP-1071).
     pub is_streams: bool,
-    /// `share` or `streams`; `None`: a consumer group. In an attached cluster only the state of such groups is known.
+    /// `share` or `streams`; `None`: a consumer group. In an attached cluster only the state of
+    /// such groups is known.
     pub other_kind: Option<Arc<str>>,
     /// The assignor, as far as it is known.
     pub assignor: Option<Arc<str>>,
@@ -280,14 +285,16 @@ pub struct GroupMember {
     pub pending_assignment: Vec<PartitionName>,
     /// The metrics that its client reports.
     pub measured: ClientMetrics,
-    /// How long brokers throttle its client after a request, because it has used up a quota, in milliseconds; 0: not at all.
+    /// How long brokers throttle its client after a request, because it has used up a quota, in
+    /// milliseconds; 0: not at all.
     pub throttle_ms: u64,
     /// Its tasks, if the group is one of Kafka Streams.
     pub tasks: Vec<String>,
 }
 
 impl GroupMember {
-    /// Its name for people: its instance id, or its client id with the start of the unique part of its member id.
+    /// Its name for people: its instance id, or its client id with the start of the unique part of
+    /// its member id.
     pub fn label(&self) -> String {
         if let Some(instance) = &self.instance {
             return instance.to_string();
@@ -345,8 +352,8 @@ pub struct GroupPartitionView {
     pub lag_history: Vec<u64>,
 }
 
-/// Members commit every five seconds by default (`auto.commit.interval.ms`). A member that commits nothing for longer than this, in milliseconds,
-/// may be stuck.
+/// Members commit every five seconds by default (`auto.commit.interval.ms`). A member that commits
+/// nothing for longer than this, in milliseconds, may be stuck.
 pub const STUCK_AFTER_MS: u64 = 8_000;
 /// How long a group may commit nothing while its commit interval is not known, in milliseconds.
 pub const FIRST_COMMIT_TIMEOUT_MS: u64 = 90_000;
@@ -362,8 +369,8 @@ impl GroupDetail {
         self.other_kind.is_none() || self.assignor.is_some()
     }
 
-    /// The partitions whose member makes no progress although records wait, the longest wait first. The time before the group became stable does not
-    /// count.
+    /// The partitions whose member makes no progress although records wait, the longest wait first.
+    /// The time before the group became stable does not count.
     pub fn stalled_partitions(&self, now_ms: u64) -> Vec<&GroupPartitionView> {
         let is_new = now_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS;
         let is_stalled = |one: &&GroupPartitionView| {
@@ -401,7 +408,8 @@ impl GroupPartitionView {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupRebalance {
     pub at_ms: u64,
-    /// The generation that it ended; `None`: only the coordinator changed, and the generation is still valid.
+    /// The generation that it ended; `None`: only the coordinator changed, and the generation is
+    /// still valid.
     pub generation: Option<i32>,
     pub cause: String,
     /// Its result; `None` while it runs, and if another rebalance began before its end.

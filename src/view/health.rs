@@ -11,13 +11,15 @@ use std::sync::Arc;
 /// The input of the assessment. Fields without a present problem are empty.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct HealthSummary {
-    /// The broker that was lost last, if that still has effects or had some within the last half minute.
+    /// The broker that was lost last, if that still has effects or had some within the last half
+    /// minute.
     pub last_outage: Option<OutageSummary>,
     /// The steps of the last broker that failed, however long ago.
     pub failover: Option<FailoverSteps>,
     /// Brokers that are back and catching up.
     pub catching_up: Vec<BrokerCatchUpView>,
-    /// The worst partitions, a few of each severity except `Healthy`, worst first. Those without a leader differ in their candidates.
+    /// The worst partitions, a few of each severity except `Healthy`, worst first. Those without a
+    /// leader differ in their candidates.
     pub worst: Vec<UnhealthyPartition>,
     /// Since when there is no active controller.
     pub no_controller_since_ms: Option<u64>,
@@ -34,9 +36,11 @@ pub struct HealthSummary {
     pub diagnoses: Vec<ClusterProblemDiagnosis>,
     /// The recent errors of clients, the most severe first.
     pub client_errors: Vec<ClientError>,
-    /// The groups that fall behind, the worst first. A view has a few that are not idle, and the selected one.
+    /// The groups that fall behind, the worst first. A view has a few that are not idle, and the
+    /// selected one.
     pub lagging: Vec<GroupLagDiagnosis>,
-    /// Groups whose commit interval is not known yet, each with the number of records that wait. Only `status --why` looks for them.
+    /// Groups whose commit interval is not known yet, each with the number of records that wait.
+    /// Only `status --why` looks for them.
     pub awaiting_commit: Vec<(Arc<str>, u64)>,
     pub without_coordinator: Option<GroupsWithoutCoordinator>,
     /// At most a few groups, each once.
@@ -44,7 +48,8 @@ pub struct HealthSummary {
     pub long_transaction: Option<LongTransaction>,
     pub throttled: Option<ThrottledClient>,
     pub voter_shortage: Option<VoterShortage>,
-    /// The replicas outside the ISR of the partition that the diagnosis [`crate::DiagnosisCause::NotEnoughReplicas`] names.
+    /// The replicas outside the ISR of the partition that the diagnosis
+    /// [`crate::DiagnosisCause::NotEnoughReplicas`] names.
     pub missing_for_min_isr: Vec<BrokerId>,
     pub unreadable: Option<UnreadableRecords>,
     pub unclean_election: Option<UncleanElection>,
@@ -76,7 +81,8 @@ pub struct OutageSummary {
     pub state: BrokerState,
     /// Partitions of users that have a new leader because of it.
     pub elected: u32,
-    /// From the death to the last of those elections. If their times are ranges, this is the longest that it can have taken.
+    /// From the death to the last of those elections. If their times are ranges, this is the
+    /// longest that it can have taken.
     pub took_ms: u64,
     /// The shortest that it can have taken, if that is not known exactly.
     pub took_at_least_ms: Option<u64>,
@@ -125,8 +131,8 @@ pub struct UnhealthyPartition {
     pub name: PartitionName,
     pub severity: PartitionSeverity,
     pub since_ms: u64,
-    /// The broker that blocks the partition: the one with the last complete replica, or a member of the ISR that
-    /// has not persisted the next record. `None`: it is not known.
+    /// The broker that blocks the partition: the one with the last complete replica, or a member of
+    /// the ISR that has not persisted the next record. `None`: it is not known.
     pub waits_for: Option<BrokerId>,
     pub candidates: LeaderCandidates,
 }
@@ -218,7 +224,8 @@ pub struct CommitBeyondLogEnd {
 /// A transaction is reported once it has been open for this long, in milliseconds.
 pub const LONG_TRANSACTION_MS: u64 = 10_000;
 
-/// The oldest transaction that has been open for [`LONG_TRANSACTION_MS`] or longer, and whose result is not decided.
+/// The oldest transaction that has been open for [`LONG_TRANSACTION_MS`] or longer, and whose
+/// result is not decided.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LongTransaction {
     /// Its transactional id.
@@ -252,6 +259,7 @@ pub struct UnreadableRecords {
     /// One of them, of a user's topic if there is any.
     pub partition: PartitionName,
     pub count: PartitionCount,
-    /// The offsets between high watermark and log end, over the users' partitions, or else over the internal ones.
+    /// The offsets between high watermark and log end, over the users' partitions, or else over the
+    /// internal ones.
     pub records: u64,
 }

@@ -1,4 +1,5 @@
-//! What a cluster holds and which applications use it, at one moment. The checks of an incident compare two of these.
+//! What a cluster holds and which applications use it, at one moment. The checks of an incident
+//! compare two of these.
 //!
 //! Not here: the comparison (`kafkarium_player`).
 
@@ -12,7 +13,8 @@ use kafkarium_command::predicate::{
 use kafkarium_command::{BackgroundConsumerSpec, PartitionArg, ProduceRecordsCommandArgs};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The background clients that commands have started and that run, and the records of all of them so far.
+/// The background clients that commands have started and that run, and the records of all of them
+/// so far.
 #[derive(Debug, Clone, Default)]
 pub struct WorkloadInventory {
     /// Each with the number of its acknowledged records.

@@ -27,7 +27,8 @@ pub struct LessonView {
     pub focus: LessonFocus,
     /// Whether the reader can go back.
     pub can_go_back: bool,
-    /// Whether the reader views another time, or tries something out: the lesson continues later where it was left.
+    /// Whether the reader views another time, or tries something out: the lesson continues later
+    /// where it was left.
     pub is_away: bool,
     /// Whether the reader may change the lesson's cluster at a stop.
     pub allows_experiments: bool,

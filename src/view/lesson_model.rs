@@ -1,7 +1,7 @@
 //! The parts of a lesson.
 //!
-//! Invariants: every part has its line number in the file. A question has at least one right answer, and each wrong one
-//! has an explanation.
+//! Invariants: every part has its line number in the file. A question has at least one right
+//! answer, and each wrong one has an explanation.
 //!
 //! Not here: Markdown (`parse`).
 
@@ -33,7 +33,8 @@ pub struct Lesson {
     pub dedicated_controllers: u8,
     /// Settings of its brokers that differ from Kafka's defaults, by Kafka's names.
     pub settings: Vec<KeyValueArg>,
-    /// The highest value that each of these settings may have on the brokers of an attached cluster. The values are numbers.
+    /// The highest value that each of these settings may have on the brokers of an attached
+    /// cluster. The values are numbers.
     pub setting_limits: Vec<KeyValueArg>,
     /// The names of racks, as for `--racks`; empty if its brokers have none.
     pub racks: String,
@@ -45,12 +46,13 @@ pub struct Lesson {
     pub is_live: bool,
     /// Whether its cluster is secured as with `--secure`: then it only runs on a live cluster.
     pub is_secure: bool,
-    /// The plan of the simulated run that it is played in, with clients and faults, in the format of plan files; `None`: only the lesson's
-    /// commands change the cluster.
+    /// The plan of the simulated run that it is played in, with clients and faults, in the format
+    /// of plan files; `None`: only the lesson's commands change the cluster.
     pub plan: Option<Arc<str>>,
     /// Its scenes, one per heading. The text before the first heading has the lesson's title.
     pub scenes: Vec<LessonScene>,
-    /// Its hidden cause, if it is an incident. Then the first scene has the symptom, and the others explain what happened.
+    /// Its hidden cause, if it is an incident. Then the first scene has the symptom, and the others
+    /// explain what happened.
     pub incident: Option<Box<Incident>>,
     /// The text of its file.
     pub source: String,
@@ -61,7 +63,8 @@ pub struct Lesson {
 pub struct Incident {
     /// Builds the healthy cluster.
     pub setup: LessonCommandBlock,
-    /// Circumstances that no repair may end. The commands of each run after the setup, and their faults have to last.
+    /// Circumstances that no repair may end. The commands of each run after the setup, and their
+    /// faults have to last.
     pub constraints: Vec<IncidentRepairRequirement>,
     /// Injects the fault, and lets time pass until the symptom shows.
     pub cause: LessonCommandBlock,
@@ -158,7 +161,8 @@ pub enum LessonSceneElement {
 pub struct Paragraph {
     /// Its line in the file, from 1.
     pub line: usize,
-    /// Whether it begins an item of a list: its last container, or one with a bullet if it has none.
+    /// Whether it begins an item of a list: its last container, or one with a bullet if it has
+    /// none.
     pub is_item: bool,
     /// The quotes and items around it, the outermost first.
     pub containers: Vec<ParagraphContainer>,
@@ -216,7 +220,8 @@ impl Paragraph {
         rows.map(|row| row.split(|span| *span == LessonTextSpan::CellBreak))
     }
 
-    /// The texts before its first row and before its other rows, with these marks for an item and a quote.
+    /// The texts before its first row and before its other rows, with these marks for an item and a
+    /// quote.
     pub fn margins(&self, bullet: &str, quote: &str) -> (String, String) {
         let mut first = String::new();
         let mut rest = String::new();
@@ -324,7 +329,8 @@ pub struct LessonScreenshot {
 }
 
 impl LessonScriptLine {
-    /// The command as a person would type it; `None` if the line only waits, checks or directs the lesson.
+    /// The command as a person would type it; `None` if the line only waits, checks or directs the
+    /// lesson.
     pub fn typed_command(&self) -> Option<&str> {
         let LessonScriptAction::Command(command) = &self.action else { return None };
         match **command {

@@ -1,12 +1,15 @@
-//! What the console draws: an immutable snapshot of the cluster, and the interface that returns it ([`ConsoleBackend`]).
+//! What the console draws: an immutable snapshot of the cluster, and the interface that returns it
+//! ([`ConsoleBackend`]).
 //!
-//! Invariants: everything in a [`ClusterView`] is of the same moment (`at_ms`). Its size depends on the [`ViewRequest`] and the number of brokers,
-//! never on the number of partitions. Counts are exact, and lists are windows. An unknown value is `None`, never 0.
+//! Invariants: everything in a [`ClusterView`] is of the same moment (`at_ms`). Its size depends on
+//! the [`ViewRequest`] and the number of brokers, never on the number of partitions. Counts are
+//! exact, and lists are windows. An unknown value is `None`, never 0.
 //!
 //! Not here: colours, symbols and widths, and how a host gets the data.
 //!
-//! Units: times are milliseconds of the cluster's clock, which stops while paused and slows down with `speed`, unless the name contains
-//! `wall`. Rates are means over the last second of that clock.
+//! Units: times are milliseconds of the cluster's clock, which stops while paused and slows down
+//! with `speed`, unless the name contains `wall`. Rates are means over the last second of that
+//! clock.
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
@@ -142,18 +145,22 @@ pub struct ViewRequest {
     pub filter: String,
     /// The order of the rows.
     pub sort: PartitionRowOrder,
-    /// Topics whose partitions have a row each. Other internal topics have a single row, unless a filter selects some of their partitions.
-    /// `None`: every partition has a row.
+    /// Topics whose partitions have a row each. Other internal topics have a single row, unless a
+    /// filter selects some of their partitions. `None`: every partition has a row.
     pub opened: Option<BTreeSet<Arc<str>>>,
-    /// For [`PartitionRowOrder::Topic`]: topics that are not `opened` list their partitions as far as these rows allow.
+    /// For [`PartitionRowOrder::Topic`]: topics that are not `opened` list their partitions as far
+    /// as these rows allow.
     pub table_rows: usize,
-    /// For [`PartitionRowOrder::Topic`]: the internal topics have no row, unless they are in a worse state than those of users.
+    /// For [`PartitionRowOrder::Topic`]: the internal topics have no row, unless they are in a
+    /// worse state than those of users.
     pub hides_internal: bool,
-    /// The selected partition: the host returns its index ([`VisiblePartitionRows::selected_index`]), in the window or not.
+    /// The selected partition: the host returns its index
+    /// ([`VisiblePartitionRows::selected_index`]), in the window or not.
     pub selected: Option<PartitionName>,
     /// Return the causes of this in [`ClusterView::explanation`].
     pub explain: Option<ExplanationSubject>,
-    /// View this time in the recording instead of the present. Hosts that do not record ([`HostCapabilities::recall`]) ignore it.
+    /// View this time in the recording instead of the present. Hosts that do not record
+    /// ([`HostCapabilities::recall`]) ignore it.
     pub at_ms: Option<u64>,
     /// Where the timeline ends; `None`: at the viewed time.
     pub end_ms: Option<u64>,
@@ -171,7 +178,8 @@ pub struct ViewRequest {
     pub topics: Option<TopicsViewRequest>,
     /// Include the planned replicas of new partitions.
     pub placement: Option<PlacementPreviewRequest>,
-    /// Include the pipelines between applications and topics, with this many samples in each history.
+    /// Include the pipelines between applications and topics, with this many samples in each
+    /// history.
     pub pipelines: Option<usize>,
     /// Include the metadata quorum.
     pub quorum: bool,
@@ -222,7 +230,8 @@ impl Default for ViewRequest {
     }
 }
 
-/// The order of the partition rows. Except by topic, rows that need attention come before healthy ones.
+/// The order of the partition rows. Except by topic, rows that need attention come before healthy
+/// ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum PartitionRowOrder {
     /// By severity, then by name.
@@ -269,7 +278,8 @@ pub struct ClusterView {
     pub explanation: Option<CausalExplanation>,
     /// The result of the rules for the cluster itself.
     pub verdict: InvariantVerdict,
-    /// The result for the records of the host's own producers and consumers. `None`: the host has run no load.
+    /// The result for the records of the host's own producers and consumers. `None`: the host has
+    /// run no load.
     pub ledger: Option<LedgerView>,
     /// The loads and consumers that run. Recordings do not have them.
     pub own_clients: Vec<OwnClient>,
@@ -318,21 +328,25 @@ pub struct ClusterHostView {
     pub can: HostCapabilities,
     /// Something the user must know about this machine: `machine stalled 1.2 s`.
     pub notice: Option<String>,
-    /// What is lost when the user quits, as a sentence: `The data of this run is removed.` `None`: nothing.
+    /// What is lost when the user quits, as a sentence: `The data of this run is removed.` `None`:
+    /// nothing.
     pub quit_loses: Option<String>,
     /// The simulated cluster that is shown; `None` on a live cluster.
     pub world: Option<SimulationInfo>,
-    /// The state of the connection to an attached cluster; `None` if this process hosts the cluster.
+    /// The state of the connection to an attached cluster; `None` if this process hosts the
+    /// cluster.
     pub attached: Option<AttachedClusterStatus>,
 }
 
 impl ClusterHostView {
-    /// Whether this is only a recording: it can be viewed at any recorded time, and there is no cluster behind it.
+    /// Whether this is only a recording: it can be viewed at any recorded time, and there is no
+    /// cluster behind it.
     pub fn is_replay(&self) -> bool {
         self.can.recall && !self.can.pause
     }
 
-    /// The options for Kafka's own tools: `HOST:PORT`, and a file with the settings if they need one. Empty: they cannot reach the cluster.
+    /// The options for Kafka's own tools: `HOST:PORT`, and a file with the settings if they need
+    /// one. Empty: they cannot reach the cluster.
     pub fn kafka_tool_options(&self) -> String {
         let server = self.bootstrap_servers.split(',').next().unwrap_or_default();
         let needs_config = self.attached.as_ref().is_some_and(|attached| attached.needs_config);
@@ -381,7 +395,8 @@ pub struct PartitionHealthCounts {
     pub stalled: u32,
     /// Partitions with fewer in-sync replicas than replicas.
     pub missing_copy: u32,
-    /// The partitions that are under-replicated too, among those without a leader and those that stall.
+    /// The partitions that are under-replicated too, among those without a leader and those that
+    /// stall.
     #[serde(skip)]
     pub under_replicated_and_worse: u32,
     /// All others.
@@ -521,13 +536,15 @@ pub enum ReplicaSyncStatus {
     Truncating,
     /// Its broker is down.
     Dead,
-    /// Its broker is down and the partition waits for it: it is an eligible leader replica, or the last one in the ISR.
+    /// Its broker is down and the partition waits for it: it is an eligible leader replica, or the
+    /// last one in the ISR.
     LastComplete,
     /// Its broker is suspended.
     Suspended,
     /// Its broker has started, and does not serve its replicas yet.
     Starting,
-    /// It has been replaced as the leader and does not know it, so it fetches nothing and still accepts writes.
+    /// It has been replaced as the leader and does not know it, so it fetches nothing and still
+    /// accepts writes.
     StaleLeader,
 }
 
@@ -539,8 +556,8 @@ impl ReplicaSyncStatus {
     }
 }
 
-/// The in-sync replicas of a partition. The metadata lists a broker until the controller has fenced it, and without a controller
-/// for as long as that lasts.
+/// The in-sync replicas of a partition. The metadata lists a broker until the controller has fenced
+/// it, and without a controller for as long as that lasts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct InSyncCount {
     /// The members of the ISR whose brokers serve them.
@@ -575,13 +592,15 @@ pub struct Timeline {
     pub end_ms: u64,
     /// The length of the axis.
     pub window_ms: u64,
-    /// Events, oldest first. If there are too many, the newest are kept, and `dropped` counts the others.
+    /// Events, oldest first. If there are too many, the newest are kept, and `dropped` counts the
+    /// others.
     pub events: Vec<TimelineEvent>,
     /// Events in the window that were left out.
     pub dropped: u32,
     /// Stalled or leaderless partitions over time, oldest first, one sample per column.
     pub stalls: Vec<u32>,
-    /// Bytes a second from producers over time, oldest first; records a second if bytes are not known.
+    /// Bytes a second from producers over time, oldest first; records a second if bytes are not
+    /// known.
     pub bytes_in: Vec<u64>,
 }
 

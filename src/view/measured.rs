@@ -1,6 +1,7 @@
 //! A count or a duration together with how well it is known.
 //!
-//! Invariant: every number that may not be current has this type in a view, so all screens add and draw such numbers alike.
+//! Invariant: every number that may not be current has this type in a view, so all screens add and
+//! draw such numbers alike.
 
 use kafkarium_base::format::format_duration_compact;
 

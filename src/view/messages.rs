@@ -1,7 +1,7 @@
 //! Messages in the console: sender, receiver, time and result.
 //!
-//! Invariants: the list is bounded by the host's ring buffer, the oldest first. Ids rise with the time of sending, and
-//! do not change. Bytes and fields are included for one message only.
+//! Invariants: the list is bounded by the host's ring buffer, the oldest first. Ids rise with the
+//! time of sending, and do not change. Bytes and fields are included for one message only.
 //!
 //! Not here: recording messages (`observer::messages`), and the display.
 
@@ -17,8 +17,9 @@ pub struct NetworkMessagesRequest {
     pub selected: Option<u64>,
     /// Include heartbeats and fetches without records.
     pub routine: bool,
-    /// Words that all have to match, ignoring case: part of an API's name, a client's name or a summary, a broker's number, `error`, or `routine` (for
-    /// heartbeats and fetches without records). A word after `!` must not match. Empty: everything.
+    /// Words that all have to match, ignoring case: part of an API's name, a client's name or a
+    /// summary, a broker's number, `error`, or `routine` (for heartbeats and fetches without
+    /// records). A word after `!` must not match. Empty: everything.
     pub filter: String,
 }
 
@@ -50,7 +51,8 @@ pub fn short_client_id(client_id: &str) -> &str {
 /// The state of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NetworkMessageState {
-    /// It is in flight; with the expected time of its arrival, in microseconds of the host's time, if that is known.
+    /// It is in flight; with the expected time of its arrival, in microseconds of the host's time,
+    /// if that is known.
     InFlight(Option<u64>),
     /// A link holds it.
     Held,
@@ -139,14 +141,16 @@ pub struct NetworkMessagesView {
     pub lost: u64,
     /// The contents of the selected message.
     pub detail: Option<NetworkMessageDetail>,
-    /// What will be sent next if nothing else fails, from a copy of the simulated cluster; only while it is paused.
+    /// What will be sent next if nothing else fails, from a copy of the simulated cluster; only
+    /// while it is paused.
     pub following: Vec<NetworkMessageRow>,
     /// The APIs whose messages pause the cluster.
     pub breaks: Vec<&'static str>,
 }
 
 impl NetworkMessagesView {
-    /// Goes back to a moment of the past, in microseconds: only what was sent and had arrived by then remains.
+    /// Goes back to a moment of the past, in microseconds: only what was sent and had arrived by
+    /// then remains.
     pub fn rewind_to(&mut self, at_us: u64) {
         self.at_us = at_us;
         self.messages.retain(|message| message.sent_us <= at_us);

@@ -1,7 +1,8 @@
-//! One partition in detail: the log of every replica on one axis of offsets, and where the logs differ.
+//! One partition in detail: the log of every replica on one axis of offsets, and where the logs
+//! differ.
 //!
-//! Invariants: there is one partition at a time, with the batches of a bounded range of offsets. Unknown values are
-//! `None` or empty. A broker that is down keeps its last report.
+//! Invariants: there is one partition at a time, with the batches of a bounded range of offsets.
+//! Unknown values are `None` or empty. A broker that is down keeps its last report.
 //!
 //! Not here: the display, and records.
 
@@ -36,7 +37,8 @@ pub struct PartitionDetailView {
     pub isr: Vec<BrokerId>,
     /// The eligible leader replicas (KIP-966).
     pub elr: Vec<BrokerId>,
-    /// `min.insync.replicas` of its topic; 0: not known, because the cluster does not return its settings.
+    /// `min.insync.replicas` of its topic; 0: not known, because the cluster does not return its
+    /// settings.
     pub min_isr: u32,
     pub high_watermark: Option<i64>,
     /// Records a second by which it grows.
@@ -60,7 +62,8 @@ pub struct PartitionDetailView {
     pub follower_readers: Vec<FollowerFetchConsumer>,
 }
 
-/// What happens to a write with `acks=all`. The findings on a partition come from the same state, so screens only word it.
+/// What happens to a write with `acks=all`. The findings on a partition come from the same state,
+/// so screens only word it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PartitionWriteState {
     /// The metadata names no leader, or one that does not answer.
@@ -73,7 +76,8 @@ pub enum PartitionWriteState {
     Stalled { waits_for: Option<BrokerId> },
     /// The cluster does not return `min.insync.replicas`.
     Unknown,
-    /// The leader answers, has enough in-sync replicas, and does not stall. Clients may still not reach it.
+    /// The leader answers, has enough in-sync replicas, and does not stall. Clients may still not
+    /// reach it.
     Accepted,
 }
 
@@ -122,7 +126,8 @@ pub struct ReplicaLogView {
     pub in_isr: bool,
     /// Records of the leader it does not have.
     pub behind: u64,
-    /// The offset at which its log diverges from the leader's: its records from here on will be truncated.
+    /// The offset at which its log diverges from the leader's: its records from here on will be
+    /// truncated.
     pub diverges_at: Option<i64>,
     /// The batches in view; `None` while they have not been read.
     pub batches: Option<Arc<[BatchSummary]>>,
@@ -138,7 +143,8 @@ impl ReplicaLogView {
         epoch_at(&self.epochs, offset)
     }
 
-    /// The ranges that compaction has emptied, as far as batches are in view: the first offset of each and the one after its last.
+    /// The ranges that compaction has emptied, as far as batches are in view: the first offset of
+    /// each and the one after its last.
     pub fn compacted_ranges(&self) -> Vec<(i64, i64)> {
         let mut next = self.batches_from.max(self.log_start);
         let mut gaps = Vec::new();
@@ -228,7 +234,8 @@ mod tests {
             is_transactional: false,
             is_control: false,
         };
-        // 0 to 2 and 5 to 9 are compacted. The batch of 8 and 9 is kept because it is the last of its producer.
+        // 0 to 2 and 5 to 9 are compacted. The batch of 8 and 9 is kept because it is the last of
+        // its producer.
         let batches = [head(3, 4, 2), head(8, 9, 0), head(10, 10, 1)];
         let mut replica = ReplicaLogView {
             broker: BrokerId(1),

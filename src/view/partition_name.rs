@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
-/// Whether a topic is Kafka's own, or its metadata log. A user's topic can begin with two underscores too.
+/// Whether a topic is Kafka's own, or its metadata log. A user's topic can begin with two
+/// underscores too.
 pub fn is_internal(topic: &str) -> bool {
     kafkarium_protocol::topic_names::is_internal(topic) || topic == "__cluster_metadata"
 }

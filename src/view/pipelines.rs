@@ -1,7 +1,8 @@
 //! Applications, topics and the data between them, for the console and for programs.
 //!
-//! Invariants: everything follows from the behaviour of the clients. A guess has its reason (`guessed`). The fields are
-//! an interface for programs: they keep their names and meanings, and new ones can be added.
+//! Invariants: everything follows from the behaviour of the clients. A guess has its reason
+//! (`guessed`). The fields are an interface for programs: they keep their names and meanings, and
+//! new ones can be added.
 //!
 //! Not here: how applications are found (`pipelines`), and the display.
 
@@ -49,12 +50,15 @@ pub struct PipelineApplication {
     pub reads: Vec<PipelineEdge>,
     /// What it writes, by topic.
     pub writes: Vec<PipelineEdge>,
-    /// Records a second over the last minute, the newest last: what it reads, or writes if it reads nothing.
+    /// Records a second over the last minute, the newest last: what it reads, or writes if it reads
+    /// nothing.
     #[serde(skip)]
     pub history: Vec<u64>,
-    /// The longest recent time that one of its consumers took before it requested more records, in milliseconds.
+    /// The longest recent time that one of its consumers took before it requested more records, in
+    /// milliseconds.
     pub pause_ms: u64,
-    /// The longest recent time that brokers throttled it because it has used up a quota, in milliseconds.
+    /// The longest recent time that brokers throttled it because it has used up a quota, in
+    /// milliseconds.
     pub throttle_ms: u64,
     /// The metrics that its clients report, the worst of each.
     #[serde(skip_serializing_if = "ClientMetrics::is_empty")]
@@ -147,8 +151,9 @@ pub struct PipelineEdge {
     #[serde(serialize_with = "serialize_if_current")]
     #[schema(value_type = Option<u64>)]
     pub waits: Measured,
-    /// The age of the records when they pass, in milliseconds. For reads: since they were written, until a group that lags commits them.
-    /// For writes of an application that also reads: since the records that they were made from were written.
+    /// The age of the records when they pass, in milliseconds. For reads: since they were written,
+    /// until a group that lags commits them. For writes of an application that also reads: since
+    /// the records that they were made from were written.
     pub age_ms: Option<u64>,
     /// No other application writes or reads the topic: it is the application's own state.
     pub own: bool,

@@ -1,7 +1,7 @@
 //! The metadata quorum in the console.
 //!
-//! Invariants: the size depends only on the number of brokers. The lists of votes, epochs and records are the newest
-//! entries of ring buffers.
+//! Invariants: the size depends only on the number of brokers. The lists of votes, epochs and
+//! records are the newest entries of ring buffers.
 //!
 //! Not here: the display.
 
@@ -93,7 +93,8 @@ pub struct QuorumMemberView {
     pub high_watermark: i64,
     /// The newest epochs of its log, each with its first offset.
     pub epochs: Vec<(i32, i64)>,
-    /// The offset at which its log diverges from the leader's, if it does: it will be truncated to here.
+    /// The offset at which its log diverges from the leader's, if it does: it will be truncated to
+    /// here.
     pub cut_at: Option<i64>,
     /// Records of the leader that it does not have; `None` while there is no leader.
     pub behind: Option<u64>,

@@ -34,7 +34,8 @@ pub struct RecordQuery {
     pub topic: String,
     /// A filter as for `consume --where`; empty: every record.
     pub condition: String,
-    /// Waits until at least so many records match, and for the topic. 0: reads to the present end of every partition.
+    /// Waits until at least so many records match, and for the topic. 0: reads to the present end
+    /// of every partition.
     pub count: usize,
     pub timeout: Duration,
 }

@@ -1,10 +1,10 @@
 //! Pairs the input and output records of an application by key.
 //!
-//! An output record is paired with an earlier input record of the same key: the one with the most in common, or else
-//! the latest that the application had reached.
+//! An output record is paired with an earlier input record of the same key: the one with the most
+//! in common, or else the latest that the application had reached.
 //!
-//! Invariants: pure functions. Each output record is shown once, and never paired with a record of another key or
-//! without a key.
+//! Invariants: pure functions. Each output record is shown once, and never paired with a record of
+//! another key or without a key.
 //!
 //! Not here: which records are read (`cluster/common/execute/record_sample.rs`).
 
@@ -16,7 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How much the clocks of two producers may differ, in milliseconds.
 const SKEW_MS: i64 = 1_000;
-/// How many records of a key are compared before and after the one that the application should have reached.
+/// How many records of a key are compared before and after the one that the application should have
+/// reached.
 const COMPARE_WINDOW: usize = 200;
 
 /// A header of a record.
@@ -27,7 +28,8 @@ pub struct PipelineRecordHeader {
     pub value: String,
 }
 
-/// An input or output record of an application. It has the fields of the records that `consume` prints, and the topic.
+/// An input or output record of an application. It has the fields of the records that `consume`
+/// prints, and the topic.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SampledPipelineRecord {
     pub topic: String,
@@ -103,7 +105,8 @@ pub struct InputOutputRecordPairing {
 }
 
 impl InputOutputRecordPairing {
-    /// The newest pairs, the newest first. Inputs without output are included unless they are the majority: an aggregate has many inputs.
+    /// The newest pairs, the newest first. Inputs without output are included unless they are the
+    /// majority: an aggregate has many inputs.
     pub fn into_newest_pairs(self, max: usize) -> Vec<PipelineRecordPair> {
         let InputOutputRecordPairing { mut pairs, unpaired, .. } = self;
         if unpaired.len() <= pairs.len() {
@@ -124,7 +127,8 @@ pub fn newest_pairs(mut pairs: Vec<PipelineRecordPair>, max: usize) -> Vec<Pipel
     pairs
 }
 
-/// The features that two records can share: headers, and the value or, of a JSON object, its fields.
+/// The features that two records can share: headers, and the value or, of a JSON object, its
+/// fields.
 fn matchable_fields(record: &SampledPipelineRecord) -> BTreeSet<String> {
     let headers = record.headers.iter().map(|header| format!("{}={}", header.key, header.value));
     let value = record.value.as_deref().unwrap_or_default();
@@ -137,7 +141,8 @@ fn matchable_fields(record: &SampledPipelineRecord) -> BTreeSet<String> {
     headers.chain(fields).collect()
 }
 
-/// Finds the input record of each output record. `behind_ms`: the age of records when the application reads them.
+/// Finds the input record of each output record. `behind_ms`: the age of records when the
+/// application reads them.
 pub fn pair_records(
     mut read: Vec<SampledPipelineRecord>,
     written: &[SampledPipelineRecord],
@@ -179,7 +184,8 @@ pub fn pair_records(
             after: Some(after.clone()),
         });
     }
-    // A partition is read in order: a record between two that have an output will not get one any more.
+    // A partition is read in order: a record between two that have an output will not get one any
+    // more.
     let mut between: BTreeMap<(&str, i32), (i64, i64)> = BTreeMap::new();
     for record in used.iter().map(|at| &read[*at]) {
         let range = between

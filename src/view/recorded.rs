@@ -1,6 +1,7 @@
 //! The recorded range of a live cluster, and the events before and after the viewed time.
 //!
-//! Invariant: every time in this range can be requested ([`super::ViewRequest::at_ms`]) and is shown exactly.
+//! Invariant: every time in this range can be requested ([`super::ViewRequest::at_ms`]) and is
+//! shown exactly.
 //!
 //! Not here: the recorded states.
 
@@ -19,7 +20,8 @@ pub struct RecordedTimeRange {
     pub previous_ms: Option<u64>,
     /// The recorded time after it; `None`: the present is next.
     pub next_ms: Option<u64>,
-    /// The last event before the viewed time, by its number, and the first recorded time that shows it.
+    /// The last event before the viewed time, by its number, and the first recorded time that shows
+    /// it.
     pub event_before: Option<(u64, u64)>,
     /// The first event after the viewed time, and the first recorded time that shows it.
     pub event_after: Option<(u64, u64)>,

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 pub const RULE_NAMES: [&str; 4] =
     ["ElectionSafety", "HighWatermarkMonotonic", "LeaderInIsr", "ValidIsrAndElr"];
 
-/// The result of the rules that every Kafka cluster keeps, as far as the reports of brokers show it.
+/// The result of the rules that every Kafka cluster keeps, as far as the reports of brokers show
+/// it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct InvariantVerdict {
     /// The first violation that was seen.

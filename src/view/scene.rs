@@ -1,4 +1,5 @@
-//! The data of the scene, the picture of a topic with its clients: a few partitions, the messages that move records, and the layers.
+//! The data of the scene, the picture of a topic with its clients: a few partitions, the messages
+//! that move records, and the layers.
 //!
 //! Not here: the layout and the painters (`tui/scene`).
 
@@ -19,15 +20,18 @@ pub struct SceneTopicView {
     pub id: TopicId,
     /// How many partitions the topic has.
     pub partition_count: usize,
-    /// By number, and never empty. Each has the time at which its leader took over from another broker, if that was observed.
+    /// By number, and never empty. Each has the time at which its leader took over from another
+    /// broker, if that was observed.
     pub partitions: Vec<(PartitionDetailView, Option<u64>)>,
-    /// The values of records by partition, broker and offset. Only a simulated cluster has them, for short logs and short texts.
+    /// The values of records by partition, broker and offset. Only a simulated cluster has them,
+    /// for short logs and short texts.
     pub values: BTreeMap<(i32, BrokerId, i64), String>,
 }
 
 impl ClusterView {
-    /// The pipelines, unless they only name the clients of the scene below the groups of the Cluster screen. That scene depends on the free
-    /// rows of a terminal, and the findings and the headline must not.
+    /// The pipelines, unless they only name the clients of the scene below the groups of the
+    /// Cluster screen. That scene depends on the free rows of a terminal, and the findings and the
+    /// headline must not.
     pub fn pipelines_for_findings(&self) -> Option<&PipelineGraph> {
         self.pipelines.as_deref().filter(|_| self.scene.is_none() || self.group_summaries.is_none())
     }
@@ -97,7 +101,7 @@ pub enum RecordTrafficKind {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordTraffic {
     pub kind: RecordTrafficKind,
-    /// The name or the id of each topic, and the partition. Empty if they are not known: a fetch session omits them, and the contents of a
-    /// large message are not kept.
+    /// The name or the id of each topic, and the partition. Empty if they are not known: a fetch
+    /// session omits them, and the contents of a large message are not kept.
     pub partitions: Arc<[(Box<str>, TopicId, i32)]>,
 }

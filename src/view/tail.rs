@@ -1,7 +1,8 @@
-//! A tail reads the records of a topic for the console, with its partitions merged by time, in one direction.
+//! A tail reads the records of a topic for the console, with its partitions merged by time, in one
+//! direction.
 //!
-//! Invariants: a tail skips no record, however slowly it is polled. The records of a partition keep the order of their offsets, even
-//! if their timestamps have another one.
+//! Invariants: a tail skips no record, however slowly it is polled. The records of a partition keep
+//! the order of their offsets, even if their timestamps have another one.
 
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::{DisplayRecord, RecordTransaction};
@@ -100,17 +101,19 @@ pub struct TailUpdate {
     pub direction: TailDirection,
     /// The records that match, in the order of the direction.
     pub records: Vec<DisplayRecord>,
-    /// The markers among them. They decide records that were returned as [`RecordTransaction::Open`].
+    /// The markers among them. They decide records that were returned as
+    /// [`RecordTransaction::Open`].
     pub markers: Vec<TransactionMarker>,
     /// The offsets at which partitions have begun. Each is reported once.
     pub start_offsets: Vec<(i32, i64)>,
     pub topic: TailTopicState,
-    /// Why some records do not arrive: `orders-0 has no leader that answers`. Empty if there is no problem.
+    /// Why some records do not arrive: `orders-0 has no leader that answers`. Empty if there is no
+    /// problem.
     pub problem: String,
     /// Records that were read since the last call, whether they match or not.
     pub read: u64,
-    /// The offsets that remain in this direction; markers and compacted records have offsets too. `None` until every partition
-    /// has begun, or has failed to.
+    /// The offsets that remain in this direction; markers and compacted records have offsets too.
+    /// `None` until every partition has begun, or has failed to.
     pub left: Option<u64>,
 }
 

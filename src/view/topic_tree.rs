@@ -1,4 +1,5 @@
-//! Partitions grouped under their topics: the row of a topic, and which topics list their partitions.
+//! Partitions grouped under their topics: the row of a topic, and which topics list their
+//! partitions.
 
 use super::{BrokerId, ClusterView, PartitionHealthCounts, PartitionSeverity};
 use crate::InSyncCount;
@@ -34,8 +35,8 @@ pub struct InternalTopicCounts {
     pub brokers: BTreeMap<BrokerId, BrokerReplicaCounts>,
 }
 
-/// Chooses the topics whose partitions fit into `spare_rows`, the most severe first. Each topic is given by its severity and its
-/// number of partitions. Returns their indexes.
+/// Chooses the topics whose partitions fit into `spare_rows`, the most severe first. Each topic is
+/// given by its severity and its number of partitions. Returns their indexes.
 pub fn topics_to_expand(
     topics: &[(PartitionSeverity, usize)],
     mut spare_rows: usize,

@@ -1,7 +1,7 @@
 //! Topics in the console, and the planned replicas of a new topic.
 //!
-//! Invariants: the rows are those in view, the settings those of one topic, and a placement has only the visible
-//! partitions. Counts are exact.
+//! Invariants: the rows are those in view, the settings those of one topic, and a placement has
+//! only the visible partitions. Counts are exact.
 //!
 //! Not here: the display, and the valid values of settings (`base::config_table`).
 
@@ -97,7 +97,8 @@ pub struct TopicRow {
     pub rate_history: Vec<u64>,
     /// Bytes in the leaders' logs, if they are known.
     pub bytes: Option<u64>,
-    /// The offsets between the starts of its logs and their high watermarks, if all are known. Markers and compacted records count.
+    /// The offsets between the starts of its logs and their high watermarks, if all are known.
+    /// Markers and compacted records count.
     pub records: Option<u64>,
     /// The lag of the group that is furthest behind; unknown if no group is known to read it.
     pub lag: Measured,
@@ -105,14 +106,16 @@ pub struct TopicRow {
     pub cleanup: String,
     /// How many settings are set on the topic itself.
     pub changed: u32,
-    /// Whether the cluster returns its settings: if not, `min_isr`, `cleanup` and `changed` mean nothing.
+    /// Whether the cluster returns its settings: if not, `min_isr`, `cleanup` and `changed` mean
+    /// nothing.
     pub has_settings: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicDetail {
     pub row: TopicRow,
-    /// Its settings: first those set on the topic, then others that are not defaults, then the rest, each by name.
+    /// Its settings: first those set on the topic, then others that are not defaults, then the
+    /// rest, each by name.
     pub settings: Vec<TopicConfigRow>,
 }
 
@@ -153,7 +156,8 @@ pub enum TopicConfigSourceView {
 pub struct PartitionCommittedOffsetsView {
     /// The partition with its replicas.
     pub row: PartitionRow,
-    /// Groups with a committed offset in it, by name, each with that offset: it has read all records below.
+    /// Groups with a committed offset in it, by name, each with that offset: it has read all
+    /// records below.
     pub groups: Vec<(Arc<str>, i64)>,
 }
 

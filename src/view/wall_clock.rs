@@ -1,7 +1,8 @@
 //! Converts cluster time to the time of day.
 //!
-//! The two differ more and more: cluster time stops during a pause and while the machine sleeps, and can be slowed down. So each change
-//! of their relation is kept, and an earlier moment keeps its time of day.
+//! The two differ more and more: cluster time stops during a pause and while the machine sleeps,
+//! and can be slowed down. So each change of their relation is kept, and an earlier moment keeps
+//! its time of day.
 
 use super::{ClusterTime, ViewTimeMode};
 use serde::{Deserialize, Serialize};
@@ -28,7 +29,8 @@ impl WallClockAnchor {
     }
 }
 
-/// How cluster time has related to the wall clock. Empty where both always run together, as in a simulated cluster.
+/// How cluster time has related to the wall clock. Empty where both always run together, as in a
+/// simulated cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct WallClockHistory {
     /// Oldest first.
@@ -36,7 +38,8 @@ pub struct WallClockHistory {
 }
 
 impl WallClockHistory {
-    /// Whether the present differs from what the history predicts. Paused time does not count: its moment has a time of day already.
+    /// Whether the present differs from what the history predicts. Paused time does not count: its
+    /// moment has a time of day already.
     pub fn has_changed(&self, now: ClusterTime) -> bool {
         let ViewTimeMode::Live { speed_permille } = now.clock else { return false };
         self.anchors.last().is_none_or(|last| {
@@ -46,7 +49,8 @@ impl WallClockHistory {
         })
     }
 
-    /// Converts later times by the present. `previous_ms` is the last cluster time that was converted in the old way.
+    /// Converts later times by the present. `previous_ms` is the last cluster time that was
+    /// converted in the old way.
     pub fn record_change(&mut self, now: ClusterTime, previous_ms: u64) {
         let ViewTimeMode::Live { speed_permille } = now.clock else { return };
         let present = WallClockAnchor { at_ms: now.at_ms, wall_ms: now.wall_ms, speed_permille };

@@ -1,4 +1,5 @@
-//! Runs lessons and seeds without a console, so that a test can compare the module with the native program.
+//! Runs lessons and seeds without a console, so that a test can compare the module with the native
+//! program.
 
 use kafkarium_lessons::lessons_and_incidents;
 use kafkarium_player::{IncidentPlayer, LessonPlayer, initial_timeline};

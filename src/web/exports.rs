@@ -1,6 +1,8 @@
-//! The functions that the WebAssembly module exports. Requests and responses are JSON in the module's memory.
+//! The functions that the WebAssembly module exports. Requests and responses are JSON in the
+//! module's memory.
 //!
-//! wasm-bindgen would need its own command-line tool in the same version, for four functions with integers.
+//! wasm-bindgen would need its own command-line tool in the same version, for four functions with
+//! integers.
 #![expect(unsafe_code, reason = "`no_mangle` names the exports; no code here is unsafe")]
 
 use crate::panic_link;

@@ -1,4 +1,5 @@
-//! The text of a lesson and the list of lessons, for the page's HTML. They come from the rows that a terminal shows.
+//! The text of a lesson and the list of lessons, for the page's HTML. They come from the rows that
+//! a terminal shows.
 
 use crate::messages::{
     AnswerVotes, KeyButton, LessonListEntry, LessonText, LessonTextSize, TextParagraph, TextSpan,

@@ -16,7 +16,8 @@ pub struct PageRequest {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(tag = "type", rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum PageInput {
-    /// The page starts. `fragment` is the address after `#`, `seed` is random, and `scores` is the stored JSON of [`LessonScores`].
+    /// The page starts. `fragment` is the address after `#`, `seed` is random, and `scores` is the
+    /// stored JSON of [`LessonScores`].
     Open {
         fragment: String,
         seed: u32,

@@ -1,4 +1,5 @@
-//! The link that repeats a panic. In WebAssembly a panic aborts while the session is borrowed, so the link is kept outside it.
+//! The link that repeats a panic. In WebAssembly a panic aborts while the session is borrowed, so
+//! the link is kept outside it.
 
 use kafkarium_base::time::Instant;
 use kafkarium_command::Command;
@@ -6,7 +7,8 @@ use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
 use kafkarium_sim::run::timeline::SimMoment;
 use std::cell::RefCell;
 
-/// The link runs this far beyond the last known time, in virtual milliseconds: the panic comes after that time.
+/// The link runs this far beyond the last known time, in virtual milliseconds: the panic comes
+/// after that time.
 const MARGIN_MS: u64 = 5_000;
 
 thread_local! {

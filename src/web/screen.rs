@@ -1,4 +1,5 @@
-//! [`TerminalScreen`]: draws the console, and returns the changed rows for xterm.js. The backends of ratatui need a real terminal.
+//! [`TerminalScreen`]: draws the console, and returns the changed rows for xterm.js. The backends
+//! of ratatui need a real terminal.
 
 use crate::messages::TerminalFrame;
 use kafkarium_tui::draw::draw_console;

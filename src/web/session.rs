@@ -1,9 +1,10 @@
 //! [`BrowserSession`]: the console, its simulated cluster and its lessons on one thread.
 //!
-//! Invariant: virtual time passes only in requests, and at most [`CATCH_UP_MAX`] of real time counts in one. So a page that
-//! sends none is paused.
+//! Invariant: virtual time passes only in requests, and at most [`CATCH_UP_MAX`] of real time
+//! counts in one. So a page that sends none is paused.
 //!
-//! Not here: the cells of the terminal (`screen`), the drawing (`scene`), the first screen (`start`) and the buttons (`page_state`).
+//! Not here: the cells of the terminal (`screen`), the drawing (`scene`), the first screen
+//! (`start`) and the buttons (`page_state`).
 
 use crate::messages::{
     PageEffect, PageInput, PagePicture, PageRequest, PageResponse, PageState, SceneFrame,
@@ -43,7 +44,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const CATCH_UP_MAX: Duration = Duration::from_millis(200);
-/// The time between two frames of a scene in which time passes. Its dots move without any change of the cluster.
+/// The time between two frames of a scene in which time passes. Its dots move without any change of
+/// the cluster.
 const SCENE_FRAME_TIME: Duration = Duration::from_millis(66);
 /// The most columns and rows.
 const SIZE_MAX: u16 = 500;
@@ -477,8 +479,8 @@ impl BrowserSession {
         RunLink { screen: (!is_usual).then_some(name), ..link }
     }
 
-    /// After an input, the address names the run, the screen and the progress in an incident. It has the moment only
-    /// while time is paused.
+    /// After an input, the address names the run, the screen and the progress in an incident. It
+    /// has the moment only while time is paused.
     fn update_links(&mut self) {
         let sim = self.backend.active_sim();
         let inputs = sim.incident_inputs();
@@ -531,7 +533,8 @@ fn modifiers(control: bool, alt: bool, shift: bool) -> KeyModifiers {
     held.into_iter().filter_map(|(is_held, modifier)| is_held.then_some(modifier)).collect()
 }
 
-/// Decodes the button of an xterm mouse report: 4, 8 and 16 are Shift, Alt and Control, 32 is motion, and 64 is the wheel.
+/// Decodes the button of an xterm mouse report: 4, 8 and 16 are Shift, Alt and Control, 32 is
+/// motion, and 64 is the wheel.
 fn mouse_event(button: u16, column: u16, row: u16) -> Option<MouseEvent> {
     let kind = match button & !(4 | 8 | 16) {
         0 => MouseEventKind::Down(MouseButton::Left),

@@ -1,4 +1,5 @@
-//! The first screen: a small cluster as a scene, one button that breaks and heals it, and slow motion for a failover.
+//! The first screen: a small cluster as a scene, one button that breaks and heals it, and slow
+//! motion for a failover.
 //!
 //! Invariant: it changes the cluster only by commands, so its link repeats the run.
 
@@ -7,13 +8,15 @@ use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::{InteractiveSim, RunLink};
 use kafkarium_view::{BrokerState, ClusterView, ViewTimeMode};
 
-/// The controllers are dedicated, so the loss of two brokers shows `min.insync.replicas`, and not a lost quorum.
+/// The controllers are dedicated, so the loss of two brokers shows `min.insync.replicas`, and not a
+/// lost quorum.
 const LINK: &str = "seed=7&dedicated-controllers=3&do=0+topic+create+orders+--assignment+2:3:1&\
                     do=0+produce+orders+--rate+3/s+--name+shop&\
                     do=2+consume+orders+--group+billing+--name+billing&screen=start";
 /// How many times slower than real time a failover runs.
 const SLOWDOWN: u32 = 8;
-/// A failover that takes longer cannot end by itself, and continues in real time. In virtual milliseconds.
+/// A failover that takes longer cannot end by itself, and continues in real time. In virtual
+/// milliseconds.
 const FAILOVER_MAX_MS: u64 = 1_500;
 /// How long a new leader is shown slowly, in virtual milliseconds.
 const NEW_LEADER_MS: u64 = 250;
@@ -30,7 +33,8 @@ pub(crate) struct SlowMotion {
 }
 
 impl SlowMotion {
-    /// Changes the speed only when slow motion begins or ends, so the user's `speed` stays in between.
+    /// Changes the speed only when slow motion begins or ends, so the user's `speed` stays in
+    /// between.
     pub(crate) fn set(&mut self, sim: &mut InteractiveSim, is_on: bool) {
         if std::mem::replace(&mut self.is_on, is_on) != is_on {
             let speed = 1.0 / f64::from(if is_on { SLOWDOWN } else { 1 });

@@ -395,7 +395,8 @@ fn files_are_downloads_and_real_brokers_need_the_program() {
     }
 }
 
-/// The text of a lesson is HTML, which the browser wraps. Its picture shares the terminal with the ledger.
+/// The text of a lesson is HTML, which the browser wraps. Its picture shares the terminal with the
+/// ledger.
 #[test]
 #[ignore = "slow"]
 fn page_down_plays_each_lesson_and_no_picture_covers_the_ledger() {

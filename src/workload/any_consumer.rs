@@ -21,8 +21,9 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 const COMMIT_INTERVAL_MS: u64 = 1_000;
 /// How long the others wait for a member that does not join again, in milliseconds.
 const REBALANCE_TIMEOUT_MS: u32 = 60_000;
-/// How long a member may take to commit and to leave, in milliseconds: as long as Java's consumer. A member that does not leave keeps its partitions until its
-/// session ends, and a busy cluster may take seconds to write a commit.
+/// How long a member may take to commit and to leave, in milliseconds: as long as Java's consumer.
+/// A member that does not leave keeps its partitions until its session ends, and a busy cluster may
+/// take seconds to write a commit.
 pub const LEAVE_TIMEOUT_MS: u64 = 30_000;
 
 /// An id that no other member has.
@@ -47,7 +48,8 @@ pub enum AnyConsumer {
 }
 
 impl AnyConsumer {
-    /// The consumer that a command describes. `options.reset` does not count; `member_id` gives an id that no other member has.
+    /// The consumer that a command describes. `options.reset` does not count; `member_id` gives an
+    /// id that no other member has.
     pub fn new(
         command: &ConsumeOptions,
         options: ConsumerOptions,
@@ -195,7 +197,8 @@ impl AnyConsumer {
         }
     }
 
-    /// Why it got nothing in time, if that is known: a member has to find its coordinator before it reads a record.
+    /// Why it got nothing in time, if that is known: a member has to find its coordinator before it
+    /// reads a record.
     pub fn stall_reason(&self, command: &ConsumeOptions) -> Option<String> {
         let group = command.membership.group.as_ref()?;
         let has_coordinator = match self {
@@ -214,7 +217,8 @@ impl AnyConsumer {
             .then(|| format!("{group} still waits for its other members (REBALANCE_IN_PROGRESS)"))
     }
 
-    /// Commits what was processed and leaves the group. It has left when [`has_left`](AnyConsumer::has_left) is true.
+    /// Commits what was processed and leaves the group. It has left when
+    /// [`has_left`](AnyConsumer::has_left) is true.
     pub fn leave(&mut self, now_ms: u64) {
         match self {
             AnyConsumer::Standalone(_) => {}
@@ -223,7 +227,8 @@ impl AnyConsumer {
         }
     }
 
-    /// Whether the offsets of all processed records are committed. A reader without a group has nothing to commit.
+    /// Whether the offsets of all processed records are committed. A reader without a group has
+    /// nothing to commit.
     pub fn all_offsets_committed(&self) -> bool {
         match self {
             AnyConsumer::Standalone(_) => true,

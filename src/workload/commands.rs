@@ -1,7 +1,8 @@
-//! Commands about clients: the demo workload, background producers and consumers, and records that are written and read
-//! once. The replies are the same on every host.
+//! Commands about clients: the demo workload, background producers and consumers, and records that
+//! are written and read once. The replies are the same on every host.
 //!
-//! Not here: the clients (`WorkloadTasks` on sockets, `sim/run/timeline/execute/clients.rs` in a simulated cluster).
+//! Not here: the clients (`WorkloadTasks` on sockets, `sim/run/timeline/execute/clients.rs` in a
+//! simulated cluster).
 
 use super::demo::DemoScope;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
@@ -71,7 +72,8 @@ pub trait WorkloadLauncher {
     fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine);
     /// Starts no further moves for [`WorkloadLauncher::start_reassigner`].
     fn stop_reassigners(&mut self);
-    /// A topic is about to be deleted: loads that write to it alone end, and its records are no longer followed.
+    /// A topic is about to be deleted: loads that write to it alone end, and its records are no
+    /// longer followed.
     fn on_topic_deleted(&mut self, topic: &str);
 }
 
@@ -182,7 +184,8 @@ pub fn execute_produce(
     }
 }
 
-/// Executes `consume …`, and the commands for background consumers. The host applies the faults that they edit.
+/// Executes `consume …`, and the commands for background consumers. The host applies the faults
+/// that they edit.
 pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeCommand) -> Reply {
     let options = match command {
         ConsumeCommand::Records(consume) => Some(consume),

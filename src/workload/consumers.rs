@@ -1,7 +1,7 @@
 //! Background consumers: one that reads the records of loads for the ledger, and group members.
 //!
-//! Invariants: a record counts as processed when a member returns it. A member with a rate limit neither reads nor
-//! commits more.
+//! Invariants: a record counts as processed when a member returns it. A member with a rate limit
+//! neither reads nor commits more.
 //!
 //! Not here: the runtime: `tasks/` over TCP, or the clients of a simulated cluster.
 

@@ -1,8 +1,9 @@
-//! The records of the demo workload: customers click, order and pay, each with a key, so that the order per key has a
-//! meaning; and the members of the group that reads them.
+//! The records of the demo workload: customers click, order and pay, each with a key, so that the
+//! order per key has a meaning; and the members of the group that reads them.
 //!
-//! Invariants: record n is the same in every run. All records of a customer are in one partition of a topic. Topics
-//! keep at most 64 MiB per partition, and in a simulated cluster only their last 90 seconds.
+//! Invariants: record n is the same in every run. All records of a customer are in one partition of
+//! a topic. Topics keep at most 64 MiB per partition, and in a simulated cluster only their last 90
+//! seconds.
 //!
 //! Not here: when records are written (`load`).
 
@@ -31,13 +32,14 @@ const SHARES: [(&str, u64); 3] = [("clicks", 11), ("orders", 6), ("payments", 3)
 const CUSTOMERS: u64 = 240;
 const REGIONS: [&str; 4] = ["eu", "us", "ap", "sa"];
 const PAGES: [&str; 6] = ["home", "search", "lamp", "chair", "basket", "checkout"];
-/// The settings of its topics: 48 MiB before the active segment, and 16 MiB in it. Every version has set the same, so they
-/// also identify the topics.
+/// The settings of its topics: 48 MiB before the active segment, and 16 MiB in it. Every version
+/// has set the same, so they also identify the topics.
 const TOPIC_CONFIGS: [(&str, u64); 2] =
     [("retention.bytes", 48 * 1024 * 1024), ("segment.bytes", 16 * 1024 * 1024)];
 /// Kafka's `ConfigResource.Type.TOPIC`.
 const TOPIC_RESOURCE: i8 = 2;
-/// `retention.ms` and `segment.ms` in a simulated cluster, which has all replicas in memory: about 30 MB a minute.
+/// `retention.ms` and `segment.ms` in a simulated cluster, which has all replicas in memory: about
+/// 30 MB a minute.
 const SIM_RETENTION_MS: u64 = 90_000;
 const SIM_SEGMENT_MS: u64 = 10_000;
 
@@ -57,15 +59,16 @@ const REBALANCE_TIMEOUT_MS: u32 = 5_000;
 /// Between two commits, in milliseconds.
 const COMMIT_INTERVAL_MS: u64 = 1_000;
 
-/// The topics and the group that the workload may use, because no other application has their names.
+/// The topics and the group that the workload may use, because no other application has their
+/// names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DemoScope {
     pub topics: Vec<String>,
     pub group: &'static str,
 }
 
-/// Whether the workload has created a topic, by the topic's own settings and its oldest records. The records are read only
-/// if the settings leave a doubt.
+/// Whether the workload has created a topic, by the topic's own settings and its oldest records.
+/// The records are read only if the settings leave a doubt.
 pub fn is_own_topic(
     has_config: impl Fn(&str, &str) -> bool,
     read_records: impl FnOnce() -> Vec<DisplayRecord>,
@@ -95,7 +98,8 @@ pub fn consumer_name(number: usize) -> String {
     format!("{GROUP}-{number}")
 }
 
-/// One of its readers. `is_new`: the topics are made for this load, and read from the first record on.
+/// One of its readers. `is_new`: the topics are made for this load, and read from the first record
+/// on.
 pub fn new_consumer(scope: &DemoScope, session_timeout_ms: u32, is_new: bool) -> AnyConsumer {
     let member = GroupMemberClientOptions {
         assignors: vec![ClientSideAssignor::CooperativeSticky],

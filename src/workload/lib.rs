@@ -1,10 +1,12 @@
-//! Clients that the program runs itself: the demo workload, loads, single reads and writes, and live tails.
+//! Clients that the program runs itself: the demo workload, loads, single reads and writes, and
+//! live tails.
 //!
 //! They are state machines. The simulator drives them, and the crate `tasks` runs them on sockets.
 //! The [`ledger`](kafkarium_view::ledger) tracks the records of loads.
 //!
-//! Invariants: the records in flight are bounded in number and in bytes, so a cluster that is down does not fill the memory. A load waits for its consumers, so
-//! that every record is tracked. While the cluster is paused nothing is produced, and with a lower speed less.
+//! Invariants: the records in flight are bounded in number and in bytes, so a cluster that is down
+//! does not fill the memory. A load waits for its consumers, so that every record is tracked. While
+//! the cluster is paused nothing is produced, and with a lower speed less.
 //!
 //! Not here: the protocol (`client`), connections (`net`), the fate of records (`ledger`).
 #![forbid(unsafe_code)]

@@ -1,10 +1,11 @@
 //! A background producer with a constant rate, which reports each record to the ledger.
 //!
-//! Invariants: no record is sent while too many are unacknowledged (`in_flight_limit`). Every record has its
-//! tag. A load that is stopped waits a moment for acknowledgements, so that its ledger is complete.
+//! Invariants: no record is sent while too many are unacknowledged (`in_flight_limit`). Every
+//! record has its tag. A load that is stopped waits a moment for acknowledgements, so that its
+//! ledger is complete.
 //!
-//! Not here: the records (`source`), the ledger (`ledger`), and the runtime: `tasks/load.rs` over TCP, or the clients
-//! of a simulated cluster.
+//! Not here: the records (`source`), the ledger (`ledger`), and the runtime: `tasks/load.rs` over
+//! TCP, or the clients of a simulated cluster.
 
 use crate::{ClockSpeed, LoadRecordSource, RecordPacer, acks_number, in_flight_limit};
 use bytes::Bytes;
@@ -77,8 +78,8 @@ pub struct LoadProducer {
 }
 
 impl LoadProducer {
-    /// A new load, which waits until its reader has a position in `needed_positions` partitions. The ledger already
-    /// knows the load.
+    /// A new load, which waits until its reader has a position in `needed_positions` partitions.
+    /// The ledger already knows the load.
     pub fn new(
         name: &str,
         source: LoadRecordSource,
@@ -166,7 +167,8 @@ impl LoadProducer {
             .map_or(self.next_send_at, |stopped_at| stopped_at.plus_millis(DRAIN_TIMEOUT_MS))
     }
 
-    /// Sends the records that are due. `positions`: in how many partitions its reader has a position.
+    /// Sends the records that are due. `positions`: in how many partitions its reader has a
+    /// position.
     pub fn send_due_records(
         &mut self,
         now: Instant,
@@ -239,7 +241,8 @@ impl LoadProducer {
         record.headers.push((TAG_HEADER.to_owned(), Some(Bytes::from(tag.to_string()))));
         let topic = record.topic.clone();
         let sent = self.producer.send(now.as_millis(), record);
-        // The producer counts what it was given; the tag counts what was due. They differ by what was skipped.
+        // The producer counts what it was given; the tag counts what was due. They differ by what
+        // was skipped.
         self.in_flight.insert(sent, (self.last_number, topic));
         self.status.sent += 1;
         true

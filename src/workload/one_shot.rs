@@ -1,7 +1,7 @@
 //! Writes or reads records once, for commands and the console's forms.
 //!
-//! Invariants: the reply accounts for every record. Reading ends at the end offset of the start, at the requested
-//! number, or after a timeout without records.
+//! Invariants: the reply accounts for every record. Reading ends at the end offset of the start, at
+//! the requested number, or after a timeout without records.
 //!
 //! Not here: background producers (`load`), and following a topic (`tail`).
 
@@ -258,7 +258,8 @@ impl Client for OneShotProducer {
     }
 }
 
-/// Where records went: how many to each partition, and the last offset there (−1 if the broker returned none).
+/// Where records went: how many to each partition, and the last offset there (−1 if the broker
+/// returned none).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProduceSummary {
     count: u64,
@@ -332,7 +333,8 @@ pub struct OneShotConsumer {
 }
 
 impl OneShotConsumer {
-    /// A reader that has read nothing. `wall_ms` is the time that a condition such as `time > -5m` refers to.
+    /// A reader that has read nothing. `wall_ms` is the time that a condition such as `time > -5m`
+    /// refers to.
     pub fn new(
         reader: AnyConsumer,
         consume: ConsumeOptions,
@@ -425,7 +427,8 @@ impl OneShotConsumer {
         }
         self.reader.mark_processed();
         let silence = now.duration_since(self.last_record_at);
-        // Finding the coordinator may have taken long: only then it is a member, and waits for partitions.
+        // Finding the coordinator may have taken long: only then it is a member, and waits for
+        // partitions.
         self.unassigned_since =
             self.reader.has_empty_assignment().then(|| self.unassigned_since.unwrap_or(now));
         let has_nothing_long = self
@@ -438,7 +441,8 @@ impl OneShotConsumer {
             None if self.records.len() >= self.max_records() || is_at_end || is_idle => {
                 Some(Ok(()))
             }
-            // A member has committed its records, so it has to return them. The group's next reader continues there.
+            // A member has committed its records, so it has to return them. The group's next reader
+            // continues there.
             None if self.is_reply_full() && self.consume.membership.group.is_some() => Some(Ok(())),
             None if self.is_reply_full() => {
                 let reason =

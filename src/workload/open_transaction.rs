@@ -14,7 +14,8 @@ use std::time::Duration;
 /// Of each partition: how many records were written, and the last one's offset.
 type WrittenPerPartition = BTreeMap<TopicPartition, (u64, i64)>;
 
-/// By default the coordinator aborts the transaction after this time, in milliseconds (`transaction.timeout.ms` of Kafka's producer).
+/// By default the coordinator aborts the transaction after this time, in milliseconds
+/// (`transaction.timeout.ms` of Kafka's producer).
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 /// How long a request may take, in milliseconds.
 const REQUEST_TIMEOUT_MS: u64 = 1_500;

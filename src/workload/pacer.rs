@@ -1,6 +1,7 @@
 //! Computes how many records are due: a steady rate on the cluster's clock.
 //!
-//! Invariants: the average is exactly the rate, for steps of any length. There is no burst after a pause.
+//! Invariants: the average is exactly the rate, for steps of any length. There is no burst after a
+//! pause.
 //!
 //! Not here: clocks.
 
@@ -48,8 +49,8 @@ impl RecordPacer {
         due
     }
 
-    /// How long to wait: until the next record of a slow load, or `tick` for a fast one, so that its records go in
-    /// batches.
+    /// How long to wait: until the next record of a slow load, or `tick` for a fast one, so that
+    /// its records go in batches.
     pub(crate) fn next_delay(&self, tick: Duration, speed: ClockSpeed) -> Duration {
         let left = self.interval.saturating_sub(self.passed);
         // In real time; a paused clock is checked again after a tick.

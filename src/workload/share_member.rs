@@ -1,7 +1,8 @@
-//! A member of a share group that reads for `consume`: it processes records one after the other, and acknowledges each.
+//! A member of a share group that reads for `consume`: it processes records one after the other,
+//! and acknowledges each.
 //!
-//! Invariants: it requests more records only after it has processed those that it has, as Kafka's consumer does. A new kind of acknowledgement applies to the
-//! records that follow.
+//! Invariants: it requests more records only after it has processed those that it has, as Kafka's
+//! consumer does. A new kind of acknowledgement applies to the records that follow.
 //!
 //! Deliberately not here: the protocol (`client/share`), and how fast it processes (`consumers`).
 

@@ -1,4 +1,5 @@
-//! The records of a background producer: those of the demo workload, or those that a command describes.
+//! The records of a background producer: those of the demo workload, or those that a command
+//! describes.
 //!
 //! Invariant: record n is the same in every run, except for its timestamp.
 //!

@@ -1,4 +1,5 @@
-//! Our own brokers, attached to as a remote cluster: the picture agrees with that of their host, except for what clients cannot see.
+//! Our own brokers, attached to as a remote cluster: the picture agrees with that of their host,
+//! except for what clients cannot see.
 
 use crate::support::attached::{attach, execute_ok, run_line, view_request};
 use crate::support::{ServerProcess, client_command, eventually, start_live_cluster};

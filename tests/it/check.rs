@@ -40,7 +40,8 @@ fn no_process_remains_after_an_interrupt_or_a_kill() {
                 .is_ok_and(|status| status.success())
         );
         let mut command = check(home.path(), "--stuck-after=1h --junit=report.xml");
-        // `timeout` leads a new group. Its child has no variables, like one that starts just after the search for them.
+        // `timeout` leads a new group. Its child has no variables, like one that starts just after
+        // the search for them.
         command.env("TMPDIR", home.path()).args([
             "sh",
             "-c",

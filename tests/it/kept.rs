@@ -1,4 +1,5 @@
-//! What a cluster saw, kept in a file: written by `ctl`, over HTTP and by earlier versions, and opened again.
+//! What a cluster saw, kept in a file: written by `ctl`, over HTTP and by earlier versions, and
+//! opened again.
 
 use crate::support::child_process::run_with_input;
 use crate::support::{ServerProcess, TIMEOUT, kafkarium_command};
@@ -38,7 +39,8 @@ fn dead_brokers(view: &ClusterView) -> usize {
     view.brokers.iter().filter(|card| card.state.is_dead()).count()
 }
 
-/// What every recording here is of: `orders` with three partitions, a broker that was killed, and came back.
+/// What every recording here is of: `orders` with three partitions, a broker that was killed, and
+/// came back.
 fn assert_shows_kill(file: &Path) {
     let recording = ClusterStateRecording::from_reader(File::open(file).expect("there"));
     let recording = recording.unwrap_or_else(|error| panic!("{}: {error}", file.display()));
@@ -115,7 +117,8 @@ fn a_file_that_cannot_be_shown_is_refused_with_the_reason() {
     assert_eq!(open_recording(&home.path().join("nothing"), "").status.code(), Some(66));
 }
 
-/// `kafkarium ctl keep` has made them, each with the last program of its format; `tests/formats` has them for good.
+/// `kafkarium ctl keep` has made them, each with the last program of its format; `tests/formats`
+/// has them for good.
 #[test]
 fn recordings_of_every_format_open() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/formats");

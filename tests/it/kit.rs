@@ -1,4 +1,5 @@
-//! The kit for tests in Rust, as such tests use it: with a real client, on plain threads and in tokio's runtimes.
+//! The kit for tests in Rust, as such tests use it: with a real client, on plain threads and in
+//! tokio's runtimes.
 
 use crate::support::http::http_request;
 use crate::support::{TIMEOUT, isolated_command, kit_builder};
@@ -282,7 +283,8 @@ fn random_faults_are_healed_and_report_their_seed() -> Result<(), Error> {
     Ok(())
 }
 
-/// The kit saves recordings in a folder that all users share, so this test runs itself again with a temporary folder of its own.
+/// The kit saves recordings in a folder that all users share, so this test runs itself again with a
+/// temporary folder of its own.
 #[test]
 fn a_recording_is_saved_under_any_test_name() -> Result<(), Error> {
     if std::env::var_os("HAS_OWN_TMPDIR").is_none() {

@@ -1,6 +1,8 @@
-//! The integration tests of `cargo test`: each feature once, on its user's path. Each module is an area.
+//! The integration tests of `cargo test`: each feature once, on its user's path. Each module is an
+//! area.
 //!
-//! A test here takes well below a second of processor time, unless it is the only one of its feature. The others are in `tests/slow`.
+//! A test here takes well below a second of processor time, unless it is the only one of its
+//! feature. The others are in `tests/slow`.
 // Nothing imports a test binary.
 #![allow(unreachable_pub)]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

@@ -1,4 +1,5 @@
-//! Kafka's own settings start a cluster: a `server.properties`, the variables of its images, a compose file, and `--init`.
+//! Kafka's own settings start a cluster: a `server.properties`, the variables of its images, a
+//! compose file, and `--init`.
 
 use crate::support::child_process::run_with_input;
 use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports, kafkarium_command};

@@ -1,5 +1,5 @@
-//! `openapi.json` against the rules of OpenAPI 3.1, and the program's real responses against its schemas. A missing field in a schema is an error,
-//! too: a generated client would not have it.
+//! `openapi.json` against the rules of OpenAPI 3.1, and the program's real responses against its
+//! schemas. A missing field in a schema is an error, too: a generated client would not have it.
 
 use crate::support::http::{BackgroundProcess, get_json, http_request};
 use crate::support::{ServerProcess, eventually};

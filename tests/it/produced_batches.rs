@@ -1,5 +1,5 @@
-//! Odd record batches over the wire, each with what Apache Kafka 4.3.1 answered to the same, or answers by its source: its
-//! code is ours, or `docs/compatibility.md` says why not.
+//! Odd record batches over the wire, each with what Apache Kafka 4.3.1 answered to the same, or
+//! answers by its source: its code is ours, or `docs/compatibility.md` says why not.
 
 use crate::support::http::get_json;
 use crate::support::{ServerProcess, TIMEOUT, eventually};
@@ -287,7 +287,8 @@ fn malformed_batches_get_kafkas_error_code_or_a_documented_one() {
         ErrorCode::InvalidRecord,
         "Kafka never answers to null"
     );
-    // What the log refuses is answered with its start, what is no batch is not (`ReplicaManager.appendToLocalLog`).
+    // What the log refuses is answered with its start, what is no batch is not
+    // (`ReplicaManager.appendToLocalLog`).
     let log_start = |leader: &mut LeaderConnection, bytes| {
         leader.produce("odd", Some(bytes), None).log_start_offset
     };

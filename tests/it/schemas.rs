@@ -1,4 +1,5 @@
-//! The schema registry of the built program, over HTTP. `tests/clients/run schemas` has other people's serializers use it.
+//! The schema registry of the built program, over HTTP. `tests/clients/run schemas` has other
+//! people's serializers use it.
 
 use crate::http::assert_responses;
 use crate::support::{ServerProcess, free_ports, kafkarium_command};

@@ -1,4 +1,5 @@
-//! `--also-advertise`: clients that know the cluster by another name use the same brokers, over ports of their own.
+//! `--also-advertise`: clients that know the cluster by another name use the same brokers, over
+//! ports of their own.
 
 use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports};
 use rdkafka::ClientConfig;

@@ -8,7 +8,8 @@ use std::ops::Range;
 pub(crate) enum Action {
     /// `sh`: every command has to exit with 0.
     Script,
-    /// `console`: every command has to print the lines below it. With the tag `varies`, numbers and ids may differ.
+    /// `console`: every command has to print the lines below it. With the tag `varies`, numbers and
+    /// ids may differ.
     Examples { varies: bool },
     /// `sh terminal`: one command keeps running in a terminal of its own.
     Terminal,

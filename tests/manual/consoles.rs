@@ -1,5 +1,5 @@
-//! Every command of the README and of `docs/start.md` that opens the console, in a terminal: the keys that the text names
-//! show what it promises.
+//! Every command of the README and of `docs/start.md` that opens the console, in a terminal: the
+//! keys that the text names show what it promises.
 
 use crate::home::Home;
 use crate::terminal::{CommandLine, Terminal};

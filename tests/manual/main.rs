@@ -1,8 +1,10 @@
-//! Runs the manual as a reader does: `cargo test --test manual`. It uses the default ports, so no other cluster may run.
+//! Runs the manual as a reader does: `cargo test --test manual`. It uses the default ports, so no
+//! other cluster may run.
 //!
-//! `README.md` and then `docs/start.md` run in one home folder, where `cargo run` stands for the program. Every other page of `docs` runs
-//! from its top in a new home folder. If a page has the line `<!-- test: shop -->`, the cluster and the shop of `docs/start.md` start first.
-//! The info string of a block selects what happens with it (`Action`).
+//! `README.md` and then `docs/start.md` run in one home folder, where `cargo run` stands for the
+//! program. Every other page of `docs` runs from its top in a new home folder. If a page has the
+//! line `<!-- test: shop -->`, the cluster and the shop of `docs/start.md` start first. The info
+//! string of a block selects what happens with it (`Action`).
 //!
 //! | variable | effect |
 //! |---|---|
@@ -35,7 +37,8 @@ use terminal::{CommandLine, Terminal};
 const README: &str = "README.md";
 const START: &str = "docs/start.md";
 const SHOP_MARKER: &str = "<!-- test: shop -->";
-/// The section of `docs/start.md` that creates the shop. The cluster starts above the first section.
+/// The section of `docs/start.md` that creates the shop. The cluster starts above the first
+/// section.
 const SHOP_SECTION: &str = "The shop";
 const DEFAULT_PORTS: [u16; 3] = [9092, 9093, 9094];
 

@@ -1,6 +1,7 @@
 //! Compares what a command prints with the output that its page shows.
 //!
-//! In the expected output `…` stands for any text, and a line `…` for any number of lines. The width of columns does not matter.
+//! In the expected output `…` stands for any text, and a line `…` for any number of lines. The
+//! width of columns does not matter.
 
 /// Whether `printed` is the `expected` output. With `varies`, numbers and ids may differ.
 pub(crate) fn is_expected(expected: &[String], printed: &str, varies: bool) -> bool {

@@ -1,4 +1,5 @@
-//! The one bash in which the commands of a page run, so that variables and jobs last from block to block.
+//! The one bash in which the commands of a page run, so that variables and jobs last from block to
+//! block.
 //!
 //! Invariant: no job outlives its shell, also when the test is killed.
 
@@ -10,7 +11,8 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
 
-/// The first command that fails ends the shell, and the shell ends its jobs. The loop ends them all if the test is killed during a command.
+/// The first command that fails ends the shell, and the shell ends its jobs. The loop ends them all
+/// if the test is killed during a command.
 const SETUP: &str = r#"( { while kill -0 $PPID; do sleep 1; done; kill 0; } & )
 set -eE -o pipefail
 trap 'echo "line $LINENO: exit code $? of: $BASH_COMMAND"' ERR
@@ -40,10 +42,12 @@ impl Shell {
         let _ = self.bash.stdin.as_mut().expect("a pipe").write_all(text.as_bytes());
     }
 
-    /// Runs commands that begin in this `line` of their page, and returns what they print, errors included.
+    /// Runs commands that begin in this `line` of their page, and returns what they print, errors
+    /// included.
     ///
     /// # Errors
-    /// The output and the reason, after a timeout, or if a command fails without `may_fail`. The shell is then of no more use.
+    /// The output and the reason, after a timeout, or if a command fails without `may_fail`. The
+    /// shell is then of no more use.
     pub(crate) fn run(
         &mut self,
         commands: &str,

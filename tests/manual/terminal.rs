@@ -1,6 +1,7 @@
 //! A command that keeps running in a terminal of its own: a cluster, or a console.
 //!
-//! The test adds two things to a command that starts a cluster: a ready file to wait for, and timeouts that suit a busy machine.
+//! The test adds two things to a command that starts a cluster: a ready file to wait for, and
+//! timeouts that suit a busy machine.
 
 use crate::home::{Home, TIMEOUT, wait_for};
 use pty_process::blocking;
@@ -61,7 +62,8 @@ pub(crate) struct Terminal {
 }
 
 impl Terminal {
-    /// Starts the command, and waits until it has drawn or printed something and its cluster is ready.
+    /// Starts the command, and waits until it has drawn or printed something and its cluster is
+    /// ready.
     pub(crate) fn start(home: &Home, command: &CommandLine) -> Result<Terminal, String> {
         let own_ready_file = command.words_after("--ready-file").next();
         let ready_file = own_ready_file.map_or(home.beside("ready"), |name| home.inside(name));
@@ -72,7 +74,8 @@ impl Terminal {
                 line += &format!(" --ready-file {ready_file:?}");
             }
             if !command.has("--timing") && !command.has("--incident") {
-                // An election that a busy machine causes would change the leaders that the pages show.
+                // An election that a busy machine causes would change the leaders that the pages
+                // show.
                 line += " --timing tolerant";
             }
         }

@@ -1,4 +1,5 @@
-//! Moves, copies, deletions and logins on a cluster that is attached to as a remote one, also from several processes.
+//! Moves, copies, deletions and logins on a cluster that is attached to as a remote one, also from
+//! several processes.
 
 use crate::support::attached::{attach, attach_to, execute_ok, run_line, view_request};
 use crate::support::child_process::{ChildProcess, run_with_input};
@@ -132,7 +133,8 @@ fn reassignments_leave_no_throttle_config_behind() {
         assert_eq!(code, Some(0), "{args:?}: {output}");
         assert_eq!(all_configs(&server, &["orders", "audit"], 3), before, "{args:?}: {output}");
     }
-    // A killed process leaves its throttles: the next command reports them, and another removes them.
+    // A killed process leaves its throttles: the next command reports them, and another removes
+    // them.
     server.ctl("config alter topic orders --set follower.replication.throttled.replicas=0:3");
     server.ctl("config alter broker 1 --set leader.replication.throttled.rate=1000");
     let (code, output) = run_binary(&["topics", "list", "-b", &servers], "");

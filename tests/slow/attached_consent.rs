@@ -131,7 +131,8 @@ fn execute(cluster: &AttachedCluster, line: &str) -> Result<String, String> {
     }
 }
 
-/// Plays commands as a script with `kafkarium play --attached`. Returns the exit code and the output.
+/// Plays commands as a script with `kafkarium play --attached`. Returns the exit code and the
+/// output.
 fn play(server: &ServerProcess, commands: &str, options: &[&str]) -> (Option<i32>, String) {
     fs::write(server.folder().join("demo.md"), format!("```kafkarium\n{commands}\n```\n"))
         .expect("written");
@@ -161,7 +162,8 @@ fn no_command_and_no_lesson_changes_what_was_there_under_the_same_names() {
         assert!(is_refused || !creates_something, "{} would begin", lesson.name);
     }
 
-    // The commands run all the same, as if the user had typed them during a lesson. Those that only wait would take minutes.
+    // The commands run all the same, as if the user had typed them during a lesson. Those that only
+    // wait would take minutes.
     commands.retain(|command| {
         !matches!(command, Command::Wait { .. } | Command::Expect { .. } | Command::Run { .. })
     });

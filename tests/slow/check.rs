@@ -1,4 +1,5 @@
-//! `kafkarium check` finds the topics of a service, and reports services that are faulty or do not work.
+//! `kafkarium check` finds the topics of a service, and reports services that are faulty or do not
+//! work.
 
 use crate::support::checked_service::{check, check_service, run_service_if_started};
 use serde_json::Value;

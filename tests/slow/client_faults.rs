@@ -1,4 +1,5 @@
-//! Faults that are aimed at clients leave the state that Kafka's would, on a simulated cluster and on a live one.
+//! Faults that are aimed at clients leave the state that Kafka's would, on a simulated cluster and
+//! on a live one.
 
 use crate::support::kit_builder;
 use kafkarium_command::{Reply, parse_line};

@@ -1,5 +1,6 @@
-//! Records every state in which a kill can leave a folder: after each call that changes a file, and after each page of a
-//! longer write. The modules `storage`, `damage`, `live` and `formats` start from these states.
+//! Records every state in which a kill can leave a folder: after each call that changes a file, and
+//! after each page of a longer write. The modules `storage`, `damage`, `live` and `formats` start
+//! from these states.
 
 use kafkarium_storage::files;
 use std::collections::BTreeMap;
@@ -12,7 +13,8 @@ use std::sync::{Arc, Mutex};
 /// A kill interrupts a write only at a multiple of this, in bytes.
 const PAGE_SIZE: usize = 4096;
 
-/// Whether the tests check all crash points, with kills during recovery too: `scripts/long crash-points` sets it.
+/// Whether the tests check all crash points, with kills during recovery too:
+/// `scripts/long crash-points` sets it.
 pub fn is_exhaustive() -> bool {
     std::env::var_os("ALL_CRASH_POINTS").is_some()
 }
@@ -141,7 +143,8 @@ impl CrashPoint {
     }
 }
 
-/// Runs `work`, and returns the states of a folder from before it to after it. `work` counts what is acknowledged.
+/// Runs `work`, and returns the states of a folder from before it to after it. `work` counts what
+/// is acknowledged.
 pub fn record_crash_points(folder: &Path, work: impl FnOnce(&AtomicUsize)) -> Vec<CrashPoint> {
     let points = Arc::new(Mutex::new(vec![CrashPoint::read(folder, &CrashPoint::default())]));
     let acknowledged = Arc::new(AtomicUsize::new(0));

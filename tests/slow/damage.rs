@@ -1,4 +1,5 @@
-//! What a disk does to files, and what is left of them: every record that was acknowledged can be read, or is named as lost.
+//! What a disk does to files, and what is left of them: every record that was acknowledged can be
+//! read, or is named as lost.
 
 use crate::crash_points::{is_exhaustive, record_crash_points, sample_crash_points};
 use crate::support::contents::{ClusterContents, client_config, read_contents};
@@ -56,7 +57,8 @@ impl FolderImage {
         }
     }
 
-    /// Damages one file as a disk does; says which, where and how. Only files that `may_be_hit`, and only where there is something.
+    /// Damages one file as a disk does; says which, where and how. Only files that `may_be_hit`,
+    /// and only where there is something.
     pub fn damage(&mut self, rng: &mut Prng, may_be_hit: impl Fn(&Path) -> bool) -> String {
         let hittable = |(path, bytes): &(&PathBuf, &mut Vec<u8>)| {
             may_be_hit(path) && bytes.iter().any(|byte| *byte != 0)
@@ -295,7 +297,8 @@ fn every_loss_from_disk_damage_is_reported() {
     println!("{count} damages cost {cost} batches");
 }
 
-/// A kill during the start that finds damage must not remove the signs of it before the loss is noted.
+/// A kill during the start that finds damage must not remove the signs of it before the loss is
+/// noted.
 #[test]
 fn a_kill_during_a_repair_hides_no_loss() {
     let templates = [true, false].map(|is_closed| populated_store(&mut Prng::new(1), is_closed));
@@ -391,8 +394,8 @@ fn reported_losses(events: &str, partition: &str) -> Vec<Range<i64>> {
 /// The most damaged clusters at a time: they wait for their clients more than for the processor.
 const MAX_PARALLEL: usize = 4;
 
-/// Clusters with one damage each: `CLUSTER_DAMAGES` many, from `DAMAGE_SEED` on. With three replicas no acknowledged record is
-/// missing; with one, only reported ones.
+/// Clusters with one damage each: `CLUSTER_DAMAGES` many, from `DAMAGE_SEED` on. With three
+/// replicas no acknowledged record is missing; with one, only reported ones.
 #[test]
 fn a_cluster_survives_a_damaged_disk() {
     let first = env_number("DAMAGE_SEED", 1);

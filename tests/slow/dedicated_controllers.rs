@@ -1,4 +1,5 @@
-//! With dedicated controllers the cluster outlives two of three brokers, and its folder keeps the roles of the nodes.
+//! With dedicated controllers the cluster outlives two of three brokers, and its folder keeps the
+//! roles of the nodes.
 
 use crate::support::{ServerProcess, assert_contains, timeout_error_with};
 

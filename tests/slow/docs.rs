@@ -1,6 +1,8 @@
-//! The documentation: generated parts are fresh, links lead somewhere, and commands parse, also those that are marked with `needs=`.
+//! The documentation: generated parts are fresh, links lead somewhere, and commands parse, also
+//! those that are marked with `needs=`.
 //!
-//! Not here: whether the commands work (`tests/manual`), whether a lesson's text is true (`play --check`), and the pictures (`console::pictures`).
+//! Not here: whether the commands work (`tests/manual`), whether a lesson's text is true
+//! (`play --check`), and the pictures (`console::pictures`).
 
 use clap::error::ErrorKind;
 use kafkarium::cli::{self, manual};
@@ -181,7 +183,8 @@ fn find_commands(line: &str) -> Vec<Vec<String>> {
     args.split(is_end).filter_map(ours).collect()
 }
 
-/// Why a command line is none; `None` if it is one. A mention may lack arguments, and have names in capitals for them.
+/// Why a command line is none; `None` if it is one. A mention may lack arguments, and have names in
+/// capitals for them.
 fn command_error(args: &[String], is_mention: bool) -> Option<String> {
     let is_placeholder = |word: &String| {
         word.contains('…')

@@ -1,6 +1,8 @@
-//! Each interface reports the same facts: the same situations on a live cluster, in a simulated one, and on the live one seen by a remote client.
-//! The facts are leaders, in-sync replicas, under-replicated and leaderless partitions, and the lag and coordinator of a group. The interfaces are
-//! `expect`, `status`, the console's rows and its answers to "why?", HTTP and the metrics. A situation has the same effects on both clusters.
+//! Each interface reports the same facts: the same situations on a live cluster, in a simulated
+//! one, and on the live one seen by a remote client. The facts are leaders, in-sync replicas,
+//! under-replicated and leaderless partitions, and the lag and coordinator of a group. The
+//! interfaces are `expect`, `status`, the console's rows and its answers to "why?", HTTP and the
+//! metrics. A situation has the same effects on both clusters.
 
 use crate::support::{TIMEOUT, env_number, eventually, start_live_cluster, sweep_size};
 use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster};
@@ -86,7 +88,8 @@ const SCENARIOS: &[Scenario] = &[
         &["isr orders-0 = 1,2,3", "leader orders-0 != none"],
     ),
     ("a follower is cut off", &["link cut 2 1,3,4"], &["isr orders-0 = 1,3", "alive = 3"]),
-    // If one end is the controller, it fences the other: so neither has the only replica of a partition.
+    // If one end is the controller, it fences the other: so neither has the only replica of a
+    // partition.
     ("a link is cut", &["link cut 2 4"], &["leaderless = 0"]),
     ("a link is late", &["link delay 1 2 20ms"], &["isr orders-0 = 1,2,3"]),
     ("a link is lossy", &["link lose 2 3 1%"], &["isr orders-0 = 1,2,3"]),
@@ -213,7 +216,8 @@ impl ClusterUnderTest {
                 .map(|(what, reported)| (what.clone(), reported.join().expect("it is told")))
                 .collect()
         });
-        // A group that has no coordinator is not known, and neither is a lag while a partition has no leader.
+        // A group that has no coordinator is not known, and neither is a lag while a partition has
+        // no leader.
         let members = reported.remove("members billing").expect("it was asked");
         reported.insert("coordinator".to_owned(), presence(members != "not known"));
         let lag = reported.remove("lag billing").expect("it was asked");
@@ -476,7 +480,8 @@ fn all_interfaces_report_the_same_state() {
             for (name, api) in targets[..2].iter().map(|target| (target.name, &target.api)) {
                 scope.spawn(move || {
                     if let Reply::Failed { reason, .. } = execute(&**api, line) {
-                        // A broker forwards a request again if the controller changes before its response.
+                        // A broker forwards a request again if the controller changes before its
+                        // response.
                         assert!(
                             reason.contains("Topic already has 3 partition(s)"),
                             "{name}: `{line}`: {reason}"

@@ -1,4 +1,5 @@
-//! Every input that the program reads into memory has a limit: in the source, and in the built program.
+//! Every input that the program reads into memory has a limit: in the source, and in the built
+//! program.
 
 use crate::support::kafkarium_command;
 use std::fs::{self, File};
@@ -8,7 +9,8 @@ use std::process::Stdio;
 /// The calls that read an input to its end.
 const WHOLE_READS: [&str; 3] = ["fs::read(", "read_to_string(", "read_to_end("];
 
-/// What shows on the same line that a read is bounded: a count, a file of the kernel, or a body of HTTP, which `ureq` limits.
+/// What shows on the same line that a read is bounded: a count, a file of the kernel, or a body of
+/// HTTP, which `ureq` limits.
 const BOUNDS: [&str; 3] = [".take(", "\"/proc/", ".body_mut()"];
 
 /// The code that may read without a limit, and why.
@@ -61,7 +63,8 @@ fn no_code_reads_a_whole_file_without_a_limit() {
     );
 }
 
-/// Runs a command with endless standard input, and checks that it refuses an input by its name and limit.
+/// Runs a command with endless standard input, and checks that it refuses an input by its name and
+/// limit.
 fn assert_refused(home: &Path, line: &str, name: &str, limit_mib: u32) {
     let mut command = kafkarium_command(home);
     command.args(line.split(' ')).stdin(Stdio::from(File::open("/dev/zero").expect("a device")));

@@ -1,4 +1,5 @@
-//! The data of earlier versions opens completely: `tests/formats` has a folder of each format, with a list of its contents.
+//! The data of earlier versions opens completely: `tests/formats` has a folder of each format, with
+//! a list of its contents.
 //!
 //! `docs/extending.md` has the command that adds a format.
 

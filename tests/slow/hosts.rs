@@ -1,5 +1,6 @@
-//! Both hosts carry out the same language: every command of the catalogue is given to a live cluster and to a simulated one, and what they
-//! answer is compared: done or not, exit code, words but for numbers, and the shape of what programs get.
+//! Both hosts carry out the same language: every command of the catalogue is given to a live
+//! cluster and to a simulated one, and what they answer is compared: done or not, exit code, words
+//! but for numbers, and the shape of what programs get.
 
 use crate::support::start_live_cluster;
 use kafkarium_command::{Reply, command_docs, parse_line};
@@ -152,7 +153,8 @@ const SCRIPT: &str = "
     topic delete spare
     broker list";
 
-/// Verbs that only one of them has, or that are about a console: `tests/it/cli` and the console's own tests have them.
+/// Verbs that only one of them has, or that are about a console: `tests/it/cli` and the console's
+/// own tests have them.
 const HOST_SPECIFIC: [&str; 37] = [
     "broker metrics",
     "plant",

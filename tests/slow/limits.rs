@@ -1,5 +1,6 @@
-//! Each argument of [`LIMITS`] gets its largest value, under a cap on memory, and the cluster keeps answering. A unit test of the
-//! command language checks that the table has every quantity of the grammar.
+//! Each argument of [`LIMITS`] gets its largest value, under a cap on memory, and the cluster keeps
+//! answering. A unit test of the command language checks that the table has every quantity of the
+//! grammar.
 
 use crate::support::child_process::ChildProcess;
 use crate::support::{eventually, isolated_command, program_path};
@@ -8,7 +9,8 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// For each command with a quantity, a line that has or can take all of them. `{}` is a positional value.
+/// For each command with a quantity, a line that has or can take all of them. `{}` is a positional
+/// value.
 const LINES: [(&str, &str); 22] = [
     ("chaos --for", "chaos --seed 1"),
     ("clock skew", "clock skew 2 +{}"),
@@ -43,7 +45,8 @@ fn capped(home: &Path) -> Command {
     command
 }
 
-/// A line for each argument with its largest value, except those whose whole work is to let simulated time pass.
+/// A line for each argument with its largest value, except those whose whole work is to let
+/// simulated time pass.
 fn lines_with_largest_values() -> Vec<String> {
     let mut lines = Vec::new();
     for limit in LIMITS.into_iter().filter(|limit| ![SIMULATED_TIME, STEPS].contains(limit)) {

@@ -1,5 +1,6 @@
-//! The integration tests that plain `cargo test` leaves out: sweeps, models, crash points, tests of seconds, and the checks of the
-//! source and the manual. `.ci/run` runs them, and so does `cargo test --test slow`. The areas are those of `tests/it`.
+//! The integration tests that plain `cargo test` leaves out: sweeps, models, crash points, tests of
+//! seconds, and the checks of the source and the manual. `.ci/run` runs them, and so does
+//! `cargo test --test slow`. The areas are those of `tests/it`.
 // Nothing imports a test binary.
 #![allow(unreachable_pub)]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

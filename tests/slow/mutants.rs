@@ -1,6 +1,6 @@
-//! The simulator finds planted bugs, each by the checker that ought to, on the seed that `docs/mutants.md` records: here a fixed
-//! sample. `.ci/full` looks for all of them, and on new seeds too, with an optimised program; so does `MUTANT_SEEDS=50`
-//! here, on so many new ones.
+//! The simulator finds planted bugs, each by the checker that ought to, on the seed that
+//! `docs/mutants.md` records: here a fixed sample. `.ci/full` looks for all of them, and on new
+//! seeds too, with an optimised program; so does `MUTANT_SEEDS=50` here, on so many new ones.
 //!
 //! A run ends at the first rule that breaks, and a hunt with the first run that shows its mutant.
 

@@ -1,4 +1,5 @@
-//! The simulator: a seed repeats its run to the byte, and the rules hold under faults that really happened.
+//! The simulator: a seed repeats its run to the byte, and the rules hold under faults that really
+//! happened.
 
 use crate::support::{has_full_sweeps, sample};
 use kafkarium_base::mutant::Mutant;
@@ -142,7 +143,8 @@ fn a_failed_rewind_to_a_violation_changes_nothing() {
     assert_eq!(stage.timeline().branch_count(), 0);
 }
 
-/// So many of the seeds that failed last run here, where nothing is optimised. `.ci/full` has them all.
+/// So many of the seeds that failed last run here, where nothing is optimised. `.ci/full` has them
+/// all.
 const RECENT_SEEDS: usize = 2;
 
 #[test]
@@ -225,7 +227,8 @@ fn the_rules_hold_and_the_faults_really_happened() {
     assert!(missing.is_empty(), "these never happened: {missing:?}");
 }
 
-/// `.ci/full` holds 300 seeds to `tests/sim_covers.txt`: a fact or a fault that is counted and not in there would never be missed.
+/// `.ci/full` holds 300 seeds to `tests/sim_covers.txt`: a fact or a fault that is counted and not
+/// in there would never be missed.
 #[test]
 fn whatever_the_simulator_counts_has_to_happen() {
     let read = |path: &str| {

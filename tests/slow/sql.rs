@@ -1,4 +1,5 @@
-//! SQL over topics: held against SQLite's own tables, and followed while a broker and the process itself die.
+//! SQL over topics: held against SQLite's own tables, and followed while a broker and the process
+//! itself die.
 
 use crate::support::child_process::ChildProcess;
 use crate::support::sql::{produce, server_with_orders, sql_command};
@@ -383,7 +384,8 @@ fn each_record_is_written_once_while_brokers_and_the_process_die() {
     // What is there twice may come later than everything else: the group has to be at the end.
     let read = "select coalesce(sum(committed), 0) from kafkarium_groups where name = 'big' and topic = 'orders'";
     eventually("everything is read", || (numbers(read)[0] >= count).then_some(()));
-    // Whoever died in a transaction holds back what others have written since, until that has timed out.
+    // Whoever died in a transaction holds back what others have written since, until that has timed
+    // out.
     let written = eventually("everything is seen", || {
         let written =
             numbers("select count(*), count(distinct value->>'n'), sum(value->>'n' % 2) from big");

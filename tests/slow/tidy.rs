@@ -124,7 +124,8 @@ fn the_core_is_pure() {
     assert_none("impurities in the core", &found);
 }
 
-/// A crate in this list can depend only on others in it, so none of them depends on the engine through another crate either.
+/// A crate in this list can depend only on others in it, so none of them depends on the engine
+/// through another crate either.
 #[test]
 fn the_console_and_the_clients_do_not_depend_on_the_engine() {
     let crates = [
@@ -146,7 +147,8 @@ fn the_console_and_the_clients_do_not_depend_on_the_engine() {
     assert_none("dependencies on the engine or a host", &found);
 }
 
-/// The rest of the console compiles for a browser, where files, threads and clocks fail only when they are used.
+/// The rest of the console compiles for a browser, where files, threads and clocks fail only when
+/// they are used.
 #[test]
 fn only_the_terminal_module_of_the_console_is_impure() {
     let impure = [
@@ -237,7 +239,8 @@ fn only_storage_opens_the_files_of_a_store() {
 
 #[test]
 fn all_output_is_escaped_for_terminals() {
-    // The console draws its own sequences. A test's runner captures only what the kit prints with the macros.
+    // The console draws its own sequences. A test's runner captures only what the kit prints with
+    // the macros.
     let may = [
         "src/text/escape.rs",
         "src/tui/terminal/mod.rs",
@@ -423,7 +426,8 @@ fn nothing_is_left_over() {
     assert_none("left-overs", &found);
 }
 
-/// `.ci/run` runs the ignored unit tests as slow ones. An ignored test anywhere else would never run.
+/// `.ci/run` runs the ignored unit tests as slow ones. An ignored test anywhere else would never
+/// run.
 #[test]
 fn only_slow_unit_tests_are_ignored() {
     let attribute = ["#[ign", "ore"].concat();

@@ -1,7 +1,8 @@
 //! Names in backticks in comments exist: identifiers, paths of items, and files.
 //!
-//! The check compares words and does not resolve imports. Names from Kafka and other systems are listed in `tests/foreign_names.txt`.
-//! Settings, commands, and Java's methods (`makeFollower`, `Replica.isCaughtUp`) do not have the form of a Rust name, and need no entry.
+//! The check compares words and does not resolve imports. Names from Kafka and other systems are
+//! listed in `tests/foreign_names.txt`. Settings, commands, and Java's methods (`makeFollower`,
+//! `Replica.isCaughtUp`) do not have the form of a Rust name, and need no entry.
 
 use crate::tidy::{all_rust_files, assert_none, root};
 use std::collections::HashSet;

@@ -1,8 +1,9 @@
 //! The wire against hostile and against ordinary bytes, over every API, version and direction.
 //!
-//! Messages are generated from the same tables that the walk uses, and read by `kafka-protocol`, whose own tables are
-//! independent: where the two disagree about a field, a message that one takes is refused by the other, and the test
-//! fails. Allocations are counted, so that a claimed length can be seen to have got no room.
+//! Messages are generated from the same tables that the walk uses, and read by `kafka-protocol`,
+//! whose own tables are independent: where the two disagree about a field, a message that one takes
+//! is refused by the other, and the test fails. Allocations are counted, so that a claimed length
+//! can be seen to have got no room.
 
 use crate::support;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -39,7 +40,8 @@ fn signed(size: usize) -> isize {
     isize::try_from(size).unwrap_or(isize::MAX)
 }
 
-// SAFETY: every call is handed on to the system's allocator unchanged; the counters allocate nothing.
+// SAFETY: every call is handed on to the system's allocator unchanged; the counters allocate
+// nothing.
 unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         record_allocation(signed(layout.size()));
@@ -226,7 +228,8 @@ fn frame_header(api: ApiKey, version: i16, is_request: bool) -> BytesMut {
     } else {
         frame.put_i32(7);
     }
-    // The response to ApiVersions has no tagged fields in its header, so that any client can read it (KIP-511).
+    // The response to ApiVersions has no tagged fields in its header, so that any client can read
+    // it (KIP-511).
     if is_flexible && (is_request || api != ApiKey::ApiVersions) {
         frame.put_u8(0);
     }
@@ -365,7 +368,8 @@ proptest! {
             let (_, response) = codec::decode_response(api, from, frame).expect("rightly written");
             for version in api.min_version()..=api.max_version() {
                 let header = RequestHeader { api, version, correlation_id: 7, client_id: None, client_host: None };
-                // It may hold what the version has no field for: then there are no bytes, and no half-said ones either.
+                // It may hold what the version has no field for: then there are no bytes, and no
+                // half-said ones either.
                 let Ok(frame) = codec::encode_response(&header, &response) else { continue };
                 let read = codec::decode_response(api, version, frame.to_bytes().slice(4..));
                 prop_assert!(read.is_ok(), "{} {from} as {version}: {read:?}", api.name());
@@ -394,8 +398,8 @@ proptest! {
         let mut header = good.header;
         header.attributes = codec;
         let (_, peak) = peak_bytes(|| records::decode(&Batch::from_parts(header, Bytes::from(noise))).is_ok());
-        // The codecs' own state is what there is to hold: a few hundred kilobytes, but for zstd, whose frame names its
-        // window.
+        // The codecs' own state is what there is to hold: a few hundred kilobytes, but for zstd,
+        // whose frame names its window.
         prop_assert!(peak <= if codec == 4 { 160 << 20 } else { 4 << 20 }, "{peak} bytes held for codec {codec}");
         for compression in Compression::ALL {
             let mut builder = BatchBuilder::new().with_compression(compression);
@@ -514,7 +518,8 @@ impl FilledRequest {
     }
 }
 
-/// Sends a request on a connection of its own: the frame of the answer, or nothing where the connection is closed instead.
+/// Sends a request on a connection of its own: the frame of the answer, or nothing where the
+/// connection is closed instead.
 fn send_frame(port: u16, frame: &[u8]) -> Option<Bytes> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
     stream.set_read_timeout(Some(support::TIMEOUT)).expect("a socket");
@@ -553,8 +558,9 @@ fn advertised_versions(port: u16) -> Vec<(i16, i16, i16)> {
     }
 }
 
-/// Every response can be encoded in the version of its request: for every API, every version that brokers report, and
-/// every broker. For the next version on either side, only ApiVersions gets a response, and the broker keeps running.
+/// Every response can be encoded in the version of its request: for every API, every version that
+/// brokers report, and every broker. For the next version on either side, only ApiVersions gets a
+/// response, and the broker keeps running.
 #[test]
 fn a_live_broker_serves_every_api_in_every_advertised_version() {
     let server = support::ServerProcess::start(&[]);
@@ -565,7 +571,8 @@ fn a_live_broker_serves_every_api_in_every_advertised_version() {
     for &(key, first, last) in &advertised {
         let api = ApiKey::from_key(key).expect("an API of the table");
         for version in first - 1..=last + 1 {
-            // Produce is reported from version 0 on, for old clients, and refused below 3, as in Kafka.
+            // Produce is reported from version 0 on, for old clients, and refused below 3, as in
+            // Kafka.
             let is_served =
                 (first..=last).contains(&version) && (api != ApiKey::Produce || version >= 3);
             for (number, is_null) in [(0, false), (5, false), (1, true), (-1, true)] {

@@ -1,4 +1,5 @@
-//! A service in librdkafka for `kafkarium check`, which is the test program itself. `tests/services` has the other clients.
+//! A service in librdkafka for `kafkarium check`, which is the test program itself.
+//! `tests/services` has the other clients.
 
 use super::kafkarium_command;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
@@ -60,8 +61,8 @@ pub fn check(home: &Path, options: &str) -> Command {
     command
 }
 
-/// The exit code and the report for a variant of the service. The service is the calling test in a process of its own, so that test
-/// has to begin with [`run_service_if_started`].
+/// The exit code and the report for a variant of the service. The service is the calling test in a
+/// process of its own, so that test has to begin with [`run_service_if_started`].
 pub fn check_service(home: &Path, variant: &str, options: &str) -> (Option<i32>, String) {
     let test = std::thread::current().name().expect("a test's thread has its name").to_owned();
     let mut command = check(home, options);

@@ -1,4 +1,5 @@
-//! Child processes of tests and benchmarks. Benchmarks include this file, so it imports nothing of the tests.
+//! Child processes of tests and benchmarks. Benchmarks include this file, so it imports nothing of
+//! the tests.
 //!
 //! Invariant: no process outlives its value, also when a test fails.
 

@@ -1,4 +1,5 @@
-//! Reads everything that clients find in a cluster, so that a test can compare it before and after a restart.
+//! Reads everything that clients find in a cluster, so that a test can compare it before and after
+//! a restart.
 
 use super::{TIMEOUT, eventually};
 use rdkafka::admin::{

@@ -1,4 +1,5 @@
-//! Opens the archives of `tests/formats`. Each has a data folder of an earlier version, and a list of its contents.
+//! Opens the archives of `tests/formats`. Each has a data folder of an earlier version, and a list
+//! of its contents.
 
 use super::ServerProcess;
 use super::contents::{ClusterContents, read_contents};
@@ -32,7 +33,8 @@ pub fn formats_folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/formats")
 }
 
-/// Starts a cluster on the folder in an archive, and compares what clients read with the archive's list.
+/// Starts a cluster on the folder in an archive, and compares what clients read with the archive's
+/// list.
 pub fn assert_opens_intact(archive: &Path) {
     let mut expected = ClusterContents::new();
     let mut server = ServerProcess::start_on(3, &[], |home| expected = unpack(archive, home));

@@ -1,10 +1,11 @@
-//! What the targets `it` and `slow` share. A helper that only one of them uses stands beside its tests.
+//! What the targets `it` and `slow` share. A helper that only one of them uses stands beside its
+//! tests.
 //!
-//! This file has the harness for real brokers: in this process, through the kit, or as a `kafkarium serve` on free ports. All get the
-//! same tolerant timeouts.
+//! This file has the harness for real brokers: in this process, through the kit, or as a
+//! `kafkarium serve` on free ports. All get the same tolerant timeouts.
 //!
-//! Invariants: no process and no folder outlives its value; every wait is for a condition and ends; no process gets the variables or
-//! the files of the user.
+//! Invariants: no process and no folder outlives its value; every wait is for a condition and ends;
+//! no process gets the variables or the files of the user.
 
 pub mod attached;
 pub mod checked_service;
@@ -45,7 +46,8 @@ pub fn tolerant_flags() -> impl Iterator<Item = String> {
     TOLERANT_TIMEOUTS_MS.iter().map(|(name, timeout_ms)| format!("--set={name}={timeout_ms}"))
 }
 
-/// The tolerant timeouts as settings. A `factor` above 1 is for a test whose own load occupies the brokers for seconds.
+/// The tolerant timeouts as settings. A `factor` above 1 is for a test whose own load occupies the
+/// brokers for seconds.
 pub fn tolerant_settings(factor: u64) -> Vec<KeyValueArg> {
     let settings = TOLERANT_TIMEOUTS_MS
         .iter()
@@ -70,8 +72,9 @@ pub fn open_data_dir(folder: &Path) -> Result<DataDir, DataDirError> {
     })
 }
 
-/// Starts brokers in this process on free ports, and does not wait for them. The settings of `options` override the tolerant timeouts.
-/// The system chooses the ports only if `first_port` is 0.
+/// Starts brokers in this process on free ports, and does not wait for them. The settings of
+/// `options` override the tolerant timeouts. The system chooses the ports only if `first_port`
+/// is 0.
 pub fn spawn_live_cluster(
     folder: &Path,
     options: ClusterOptions,
@@ -113,8 +116,8 @@ pub fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
 
 /// Returns the error of a command that has to time out, once that error contains `cause`.
 ///
-/// On a busy machine a short timeout can expire before the command has had any response, and then it knows no cause. So `run`
-/// gets a timeout, such as `2s`, that doubles with each attempt.
+/// On a busy machine a short timeout can expire before the command has had any response, and then
+/// it knows no cause. So `run` gets a timeout, such as `2s`, that doubles with each attempt.
 ///
 /// # Panics
 /// If the command succeeds, or does not name the cause with a timeout of about a minute.
@@ -173,14 +176,16 @@ pub fn free_ports(count: u16) -> u16 {
     panic!("no {count} ports in a row are free");
 }
 
-/// The socket does not listen: a process that another test starts at this moment has a copy of it until its `exec`, and would block the port.
+/// The socket does not listen: a process that another test starts at this moment has a copy of it
+/// until its `exec`, and would block the port.
 fn is_port_free(port: u16) -> bool {
     let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
     socket.set_reuseaddr(true).expect("the option is supported");
     socket.bind(([127, 0, 0, 1], port).into()).is_ok()
 }
 
-/// A `kafkarium serve` process with its own folder and ports. It has the tolerant timeouts, unless its flags have `--timing`.
+/// A `kafkarium serve` process with its own folder and ports. It has the tolerant timeouts, unless
+/// its flags have `--timing`.
 pub struct ServerProcess {
     folder: PathBuf,
     brokers: u16,
@@ -206,7 +211,8 @@ impl ServerProcess {
         ServerProcess::start_with(first_port, 3, flags, |_| ())
     }
 
-    /// The same with so many brokers, on a folder that something was put into before (its data are in `data`).
+    /// The same with so many brokers, on a folder that something was put into before (its data are
+    /// in `data`).
     pub fn start_on(brokers: u16, flags: &[&str], prepare: impl FnOnce(&Path)) -> ServerProcess {
         ServerProcess::start_with(free_ports(brokers), brokers, flags, prepare)
     }
@@ -403,7 +409,8 @@ pub fn kafkarium_command(home: &Path) -> Command {
     isolated_command(&program_path(), home)
 }
 
-/// The same for a client that gets its cluster from its arguments and writes no file, so it needs no folder of its own.
+/// The same for a client that gets its cluster from its arguments and writes no file, so it needs
+/// no folder of its own.
 pub fn client_command() -> Command {
     kafkarium_command(Path::new(env!("CARGO_TARGET_TMPDIR")))
 }
@@ -423,7 +430,8 @@ fn spawn(folder: &Path, brokers: u16, flags: &[String], first_port: u16) -> Chil
     ChildProcess::spawn(command.stdout(append("out")).stderr(append("err")))
 }
 
-/// Runs `check` for each case, on all cores. One long loop would end last, and leave the other cores idle.
+/// Runs `check` for each case, on all cores. One long loop would end last, and leave the other
+/// cores idle.
 pub fn on_all_cores<T: Sync>(cases: &[T], check: impl Fn(&T) + Sync) {
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
@@ -451,7 +459,8 @@ pub fn used_bytes(folder: &Path) -> u64 {
     sizes.sum()
 }
 
-/// A small disk that holds one folder, for the stores of this process. Mounting a real one needs privileges.
+/// A small disk that holds one folder, for the stores of this process. Mounting a real one needs
+/// privileges.
 pub struct SimulatedDisk {
     folder: PathBuf,
     /// What other programs leave for the folder.

@@ -1,4 +1,5 @@
-//! A program in a pseudo-terminal, with the screen that a real terminal would show. A benchmark includes this file.
+//! A program in a pseudo-terminal, with the screen that a real terminal would show. A benchmark
+//! includes this file.
 //!
 //! Conditions are awaited on the terminal's output, so nothing sleeps.
 

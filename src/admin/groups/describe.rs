@@ -1,4 +1,5 @@
-//! `group describe`: the state, members, committed offsets and lag of a group, with either protocol.
+//! `group describe`: the state, members, committed offsets and lag of a group, with either
+//! protocol.
 //!
 //! Invariant: names of members are shortened as far as they stay unique; JSON has the whole ids.
 //!
@@ -89,7 +90,8 @@ fn describe_consumer_group(
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
     match ErrorCode::from_code(found.error_code) {
-        // A cluster lists the API even while its protocol is turned off, as that of consumer groups is in Kafka 3.9.
+        // A cluster lists the API even while its protocol is turned off, as that of consumer groups
+        // is in Kafka 3.9.
         ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion => Ok(None),
         _ => check_error(group, found.error_code, found.error_message.as_ref())
             .map(|()| Some(from_consumer_group(found))),
@@ -167,7 +169,8 @@ fn from_streams_group(found: streams::DescribedGroup) -> GroupDescription {
     }
 }
 
-/// A share group, or a Streams group that cannot be described: the coordinator lists them among all.
+/// A share group, or a Streams group that cannot be described: the coordinator lists them among
+/// all.
 fn describe_from_listing(
     group: &str,
     coordinator: BrokerId,

@@ -37,7 +37,8 @@ impl MemberDescription {
     }
 }
 
-/// The name of each member, by its id: its instance or client id, with the end of its member id if another has the same name.
+/// The name of each member, by its id: its instance or client id, with the end of its member id if
+/// another has the same name.
 pub(super) fn member_display_names(members: &[MemberDescription]) -> BTreeMap<&str, String> {
     let alike = |name: &str| members.iter().filter(|member| member.name() == name).count();
     let name = |member: &MemberDescription| match alike(member.name()) {

@@ -1,7 +1,7 @@
 //! The members and the lag of every group, for `kafkarium groups`.
 //!
-//! Invariants: groups share their requests, so the cost grows only slowly with their number. A value that cannot be found is
-//! unknown, and never 0.
+//! Invariants: groups share their requests, so the cost grows only slowly with their number. A
+//! value that cannot be found is unknown, and never 0.
 
 use super::super::{Transport, fetch_metadata, send_request, topics};
 use super::{OffsetsByPartition, PLACEHOLDER, describe, fetch_committed, to_group_id};

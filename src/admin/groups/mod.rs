@@ -173,7 +173,8 @@ fn commit_offsets(
     commit_with_metadata(name, without_metadata, None, coordinator, transport)
 }
 
-/// Commits offsets, each with its partition and metadata: as a member of the group, or without one if the group has no members.
+/// Commits offsets, each with its partition and metadata: as a member of the group, or without one
+/// if the group has no members.
 fn commit_with_metadata<'a>(
     name: &str,
     offsets: impl Iterator<Item = (&'a str, i32, i64, &'a str)>,

@@ -59,7 +59,8 @@ pub fn fetch_committed_offsets(
 /// An offset of each partition, with its metadata.
 pub type OffsetsAndMetadata = BTreeMap<TopicPartition, (i64, String)>;
 
-/// The committed offsets of these partitions and their metadata; `None` while an open transaction may change them.
+/// The committed offsets of these partitions and their metadata; `None` while an open transaction
+/// may change them.
 ///
 /// # Errors
 /// Why they are unknown.
@@ -118,8 +119,8 @@ fn try_fetch_stable_offsets(
     Ok(Some(offsets))
 }
 
-/// Commits offsets and their metadata as a member of a group. A rebalance changes the generation, so each attempt calls
-/// `membership`.
+/// Commits offsets and their metadata as a member of a group. A rebalance changes the generation,
+/// so each attempt calls `membership`.
 ///
 /// # Errors
 /// Why they were not committed.

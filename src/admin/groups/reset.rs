@@ -1,8 +1,9 @@
 //! `group reset`.
 //!
-//! Invariants: it shows the present and the new offset of each partition, and changes them only with `--execute`. It refuses a group with
-//! members, because their next commit would overwrite the offsets. The new offsets are computed once, so that a repeated commit does
-//! not move a group by `+N` twice.
+//! Invariants: it shows the present and the new offset of each partition, and changes them only
+//! with `--execute`. It refuses a group with members, because their next commit would overwrite the
+//! offsets. The new offsets are computed once, so that a repeated commit does not move a group by
+//! `+N` twice.
 
 use super::super::{AdminError, Transport, last_records, topics, with_retries};
 use super::{
@@ -57,7 +58,8 @@ pub(super) fn reset_topic(
     })
 }
 
-/// Shows the new offsets of a group without members in every topic with committed offsets, and commits them if `execute` is set.
+/// Shows the new offsets of a group without members in every topic with committed offsets, and
+/// commits them if `execute` is set.
 pub fn reset_all_topics(
     group: &str,
     to: ResetPosition,
@@ -81,8 +83,8 @@ pub fn reset_all_topics(
     reply.unwrap_or_else(|error| error.into_reply(transport))
 }
 
-/// Shows the new offsets of a group without members, and commits them if `execute` is set. An offset outside a partition's log is replaced by the
-/// nearer end.
+/// Shows the new offsets of a group without members, and commits them if `execute` is set. An
+/// offset outside a partition's log is replaced by the nearer end.
 pub fn reset_to_offsets(
     group: &str,
     offsets: &BTreeMap<TopicPartition, i64>,
@@ -99,7 +101,8 @@ fn assumed_zone_notice(to: ResetPosition, transport: &mut dyn Transport) -> Opti
     position.time()?.assumed_zone_notice(transport.wall_ms()?)
 }
 
-/// Resets a group to the offsets that `new_offsets` computes from its present ones. The reply has `notice` below its table.
+/// Resets a group to the offsets that `new_offsets` computes from its present ones. The reply has
+/// `notice` below its table.
 fn reset(
     group: &str,
     execute: bool,
@@ -219,7 +222,8 @@ fn alter_group_offsets(
     }
 }
 
-/// Refuses a group with members, whose commits would overwrite a reset. Returns whether it is a share group.
+/// Refuses a group with members, whose commits would overwrite a reset. Returns whether it is a
+/// share group.
 fn require_no_members(
     name: &str,
     coordinator: BrokerId,

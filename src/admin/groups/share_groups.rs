@@ -1,7 +1,8 @@
-//! Share groups (KIP-932): their members, and the start offset of each partition. All records below it are acknowledged
-//! or archived.
+//! Share groups (KIP-932): their members, and the start offset of each partition. All records below
+//! it are acknowledged or archived.
 //!
-//! Invariant: the start offset changes only while the group has no members, as the cluster requires.
+//! Invariant: the start offset changes only while the group has no members, as the cluster
+//! requires.
 
 use super::super::{AdminError, Transport, check_error, send_request, topics};
 use super::description::{

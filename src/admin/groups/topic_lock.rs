@@ -1,11 +1,13 @@
-//! An exclusive lock on topics: the process that works on them is a member of a group, and no other process gets them
-//! meanwhile.
+//! An exclusive lock on topics: the process that works on them is a member of a group, and no other
+//! process gets them meanwhile.
 //!
-//! The group's leader assigns each topic as a whole to one member, and does not move it to another one. The coordinator
-//! removes members without heartbeats. Offsets that are committed with the membership are refused after it has ended
-//! (KIP-447), so a suspended process cannot do harm when it resumes.
+//! The group's leader assigns each topic as a whole to one member, and does not move it to another
+//! one. The coordinator removes members without heartbeats. Offsets that are committed with the
+//! membership are refused after it has ended (KIP-447), so a suspended process cannot do harm when
+//! it resumes.
 //!
-//! Not here: the work on the topics, and the thread that sends the heartbeats (`net/topic_lock.rs`).
+//! Not here: the work on the topics, and the thread that sends the heartbeats
+//! (`net/topic_lock.rs`).
 
 use super::super::{AdminError, Transport, send_request, str_bytes};
 use super::{find_coordinator, to_group_id};
@@ -31,7 +33,8 @@ use std::time::Duration;
 const PROTOCOL_TYPE: &str = "consumer";
 /// The protocol of its members.
 const PROTOCOL: &str = "kafkarium-claims";
-/// A lock is lost after this long without a heartbeat, in milliseconds: Kafka's default of `group.min.session.timeout.ms`.
+/// A lock is lost after this long without a heartbeat, in milliseconds: Kafka's default of
+/// `group.min.session.timeout.ms`.
 const SESSION_TIMEOUT_MS: i32 = 6_000;
 /// The most where a cluster requires more.
 const SESSION_TIMEOUT_MS_MAX: i32 = 60_000;
@@ -101,8 +104,9 @@ impl TopicLockGroupMember {
         }
     }
 
-    /// Joins through one coordinator, and sends heartbeats. Calls `on_held` in each generation that holds the lock. `wait_for_release` waits
-    /// between heartbeats, and returns true to leave the group. Returns the final status.
+    /// Joins through one coordinator, and sends heartbeats. Calls `on_held` in each generation that
+    /// holds the lock. `wait_for_release` waits between heartbeats, and returns true to leave the
+    /// group. Returns the final status.
     ///
     /// # Errors
     /// If the coordinator refuses a request or does not respond.
@@ -210,7 +214,8 @@ impl TopicLockGroupMember {
             .collect()))
     }
 
-    /// Gets the assignment, or sends it as the leader. Returns whether this member has its partitions.
+    /// Gets the assignment, or sends it as the leader. Returns whether this member has its
+    /// partitions.
     fn sync(
         &self,
         members: &[(String, ConsumerSubscription)],
@@ -287,7 +292,8 @@ impl TopicLockGroupMember {
     }
 }
 
-/// Assigns each member all its partitions, or none. Members that hold a lock come first, then the others by their ids.
+/// Assigns each member all its partitions, or none. Members that hold a lock come first, then the
+/// others by their ids.
 fn assign_all_or_none(
     members: &[(String, ConsumerSubscription)],
 ) -> BTreeMap<&str, TopicPartitionList> {

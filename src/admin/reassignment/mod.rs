@@ -1,10 +1,11 @@
-//! Commands that move partitions: `drain`, `spread`, `topic replicate`, `reassign start`, `topic` and `cancel`.
-//! [`placement`](kafkarium_command::placement) chooses the new replicas, and Kafka's reassignment moves them.
+//! Commands that move partitions: `drain`, `spread`, `topic replicate`, `reassign start`, `topic`
+//! and `cancel`. [`placement`](kafkarium_command::placement) chooses the new replicas, and Kafka's
+//! reassignment moves them.
 //!
-//! Invariants: before replicas of a drained broker are copied, in-sync replicas elsewhere take over as leaders. Work that remains after the reply to
-//! a command belongs to a [`ReassignmentStateMachine`], which the process that runs the command has to drive. Without
-//! it, moves in progress complete by themselves, and
-//! the same command starts the rest.
+//! Invariants: before replicas of a drained broker are copied, in-sync replicas elsewhere take over
+//! as leaders. Work that remains after the reply to a command belongs to a
+//! [`ReassignmentStateMachine`], which the process that runs the command has to drive. Without it,
+//! moves in progress complete by themselves, and the same command starts the rest.
 //!
 //! Not here: the requests (`partitions`), and the progress of moves (`progress`).
 
@@ -40,8 +41,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The reply to a command, and the work that remains.
 type StartedReassignment = (Reply, Option<ReassignmentStateMachine>);
 
-/// Runs a command that moves partitions or cancels moves. `None`: it is another one. The caller has to drive the reassigner until it has
-/// ended.
+/// Runs a command that moves partitions or cancels moves. `None`: it is another one. The caller has
+/// to drive the reassigner until it has ended.
 pub fn start_command(
     command: &Command,
     transport: &mut dyn Transport,
@@ -222,7 +223,8 @@ fn remove_stale_throttles(transport: &mut dyn Transport) -> Option<&'static str>
         .map(|()| "An earlier move had left its throttles: they are removed.")
 }
 
-/// A note about throttles that an earlier move has left, for other commands; `None`: there are none, or we may not read them.
+/// A note about throttles that an earlier move has left, for other commands; `None`: there are
+/// none, or we may not read them.
 pub fn fetch_stale_throttles_note(transport: &mut dyn Transport) -> Option<String> {
     let topics = throttle::fetch_stale_throttled_topics(transport)
         .ok()
@@ -237,7 +239,8 @@ pub fn fetch_stale_throttles_note(transport: &mut dyn Transport) -> Option<Strin
     ))
 }
 
-/// Elects preferred leaders, so that shares of leaders are equal, also after earlier moves without a reassigner.
+/// Elects preferred leaders, so that shares of leaders are equal, also after earlier moves without
+/// a reassigner.
 fn elect_preferred_leaders(
     layout: &ClusterReplicaPlacement,
     topics: &[String],
@@ -317,7 +320,8 @@ fn cancel(
     Ok((reply, transport.allows_cleanup().then(ReassignmentStateMachine::new_cleanup_only)))
 }
 
-/// `drain`: removes leaders, and unless `only_leaders` replicas too, from brokers that keep running.
+/// `drain`: removes leaders, and unless `only_leaders` replicas too, from brokers that keep
+/// running.
 struct BrokerDrainOptions<'a> {
     brokers: &'a [BrokerId],
     only_leaders: bool,
@@ -379,7 +383,8 @@ impl BrokerDrainOptions<'_> {
         }
     }
 
-    /// Reports the progress, and whether all is done, after waiting if required. `planned`: the partitions that move, and those that stay.
+    /// Reports the progress, and whether all is done, after waiting if required. `planned`: the
+    /// partitions that move, and those that stay.
     fn wait_until_drained(
         &self,
         planned: (usize, usize),

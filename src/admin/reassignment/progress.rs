@@ -1,7 +1,7 @@
 //! `reassign list`: the moves in progress, the copied data, and the remaining time.
 //!
-//! Invariants: the progress of a replica is the size of its log as its broker reports it (DescribeLogDirs). The
-//! remaining time is measured, never assumed.
+//! Invariants: the progress of a replica is the size of its log as its broker reports it
+//! (DescribeLogDirs). The remaining time is measured, never assumed.
 //!
 //! Not here: moving partitions.
 

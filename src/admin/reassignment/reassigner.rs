@@ -1,8 +1,9 @@
-//! The steps that follow after a command has started to move partitions: starts the next moves when others end, elects
-//! preferred leaders, and removes throttles when no partition moves.
+//! The steps that follow after a command has started to move partitions: starts the next moves when
+//! others end, elects preferred leaders, and removes throttles when no partition moves.
 //!
-//! Invariants: the state can be derived from the cluster and the plan, so nothing is lost if this process ends. A
-//! cancelled move does not start again, and if all moves in progress were cancelled, no others start.
+//! Invariants: the state can be derived from the cluster and the plan, so nothing is lost if this
+//! process ends. A cancelled move does not start again, and if all moves in progress were
+//! cancelled, no others start.
 //!
 //! Not here: threads and clocks, which the caller provides.
 
@@ -20,7 +21,8 @@ use std::sync::Arc;
 
 /// Pause between two checks, in milliseconds.
 const POLL_INTERVAL_MS: u64 = 1_000;
-/// After this many checks without moves, throttles of others count as leftovers: a tool that sets throttles starts its moves right after.
+/// After this many checks without moves, throttles of others count as leftovers: a tool that sets
+/// throttles starts its moves right after.
 const IDLE_POLLS: u32 = 5;
 /// The same after a cancellation: between two batches one check can find no moves.
 const IDLE_POLLS_AFTER_CANCEL: u32 = 2;
@@ -73,13 +75,14 @@ impl fmt::Display for ReassignmentProgress {
     }
 }
 
-/// Drives a reassignment plan: starts each batch of moves, elects preferred leaders and removes the throttles at the
-/// end.
+/// Drives a reassignment plan: starts each batch of moves, elects preferred leaders and removes the
+/// throttles at the end.
 #[derive(Debug, Clone)]
 pub struct ReassignmentStateMachine {
     plan: Arc<ReassignmentPlan>,
     states: Vec<PartitionMoveState>,
-    /// How many checks have to find no moves before throttles are removed; `None`: they are not its own.
+    /// How many checks have to find no moves before throttles are removed; `None`: they are not its
+    /// own.
     idle_polls_required: Option<u32>,
     idle_polls: u32,
     has_other_moves: bool,
@@ -121,7 +124,8 @@ impl ReassignmentStateMachine {
         }
     }
 
-    /// A reassigner without moves: it waits until all current moves have ended, and removes the throttles.
+    /// A reassigner without moves: it waits until all current moves have ended, and removes the
+    /// throttles.
     pub(crate) fn new_cleanup_only() -> ReassignmentStateMachine {
         let nothing = ReassignmentPlan {
             moves: Vec::new(),
@@ -356,7 +360,8 @@ impl ReassignmentStateMachine {
         Ok(())
     }
 
-    /// None of its partitions moves any more. Throttles apply to brokers, so moves of others need them as well.
+    /// None of its partitions moves any more. Throttles apply to brokers, so moves of others need
+    /// them as well.
     fn finish(
         &mut self,
         has_other_moves: bool,
@@ -370,7 +375,8 @@ impl ReassignmentStateMachine {
             }
             let mut found = throttle::fetch(transport)?;
             if let Some(AppliedReassignmentThrottles { brokers: own, .. }) = &mut self.throttled {
-                // Only a broker itself can change its settings (`validateResourceNameIsCurrentNodeId`).
+                // Only a broker itself can change its settings
+                // (`validateResourceNameIsCurrentNodeId`).
                 let running = throttle::fetch_running_brokers(transport)?;
                 let reached = own.extract_if(.., |broker| running.contains(broker)).collect();
                 // With a permanent throttle, the brokers had no rates before.

@@ -343,7 +343,8 @@ fn listing_removes_stale_throttles() {
     );
 }
 
-/// The program that began the first move has ended before it: its throttles do not limit the next one.
+/// The program that began the first move has ended before it: its throttles do not limit the next
+/// one.
 #[test]
 fn a_move_without_a_throttle_removes_what_an_earlier_one_has_left() {
     let mut fake = FakeCluster::new(4, 2);

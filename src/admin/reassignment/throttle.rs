@@ -1,9 +1,9 @@
-//! The throttles of moves, with the settings of `kafka-reassign-partitions.sh`: a rate on each broker, and a list of
-//! replicas on each topic.
+//! The throttles of moves, with the settings of `kafka-reassign-partitions.sh`: a rate on each
+//! broker, and a list of replicas on each topic.
 //!
-//! Invariants: permanent throttles stay: one for all replicas of a topic (`*`), and the brokers' rates while there is
-//! one. The lists of the topics are set first and removed last, so one request finds every throttle that an interrupted
-//! move has left.
+//! Invariants: permanent throttles stay: one for all replicas of a topic (`*`), and the brokers'
+//! rates while there is one. The lists of the topics are set first and removed last, so one request
+//! finds every throttle that an interrupted move has left.
 //!
 //! Not here: when all moves have ended (`reassigner`).
 
@@ -70,8 +70,9 @@ pub(super) struct AppliedReassignmentThrottles {
     pub(super) permanent: Vec<String>,
 }
 
-/// Limits what each running broker sends and receives for moves to `rate` bytes per second, unless it has a permanent throttle. If that fails
-/// and they are `alone`, because nothing moves yet, all is undone. `before`: the throttles of earlier batches of the same moves.
+/// Limits what each running broker sends and receives for moves to `rate` bytes per second, unless
+/// it has a permanent throttle. If that fails and they are `alone`, because nothing moves yet, all
+/// is undone. `before`: the throttles of earlier batches of the same moves.
 pub(super) fn set(
     rate: u64,
     moving: &[ThrottledMove<'_>],
@@ -229,7 +230,8 @@ fn fetch_throttled_topics(
     Ok((some.into_iter().filter(|topic| !all.contains(topic)).collect(), all.into_iter().collect()))
 }
 
-/// Topics that a move has left throttled, if nothing moves: a quick check, which skips clusters with more topics than one request asks for.
+/// Topics that a move has left throttled, if nothing moves: a quick check, which skips clusters
+/// with more topics than one request asks for.
 pub(super) fn fetch_stale_throttled_topics(
     transport: &mut dyn Transport,
 ) -> Result<Vec<String>, AdminError> {

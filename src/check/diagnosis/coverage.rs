@@ -1,4 +1,5 @@
-//! What a check has shown: whether the situation of each scenario arose, and which parts of the service no scenario has reached.
+//! What a check has shown: whether the situation of each scenario arose, and which parts of the
+//! service no scenario has reached.
 //!
 //! Invariant: only [`find_situation`] makes a [`Situation`], and a scenario passes only with one.
 
@@ -130,8 +131,8 @@ fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<(bool, &'st
     all
 }
 
-/// Whether a record had an output and no commit at a kill. The held commit can be the last one of the previous scenario, and the
-/// output of an open transaction is only in the requests.
+/// Whether a record had an output and no commit at a kill. The held commit can be the last one of
+/// the previous scenario, and the output of an open transaction is only in the requests.
 fn had_uncommitted_output(evidence: &Evidence, kill_ms: u64) -> bool {
     let traffic = &evidence.traffic;
     evidence.ledger.records.iter().enumerate().any(|(index, input)| {
@@ -146,8 +147,8 @@ fn had_uncommitted_output(evidence: &Evidence, kill_ms: u64) -> bool {
     })
 }
 
-/// Whether an early commit would have come before a kill. A correct service commits nothing while its output is held back, so it is
-/// enough that it commits in time without faults.
+/// Whether an early commit would have come before a kill. A correct service commits nothing while
+/// its output is held back, so it is enough that it commits in time without faults.
 fn could_commit(evidence: &Evidence, start_ms: u64, kill_ms: u64) -> bool {
     let traffic = &evidence.traffic;
     let has_commit = traffic

@@ -90,7 +90,8 @@ impl Diagnosis<'_> {
                      so they were read again."
                 ),
             ),
-            // A commit fails without a coordinator, and a client that restarts its consumer makes none.
+            // A commit fails without a coordinator, and a client that restarts its consumer makes
+            // none.
             _ if has_rejoined => (
                 Cause::NoTransaction,
                 format!(
@@ -156,7 +157,8 @@ impl Diagnosis<'_> {
         }
     }
 
-    /// Explains the output after `earlier`, which repeats one of those. Also returns when it was written.
+    /// Explains the output after `earlier`, which repeats one of those. Also returns when it was
+    /// written.
     fn explain_output(
         &self,
         index: usize,
@@ -257,7 +259,8 @@ impl Diagnosis<'_> {
         }
     }
 
-    /// For a service that only produces: its requests show the retry of a write whose response was lost.
+    /// For a service that only produces: its requests show the retry of a write whose response was
+    /// lost.
     pub(super) fn find_producer_duplicates(&mut self) {
         let identity = |record: Record| (record.timestamp, record.key, record.value);
         let is_lost_response = |write: &&WriteAttempt| {

@@ -17,9 +17,11 @@ use std::ops::Range;
 /// A commit this long after a write without a response may follow a timeout of the service.
 const TIMEOUT_MIN_MS: u64 = 900;
 
-/// The records of output topics that were refused within a time, and that no later write has stored: a write for each.
+/// The records of output topics that were refused within a time, and that no later write has
+/// stored: a write for each.
 ///
-/// A retry of the application may have a new value, so a key that was never acknowledged before identifies a record too.
+/// A retry of the application may have a new value, so a key that was never acknowledged before
+/// identifies a record too.
 pub(crate) fn dropped_records(traffic: &Traffic, times_ms: Range<u64>) -> Vec<&WriteAttempt> {
     let is_refused = |write: &&WriteAttempt| {
         times_ms.contains(&write.at_ms)
@@ -90,7 +92,8 @@ impl<'a> Diagnosis<'a> {
             write.outcome == WriteOutcome::Held && write.at_ms + TIMEOUT_MIN_MS <= commit.at_ms
         });
 
-        // The order of events decides and not their times, because a busy machine stretches a shutdown.
+        // The order of events decides and not their times, because a busy machine stretches a
+        // shutdown.
         let next_interruption = interruptions.iter().find(|(at_ms, _)| *at_ms >= commit.at_ms);
         if let Some((end_ms, Interruption::Exited(_))) = next_interruption
             && !traffic
@@ -104,7 +107,8 @@ impl<'a> Diagnosis<'a> {
         if has_waited { CommitTiming::AfterWait } else { CommitTiming::Other }
     }
 
-    /// Whether an acknowledged write has the sequence number that an earlier write had for another input.
+    /// Whether an acknowledged write has the sequence number that an earlier write had for another
+    /// input.
     fn has_reused_sequence(&self, index: usize, write: &WriteAttempt) -> bool {
         let attempts = &self.evidence.attempts;
         let writes = &self.evidence.traffic.writes;
@@ -213,7 +217,8 @@ impl<'a> Diagnosis<'a> {
             WriteOutcome::Failed(error) => Some((write.at_ms, error)),
             _ => None,
         });
-        // A process that has ended before the commit has not ignored its error: its successor has skipped the record.
+        // A process that has ended before the commit has not ignored its error: its successor has
+        // skipped the record.
         let failure = failure.filter(|(failed_ms, _)| {
             let is_between = |at_ms: u64| {
                 commit.is_some_and(|commit| *failed_ms <= at_ms && at_ms < commit.at_ms)
@@ -299,7 +304,8 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Whether the service would read a record again after a restart: it waits for a batch to fill, or in a retry topic.
+    /// Whether the service would read a record again after a restart: it waits for a batch to fill,
+    /// or in a retry topic.
     fn is_pending(&self, index: usize) -> bool {
         let Evidence { ledger, traffic, attempts, .. } = self.evidence;
         let record = &ledger.records[index];
@@ -408,7 +414,8 @@ impl<'a> Diagnosis<'a> {
         Explanation { cause, at_ms: scenario.start_ms, detail }
     }
 
-    /// For a service that only produces: the cluster's ledger has its losses, and its requests show what it has dropped.
+    /// For a service that only produces: the cluster's ledger has its losses, and its requests show
+    /// what it has dropped.
     pub(super) fn find_producer_losses(&mut self) {
         let mut lost_before = 0;
         for scenario in &self.evidence.scenarios {
@@ -419,7 +426,8 @@ impl<'a> Diagnosis<'a> {
                 .filter(|write| write.at_ms >= scenario.start_ms);
             let lost = scenario.lost_so_far.saturating_sub(lost_before);
             lost_before += lost;
-            // The ledger knows nothing of writes without an acknowledgement, and this leader had no follower.
+            // The ledger knows nothing of writes without an acknowledgement, and this leader had no
+            // follower.
             let is_unacknowledged = |write: &&WriteAttempt| {
                 write.acks == 0 && scenario.scenario == Scenario::LeaderDies
             };

@@ -1,7 +1,7 @@
 //! Finds the cause of each missing, repeated and reordered output in the service's requests.
 //!
-//! Invariants: the report is a pure function of the [`Evidence`]. A missing output belongs to the scenario that wrote its
-//! input, and a duplicate to the scenario in which the service wrote it.
+//! Invariants: the report is a pure function of the [`Evidence`]. A missing output belongs to the
+//! scenario that wrote its input, and a duplicate to the scenario in which the service wrote it.
 
 mod coverage;
 mod duplicates;
@@ -24,7 +24,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How many keys a finding names.
 const KEYS_SHOWN: usize = 5;
-/// Clients commit every 5 s by default, and Kafka Streams every 30 s: a shorter run without a commit shows nothing.
+/// Clients commit every 5 s by default, and Kafka Streams every 30 s: a shorter run without a
+/// commit shows nothing.
 const COMMIT_INTERVAL_MS: u64 = 6_000;
 const STREAMS_COMMIT_INTERVAL_MS: u64 = 35_000;
 
@@ -73,7 +74,8 @@ impl ScenarioRecord {
     }
 }
 
-/// The id and epoch of an idempotent producer, and a partition with the sequence number of a record.
+/// The id and epoch of an idempotent producer, and a partition with the sequence number of a
+/// record.
 type RecordSequence = (i64, i16, i32, i64);
 
 /// A record in a write of the service.
@@ -92,7 +94,8 @@ pub(crate) struct Evidence {
     pub guarantee: Guarantee,
     /// The scenarios that fail although they only warn.
     pub strict: Vec<Scenario>,
-    /// Whether every scenario has to be checked for a pass: the user has named them, or the check is interrupted.
+    /// Whether every scenario has to be checked for a pass: the user has named them, or the check
+    /// is interrupted.
     pub needs_all: bool,
     /// False for a service that only produces.
     pub has_input: bool,
@@ -112,7 +115,8 @@ pub(crate) struct Evidence {
 impl Evidence {
     /// Ends a run, and takes what it has seen.
     pub(crate) fn collect(mut run: CheckRun, scenarios: Vec<ScenarioRecord>) -> Evidence {
-        // Decoding can ask the schema registry, which needs the brokers: they must not wait for this lock meanwhile.
+        // Decoding can ask the schema registry, which needs the brokers: they must not wait for
+        // this lock meanwhile.
         let traffic = run.take_traffic();
         let options = run.options;
         let mut attempts: BTreeMap<usize, Vec<OutputAttempt>> = BTreeMap::new();

@@ -20,7 +20,8 @@ fn add_output(ledger: &mut RecordLedger, index: usize, topic: &str, at_ms: u64) 
     ledger.add_output(&OutputText { id: key.clone(), all: key }, &output);
 }
 
-/// A service that has one invoice for each order in the run without faults. The scenario has the orders `a` and `b`.
+/// A service that has one invoice for each order in the run without faults. The scenario has the
+/// orders `a` and `b`.
 fn evidence_at_start(scenario: Scenario, guarantee: Guarantee) -> Evidence {
     let mut ledger = RecordLedger::new(0);
     let orders = TopicPartition::new("orders", 0);
@@ -74,7 +75,8 @@ fn batch_with_key(key: &str) -> Batch {
     builder.build().expect("a batch")
 }
 
-/// A write of an order's invoice: `a ok acks=1`. `ok` and `unanswered` store it, unless it is `lost`.
+/// A write of an order's invoice: `a ok acks=1`. `ok` and `unanswered` store it, unless it is
+/// `lost`.
 fn add_write(evidence: &mut Evidence, at_ms: u64, words: &[&str]) {
     let input = if words[0] == "a" { 1 } else { 2 };
     let has = |word| words.contains(&word);

@@ -1,6 +1,7 @@
 //! Writes the input records to the service's topics, or passes them to its input command.
 //!
-//! Invariant: after the run without faults, at least every second record of a partition has a value with outputs.
+//! Invariant: after the run without faults, at least every second record of a partition has a value
+//! with outputs.
 
 use super::{CheckRun, TICK, new_producer};
 use crate::ledger::{Delivery, InputKind};
@@ -25,7 +26,8 @@ pub(super) struct SendJob {
 }
 
 impl CheckRun<'_> {
-    /// Adds a record to the ledger. Values are used in turn; `needs_output` takes one that has outputs.
+    /// Adds a record to the ledger. Values are used in turn; `needs_output` takes one that has
+    /// outputs.
     fn add_record(
         &mut self,
         source: &TopicPartition,

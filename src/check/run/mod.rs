@@ -1,6 +1,8 @@
-//! The loop of a check: writes input records, reads outputs, and starts the service again when it exits.
+//! The loop of a check: writes input records, reads outputs, and starts the service again when it
+//! exits.
 //!
-//! Invariant: all times are milliseconds of cluster time, which stands still while the machine is stalled.
+//! Invariant: all times are milliseconds of cluster time, which stands still while the machine is
+//! stalled.
 
 mod input;
 mod supervisor;
@@ -41,7 +43,8 @@ const UNFINISHED_MIN: usize = 9;
 const UNFINISHED_MAX: usize = 30;
 /// The pause between two runs of the command for finished keys.
 const QUERY_INTERVAL_MS: u64 = 150;
-/// After a fault, further records test whether the service works, at this interval while it makes no progress.
+/// After a fault, further records test whether the service works, at this interval while it makes
+/// no progress.
 const PROBE_INTERVAL_MS: u64 = 2_000;
 /// How long the service gets for late outputs before the next scenario begins.
 const QUIET_MS: u64 = 1_000;
@@ -166,8 +169,8 @@ impl<'a> CheckRun<'a> {
             .partitions
     }
 
-    /// Waits until a condition is true for each partition with several replicas. One with a single replica has no leader
-    /// while its broker is down.
+    /// Waits until a condition is true for each partition with several replicas. One with a single
+    /// replica has no leader while its broker is down.
     pub(crate) fn wait_for_partitions(
         &mut self,
         is_well: impl Fn(&PartitionReport) -> bool,
@@ -211,7 +214,8 @@ impl<'a> CheckRun<'a> {
         std::mem::take(&mut self.traffic())
     }
 
-    /// The time without progress after which the service is stuck. It may have to start first, and to wait for a processor.
+    /// The time without progress after which the service is stuck. It may have to start first, and
+    /// to wait for a processor.
     pub(crate) fn stuck_ms(&self) -> u64 {
         let timeout = self.options.stuck_after.mul_f64(overload_factor());
         u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX / 4) + self.startup_ms
@@ -299,7 +303,8 @@ impl<'a> CheckRun<'a> {
         self.supervise(now_ms)
     }
 
-    /// A record that the service has committed without its output no longer occupies it, up to a further limit.
+    /// A record that the service has committed without its output no longer occupies it, up to a
+    /// further limit.
     fn has_room_for_load(&self) -> bool {
         let traffic = self.traffic();
         let (committed, open): (Vec<_>, Vec<_>) =
@@ -309,7 +314,8 @@ impl<'a> CheckRun<'a> {
             && self.send_jobs.len() < SEND_JOBS_MAX
     }
 
-    /// Reads every partition that the service has written to, as a consumer with `read_committed` does.
+    /// Reads every partition that the service has written to, as a consumer with `read_committed`
+    /// does.
     fn read_outputs(&mut self, now_ms: u64) {
         if self.sources.is_empty() {
             return;
@@ -332,7 +338,8 @@ impl<'a> CheckRun<'a> {
             .keys()
             .filter(|topic| traffic.is_step(topic))
             .for_each(|topic| self.ledger.add_step(topic));
-        // Decoding can ask the schema registry, which needs the brokers: they must not wait for this lock meanwhile.
+        // Decoding can ask the schema registry, which needs the brokers: they must not wait for
+        // this lock meanwhile.
         drop(traffic);
         for read in self.reader.client.take_records() {
             let position = Some((read.partition.partition, read.record.offset));
@@ -346,7 +353,8 @@ impl<'a> CheckRun<'a> {
         }
     }
 
-    /// Creates the missing topics that the service has asked for, before it learns that they are missing.
+    /// Creates the missing topics that the service has asked for, before it learns that they are
+    /// missing.
     fn create_wanted_topics(&self) {
         let wanted = self
             .traffic()
@@ -405,9 +413,11 @@ impl<'a> CheckRun<'a> {
         self.settle_unless(|_, _| false)
     }
 
-    /// The same, but the service is also stuck if a condition is true. That gets the time without progress.
+    /// The same, but the service is also stuck if a condition is true. That gets the time without
+    /// progress.
     ///
-    /// Records may still lack their output afterwards: the service has committed them, or has ignored them for the whole timeout.
+    /// Records may still lack their output afterwards: the service has committed them, or has
+    /// ignored them for the whole timeout.
     pub(crate) fn settle_unless(
         &mut self,
         is_stuck: impl Fn(&Self, u64) -> bool,
@@ -449,7 +459,8 @@ impl<'a> CheckRun<'a> {
             }
             if !is_working && now_ms >= progress_ms.max(probe_ms) + PROBE_INTERVAL_MS {
                 probe_ms = now_ms;
-                // The last request of a killed process may have opened a transaction after the first attempt.
+                // The last request of a killed process may have opened a transaction after the
+                // first attempt.
                 self.abort_orphaned_transactions();
                 self.feed(InputKind::Plain, true)?;
             }

@@ -1,6 +1,7 @@
 //! Starts, signals and restarts the instances of the service.
 //!
-//! Invariant: the sessions and transactions of a process that has ended are ended before its successor starts.
+//! Invariant: the sessions and transactions of a process that has ended are ended before its
+//! successor starts.
 
 use super::{CheckRun, execute_line};
 use crate::options::CheckError;
@@ -152,7 +153,8 @@ impl CheckRun<'_> {
             else {
                 continue;
             };
-            // A shell ends with SIGTERM at once, while the service that it has started still shuts down.
+            // A shell ends with SIGTERM at once, while the service that it has started still shuts
+            // down.
             if let Some(status) =
                 process.exit_status().filter(|_| !*is_stopping || process.has_ended())
             {
@@ -165,7 +167,8 @@ impl CheckRun<'_> {
         }
         if self.cleanup_at_ms.take_if(|at_ms| *at_ms <= now_ms).is_none() {
             let last_join_ms = self.traffic().joins.last().copied().unwrap_or(0);
-            // A client that restarts its consumer can leave a member behind, and would wait for that session's timeout.
+            // A client that restarts its consumer can leave a member behind, and would wait for
+            // that session's timeout.
             self.evict_members(|traffic, last| {
                 traffic.is_closed(last.connection)
                     && last.at_ms < last_join_ms

@@ -82,7 +82,8 @@ fn describe_missing_work(run: &CheckRun, known: &Specification) -> Option<String
     })
 }
 
-/// A topic that the service writes and reads gets the faults of an output, and no further input from the check.
+/// A topic that the service writes and reads gets the faults of an output, and no further input
+/// from the check.
 fn add_steps(run: &mut CheckRun) {
     let mut steps = run.traffic().written_steps();
     if run.sources.iter().all(|source| steps.contains(&*source.topic)) {
@@ -113,7 +114,8 @@ fn wait_for_input_command(run: &mut CheckRun) -> Result<bool, CheckError> {
     Ok(false)
 }
 
-/// The topics that the service fetches and may get input from. Topics for retries and dead letters get theirs from the service.
+/// The topics that the service fetches and may get input from. Topics for retries and dead letters
+/// get theirs from the service.
 fn fetched_inputs(traffic: &Traffic) -> BTreeSet<String> {
     let is_for_failures = |topic: &str| {
         let topic = topic.to_lowercase();
@@ -132,7 +134,8 @@ fn written_topics(traffic: &Traffic) -> BTreeSet<String> {
     topics.into_iter().filter(|topic| !is_internal_topic(topic)).cloned().collect()
 }
 
-/// Waits until the service fetches its input, or writes. Input begins only then, because it may start at the end of a topic.
+/// Waits until the service fetches its input, or writes. Input begins only then, because it may
+/// start at the end of a topic.
 fn wait_for_requests(run: &mut CheckRun) -> Result<bool, CheckError> {
     // Topics with records from `--init` are tables.
     let tables = run
@@ -229,7 +232,8 @@ fn learn(run: &CheckRun) -> Result<Specification, LearningError> {
     })
 }
 
-/// Waits until no more outputs come. A record without any has to be committed first, or quiet for the whole timeout.
+/// Waits until no more outputs come. A record without any has to be committed first, or quiet for
+/// the whole timeout.
 fn wait_for_outputs(
     run: &mut CheckRun,
 ) -> Result<Result<Specification, LearningError>, CheckError> {

@@ -12,15 +12,16 @@ const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 const LEADER_KILLS_MAX: usize = 3;
 /// How long all brokers are down. Most limits on the number of retries end sooner.
 const OUTAGE_MS: u64 = 5_000;
-/// The longest pause of a client before it connects again: twice librdkafka's `reconnect.backoff.max.ms`.
+/// The longest pause of a client before it connects again: twice librdkafka's
+/// `reconnect.backoff.max.ms`.
 const RECONNECT_MS: u64 = 20_000;
 
 fn wait_for_new_leaders(run: &mut CheckRun, dead: BrokerId) -> Result<(), CheckError> {
     run.wait_for_partitions(|partition| partition.leader.is_some_and(|leader| leader != dead.0))
 }
 
-/// Without `acks=all`, a service can keep its output by chance: it misses the acknowledgement, or reads the input again after a
-/// rebalance. Such an attempt shows nothing, so it is repeated.
+/// Without `acks=all`, a service can keep its output by chance: it misses the acknowledgement, or
+/// reads the input again after a rebalance. Such an attempt shows nothing, so it is repeated.
 pub(super) fn kill_leaders(run: &mut CheckRun) -> StepResult {
     let applied = kill_leader(run)?;
     let is_weak = run.traffic().output_writes().any(|write| write.acks >= 0);

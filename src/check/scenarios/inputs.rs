@@ -12,7 +12,8 @@ const WARNING_TIMEOUT_MS: u64 = 10_000;
 /// A service that exits this often is in a crash loop.
 const EXITS_MAX: usize = 3;
 
-/// Waits until the service has caught up, but not for the whole timeout unless the scenario can fail it.
+/// Waits until the service has caught up, but not for the whole timeout unless the scenario can
+/// fail it.
 pub(super) fn settle(run: &mut CheckRun) -> Result<bool, CheckError> {
     let is_strict = run.options.strict.contains(&run.scenario);
     let interruptions = run.interruptions.len();
@@ -35,8 +36,8 @@ pub(super) fn repeat_input(run: &mut CheckRun) -> StepResult {
     Ok(Ok(()))
 }
 
-/// Writes to a new partition before the service knows of it. Clients refresh their metadata only every few minutes, so a
-/// restart takes the place of that wait.
+/// Writes to a new partition before the service knows of it. Clients refresh their metadata only
+/// every few minutes, so a restart takes the place of that wait.
 pub(super) fn add_partition(run: &mut CheckRun) -> StepResult {
     let topic = run.sources[0].topic.to_string();
     let count =

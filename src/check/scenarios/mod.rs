@@ -1,7 +1,8 @@
 //! The scenarios, and their order.
 //!
-//! Invariants: a scenario begins with a healthy cluster and one idle instance. A request of the service triggers its
-//! fault. A second instance is stopped only while it is idle, because it may keep unsent output in a store of its own.
+//! Invariants: a scenario begins with a healthy cluster and one idle instance. A request of the
+//! service triggers its fault. A second instance is stopped only while it is idle, because it may
+//! keep unsent output in a store of its own.
 
 mod baseline;
 mod brokers;
@@ -19,7 +20,8 @@ use kafkarium_live::LiveCluster;
 use kafkarium_view::cluster_api::ClusterApi;
 use std::sync::atomic::AtomicBool;
 
-/// Longer than the clients' default interval of automatic commits, 5 s, and than their heartbeat interval.
+/// Longer than the clients' default interval of automatic commits, 5 s, and than their heartbeat
+/// interval.
 pub(crate) const COMMIT_INTERVAL_MS: u64 = 6_500;
 /// How long a request is delayed so that later ones can follow it.
 const DELAY_MS: u64 = 300;
@@ -33,11 +35,12 @@ type Applied = Result<(), String>;
 type RequestFilter = fn(&ServiceRequest) -> bool;
 type StepResult = Result<Applied, CheckError>;
 
-/// Checks a service on a new cluster of three brokers. `on_progress` gets each scenario when it begins, and `None` when
-/// the check waits for late outputs.
+/// Checks a service on a new cluster of three brokers. `on_progress` gets each scenario when it
+/// begins, and `None` when the check waits for late outputs.
 ///
 /// # Errors
-/// If the service cannot be started, or the cluster fails. When `cancel` becomes true, the report has the finished scenarios.
+/// If the service cannot be started, or the cluster fails. When `cancel` becomes true, the report
+/// has the finished scenarios.
 pub fn run_check(
     cluster: &LiveCluster,
     api: &dyn ClusterApi,
@@ -152,7 +155,8 @@ fn has_all_outputs(run: &mut CheckRun) -> bool {
     run.ledger.missing(run.scenario).next().is_none()
 }
 
-/// Waits until no output is missing, or one is missing for the whole timeout and so fails the check.
+/// Waits until no output is missing, or one is missing for the whole timeout and so fails the
+/// check.
 fn wait_for_late_outputs(
     run: &mut CheckRun,
     records: &[ScenarioRecord],
@@ -269,7 +273,8 @@ impl OutputTarget {
     }
 }
 
-/// The first output in each topic, and the last of several. A service may watch its first write, and ignore a later one.
+/// The first output in each topic, and the last of several. A service may watch its first write,
+/// and ignore a later one.
 fn output_targets(run: &CheckRun) -> Vec<OutputTarget> {
     let topics = run.traffic().output_topics.clone();
     let mut targets = Vec::new();
@@ -299,7 +304,8 @@ fn for_each_target(
     Ok(applied)
 }
 
-/// Until a group has an offset for each partition, a restart follows `auto.offset.reset`. That is no steady state.
+/// Until a group has an offset for each partition, a restart follows `auto.offset.reset`. That is
+/// no steady state.
 fn wait_for_first_commits(run: &mut CheckRun) -> Result<(), CheckError> {
     let first_ms = run
         .ledger

@@ -15,17 +15,20 @@ use std::collections::BTreeSet;
 
 /// How long a second instance may take for its first records, besides its start.
 const TAKEOVER_MS: u64 = 12_000;
-/// The least time for which each of several outputs is held back. It outlasts the common timeout of 10 s.
+/// The least time for which each of several outputs is held back. It outlasts the common timeout of
+/// 10 s.
 const SHARED_HOLD_MIN_MS: u64 = 11_000;
 
-/// How long one output is held back. All share `--hold-for`, so that a check of a correct service stays short.
+/// How long one output is held back. All share `--hold-for`, so that a check of a correct service
+/// stays short.
 fn hold_limit_ms(run: &CheckRun) -> u64 {
     let total_ms = u64::try_from(run.options.hold_for.as_millis()).unwrap_or(u64::MAX / 4);
     let share_ms = total_ms / output_targets(run).len().max(1) as u64;
     share_ms.max(SHARED_HOLD_MIN_MS.min(total_ms))
 }
 
-/// Holds the output of one partition while the others continue, so that a pool of workers can commit past it.
+/// Holds the output of one partition while the others continue, so that a pool of workers can
+/// commit past it.
 pub(super) fn kill_with_output_held(run: &mut CheckRun, mut target: OutputTarget) -> StepResult {
     let mut held: Option<TopicPartition> = None;
     run.set_rule(move |request| match &request.kind {
@@ -46,14 +49,15 @@ pub(super) fn kill_with_output_held(run: &mut CheckRun, mut target: OutputTarget
         return no_trigger();
     }
 
-    // A service may wait for its output with a timeout, and commit in spite of it. A held transaction only runs into its
-    // own timeout, so it needs no such wait.
+    // A service may wait for its output with a timeout, and commit in spite of it. A held
+    // transaction only runs into its own timeout, so it needs no such wait.
     let trigger = run.traffic().trigger.clone();
     let holds_transaction =
         trigger.is_some_and(|request| request.kind == RequestKind::EndTransaction);
     let limit_ms = if holds_transaction { COMMIT_INTERVAL_MS } else { hold_limit_ms(run) };
 
-    // A correct service commits nothing past it, and is killed at the end. The check reads an output a moment after its commit.
+    // A correct service commits nothing past it, and is killed at the end. The check reads an
+    // output a moment after its commit.
     let has_committed = run.wait(limit_ms, |run| {
         let traffic = run.traffic();
         let now_ms = run.now_ms();
@@ -120,7 +124,8 @@ pub(super) fn kill_before_commit(run: &mut CheckRun) -> StepResult {
     Ok(Ok(()))
 }
 
-/// Starts a second instance, and holds its request to join. The requests that `keeps` selects stay held.
+/// Starts a second instance, and holds its request to join. The requests that `keeps` selects stay
+/// held.
 fn start_second_instance(
     run: &mut CheckRun,
     keeps: impl Fn(&ServiceRequest) -> bool + Send + 'static,

@@ -10,9 +10,11 @@ use crate::run::CheckRun;
 use crate::traffic::{Action, RequestKind, ServiceRequest};
 use kafkarium_protocol::error::ErrorCode;
 
-/// How long a retriable error lasts. That is longer than a few retries with a client's default backoff.
+/// How long a retriable error lasts. That is longer than a few retries with a client's default
+/// backoff.
 const RETRIABLE_ERROR_MS: u64 = 4_000;
-/// How long a final error lasts. Spring's default handler tries a record ten times, with a fetch of 500 ms between them.
+/// How long a final error lasts. Spring's default handler tries a record ten times, with a fetch of
+/// 500 ms between them.
 const FINAL_ERROR_MS: u64 = 8_000;
 
 pub(super) fn lose_response(run: &mut CheckRun) -> StepResult {
@@ -23,7 +25,8 @@ pub(super) fn lose_response(run: &mut CheckRun) -> StepResult {
     apply_once(run, is_output, Action::LoseResponse)
 }
 
-/// Applies a fault to one held request. It waits for a moment first, so that a later request can overtake its retry.
+/// Applies a fault to one held request. It waits for a moment first, so that a later request can
+/// overtake its retry.
 fn apply_once(
     run: &mut CheckRun,
     mut is_target: impl FnMut(&ServiceRequest) -> bool + Send + 'static,
@@ -61,8 +64,9 @@ pub(super) fn fail_with_retriable_error(run: &mut CheckRun, target: OutputTarget
     Ok(Ok(()))
 }
 
-/// Fails one request, which a service may overlook, and then all for a while. Only a first output gets a refused
-/// authorization: librdkafka remembers that, and fails the application's next sends before a broker sees them.
+/// Fails one request, which a service may overlook, and then all for a while. Only a first output
+/// gets a refused authorization: librdkafka remembers that, and fails the application's next sends
+/// before a broker sees them.
 pub(super) fn fail_with_final_error(run: &mut CheckRun, target: OutputTarget) -> StepResult {
     // A service without input would exit at such a send, which looks as if it had read the error.
     let error = if target.passes == 0 && !run.sources.is_empty() {
@@ -122,8 +126,8 @@ fn fail_once(run: &mut CheckRun, target: &OutputTarget, error: ErrorCode) -> Ste
     )
 }
 
-/// Fails every request to a topic for a time, or until the service exits or has committed past a failed record. A service
-/// that has stalled sends none.
+/// Fails every request to a topic for a time, or until the service exits or has committed past a
+/// failed record. A service that has stalled sends none.
 fn fail_for(
     run: &mut CheckRun,
     mut target: OutputTarget,

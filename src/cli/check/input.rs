@@ -17,15 +17,16 @@ const UNNAMED_SUBJECT: &str = "kafkarium-check-value";
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(super) struct CheckInputArgs {
-    /// The value of the input records; {key} is the record's key. With several --reads, TOPIC=TEXT is for one of them
-    /// [default: {"id":"{key}"}]
+    /// The value of the input records; {key} is the record's key. With several --reads, TOPIC=TEXT
+    /// is for one of them [default: {"id":"{key}"}]
     #[arg(long, value_name = "TEXT", help_heading = "Input")]
     value: Vec<String>,
-    /// A file with up to 50 such values, which are used in turn: one per line, or indented JSON. Also as TOPIC=FILE
+    /// A file with up to 50 such values, which are used in turn: one per line, or indented JSON.
+    /// Also as TOPIC=FILE
     #[arg(long, value_name = "FILE", help_heading = "Input")]
     input: Vec<PathBuf>,
-    /// Encode the input with this schema: .avsc, .proto, or .json for JSON Schema. Without values, they are made from it.
-    /// Also as TOPIC=FILE
+    /// Encode the input with this schema: .avsc, .proto, or .json for JSON Schema. Without values,
+    /// they are made from it. Also as TOPIC=FILE
     #[arg(long, value_name = "FILE", help_heading = "Input")]
     schema: Vec<PathBuf>,
     #[command(flatten)]
@@ -33,7 +34,8 @@ pub(super) struct CheckInputArgs {
     /// A header of the input records, which can have {key}; repeat the option for more
     #[arg(long = "header", value_name = "NAME=VALUE", help_heading = "Input")]
     headers: Vec<KeyValueArg>,
-    /// Put the key into this JSON field of an input without {key}, such as order.id, and prefer that field of an output
+    /// Put the key into this JSON field of an input without {key}, such as order.id, and prefer
+    /// that field of an output
     #[arg(long = "match", value_name = "FIELD", help_heading = "Input")]
     pub field: Option<String>,
 }

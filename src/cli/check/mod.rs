@@ -1,7 +1,7 @@
 //! `kafkarium check`: runs a service under faults, and reports lost records with their causes.
 //!
-//! Not here: the scenarios and the diagnosis (`kafkarium_check`), the input records (`input.rs`), and the formats of the
-//! report (`print.rs`).
+//! Not here: the scenarios and the diagnosis (`kafkarium_check`), the input records (`input.rs`),
+//! and the formats of the report (`print.rs`).
 
 mod input;
 mod print;
@@ -73,28 +73,31 @@ enum GuaranteeArg {
 #[derive(Debug, Args)]
 #[command(after_long_help = LONG_HELP)]
 pub(crate) struct CheckArgs {
-    /// A topic that the service reads; repeat the option for more [default: those that it subscribes to]
+    /// A topic that the service reads; repeat the option for more [default: those that it
+    /// subscribes to]
     #[arg(long, value_name = "TOPIC", help_heading = "Service")]
     reads: Vec<String>,
-    /// A topic whose outputs are checked; repeat the option for more. Alone, it names a service that only produces
-    /// [default: those that it writes]
+    /// A topic whose outputs are checked; repeat the option for more. Alone, it names a service
+    /// that only produces [default: those that it writes]
     #[arg(long, value_name = "TOPIC", help_heading = "Service")]
     writes: Vec<String>,
-    /// For a service that takes requests: a shell command that passes it one {key} and {value}, and fails unless the service
-    /// accepts them. Its standard input has the value
+    /// For a service that takes requests: a shell command that passes it one {key} and {value}, and
+    /// fails unless the service accepts them. Its standard input has the value
     #[arg(long, value_name = "COMMAND", conflicts_with = "reads", help_heading = "Service")]
     send: Option<String>,
-    /// For a service that writes to a database: a shell command that prints a line with each finished key. Its standard
-    /// input has the unfinished ones
+    /// For a service that writes to a database: a shell command that prints a line with each
+    /// finished key. Its standard input has the unfinished ones
     #[arg(long, value_name = "COMMAND", help_heading = "Service")]
     finished: Option<String>,
     /// Another topic that the service needs; repeat the option for more
     #[arg(long = "topic", value_name = "TOPIC", help_heading = "Service")]
     topics: Vec<String>,
-    /// Run the commands of this file first, as `serve --init` does: for tables that the service looks up
+    /// Run the commands of this file first, as `serve --init` does: for tables that the service
+    /// looks up
     #[arg(long, value_name = "FILE", help_heading = "Service")]
     init: Option<PathBuf>,
-    /// The service's library or framework, whose settings the report names [default: from its requests and its output]
+    /// The service's library or framework, whose settings the report names [default: from its
+    /// requests and its output]
     #[arg(long, value_name = "NAME", value_parser = client_parser(), help_heading = "Service")]
     client: Option<ClientLibrary>,
     #[command(flatten)]
@@ -111,10 +114,12 @@ pub(crate) struct CheckArgs {
     /// Fail for a finding of this scenario, which otherwise only warns; repeat the option for more
     #[arg(long, value_name = "NAME", value_parser = scenario_parser(Scenario::only_warns), help_heading = "Check")]
     fail_on: Vec<Scenario>,
-    /// The time without progress after which the service is stuck and an output is missing. The time of its start is added
+    /// The time without progress after which the service is stuck and an output is missing. The
+    /// time of its start is added
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_wait, help_heading = "Check")]
     stuck_after: Duration,
-    /// How long an output is held back to see whether the service commits without it. Several outputs share this time
+    /// How long an output is held back to see whether the service commits without it. Several
+    /// outputs share this time
     #[arg(long, value_name = "DURATION", default_value = "62s", value_parser = parse_wait, help_heading = "Check")]
     hold_for: Duration,
     /// The port of the first broker; the others get the next ports. 0 takes free ports
@@ -188,7 +193,8 @@ fn save_file(extension: &str, mut content: impl Read) -> Result<PathBuf, String>
     Ok(path)
 }
 
-/// Saves the recording for the findings of a report, and the service's output unless it has passed without any.
+/// Saves the recording for the findings of a report, and the service's output unless it has passed
+/// without any.
 fn save_files(report: &CheckReport, api: &dyn ClusterApi, mut log: &File) -> SavedFiles {
     let keep = |what: &str, saved: Result<PathBuf, String>| {
         saved
@@ -226,7 +232,8 @@ impl CheckArgs {
         for topic in self.reads.iter().chain(&self.writes).chain(&self.topics) {
             kafkarium_protocol::topic_names::validate_name(topic).map_err(CliError::usage)?;
         }
-        // Before the check, so that a wrong path costs no time. A check that ends early leaves this report.
+        // Before the check, so that a wrong path costs no time. A check that ends early leaves this
+        // report.
         let write_junit =
             |write: &dyn Fn(&mut Vec<u8>) -> io::Result<()>| match self.junit.as_deref() {
                 Some(path) => {

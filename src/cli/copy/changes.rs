@@ -1,10 +1,10 @@
-//! Changes of the source during a copy: records that were deleted before they were copied, and with `--follow` new
-//! topics, recreated topics and new partitions.
+//! Changes of the source during a copy: records that were deleted before they were copied, and with
+//! `--follow` new topics, recreated topics and new partitions.
 //!
 //! Invariant: every such change is reported.
 //!
-//! Not here: how new topics and partitions are copied. The copy starts again and resumes after the records that it has
-//! written.
+//! Not here: how new topics and partitions are copied. The copy starts again and resumes after the
+//! records that it has written.
 
 use super::CopyArgs;
 use super::plan::{CrossClusterCopyPlan, TopicCopyPlan};
@@ -145,7 +145,8 @@ pub(crate) fn add_target_partitions(
     Ok(())
 }
 
-/// Observes the topics of the source until it is dropped, and ends the copy when there is more to copy.
+/// Observes the topics of the source until it is dropped, and ends the copy when there is more to
+/// copy.
 pub(crate) struct CopySourceWatcher {
     /// The thread, and the channel whose end stops it; `None` if the copy does not follow.
     thread: Option<(mpsc::Sender<()>, JoinHandle<()>)>,

@@ -1,9 +1,10 @@
-//! The positions of consumer groups: reads the committed offsets in the source, and commits the offsets of the same
-//! records in the target. With `--follow` it repeats this.
+//! The positions of consumer groups: reads the committed offsets in the source, and commits the
+//! offsets of the same records in the target. With `--follow` it repeats this.
 //!
 //! Invariant: a group with members in the target keeps its offsets.
 //!
-//! Not here: which offset corresponds to which (`client::copying`), and the commit (`admin::groups`).
+//! Not here: which offset corresponds to which (`client::copying`), and the commit
+//! (`admin::groups`).
 
 use super::patterns::WildcardNamePattern;
 use super::plan::CrossClusterCopyPlan;
@@ -29,7 +30,8 @@ type Offsets = BTreeMap<TopicPartition, i64>;
 /// The committed offsets of groups in one of the clusters.
 pub(crate) type OffsetsByGroup = BTreeMap<String, Offsets>;
 
-/// The committed offsets of the groups that are copied. With `retries` it waits until a dead broker is replaced.
+/// The committed offsets of the groups that are copied. With `retries` it waits until a dead broker
+/// is replaced.
 pub(crate) fn fetch_group_offsets(
     patterns: &[WildcardNamePattern],
     plan: &CrossClusterCopyPlan,
@@ -84,7 +86,8 @@ pub(crate) fn translate_offsets<'a>(
     committed.iter().filter_map(mapped).collect()
 }
 
-/// The state of a request to translate group offsets, which the copy shares with the thread that syncs them.
+/// The state of a request to translate group offsets, which the copy shares with the thread that
+/// syncs them.
 #[derive(Debug, Default)]
 enum OffsetTranslationRequestState {
     #[default]
@@ -130,7 +133,8 @@ impl GroupOffsetSync {
         self.changed.notify_all();
     }
 
-    /// Updates the positions until the copy has ended. Failures are retried the next time, and reported at the end.
+    /// Updates the positions until the copy has ended. Failures are retried the next time, and
+    /// reported at the end.
     pub(crate) fn run(
         &self,
         fetch: impl Fn() -> Result<OffsetsByGroup, CliError>,

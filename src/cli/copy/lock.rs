@@ -1,6 +1,8 @@
-//! Locks: two copies of the same topic to the same target exclude each other; other copies run at the same time.
+//! Locks: two copies of the same topic to the same target exclude each other; other copies run at
+//! the same time.
 //!
-//! Invariant: a copy reads its committed position only after the previous owner of the lock can no longer write.
+//! Invariant: a copy reads its committed position only after the previous owner of the lock can no
+//! longer write.
 //!
 //! Not here: the lock itself (`admin::groups::topic_lock`).
 
@@ -19,7 +21,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// After this time a message explains what the command waits for.
 const NOTICE_DELAY: Duration = Duration::from_secs(3);
 
-/// The exclusive lock of a copy: a lock on the target's partitions, and the fenced transactional id.
+/// The exclusive lock of a copy: a lock on the target's partitions, and the fenced transactional
+/// id.
 pub(crate) struct TopicCopyLock {
     /// The lock on the target's partitions.
     pub topic_lock: GroupBackedTopicLock,
@@ -63,7 +66,8 @@ impl TopicCopyLock {
         plan: &CrossClusterCopyPlan,
         to: &ConnectionArgs,
     ) -> Result<TopicCopyLock, CliError> {
-        // Earlier versions wrote all copies under the group's name, and it may be the only one that we may use.
+        // Earlier versions wrote all copies under the group's name, and it may be the only one that
+        // we may use.
         let names = [plan.transactional_id.as_str(), plan.group_id.as_str()];
         let transactional_id = topic_copy::fence_producers(
             &names,
@@ -91,7 +95,8 @@ impl TopicCopyLock {
     }
 }
 
-/// The stored progress of each partition. Waits for the end of a transaction that another copy has left open.
+/// The stored progress of each partition. Waits for the end of a transaction that another copy has
+/// left open.
 pub(crate) fn fetch_stored_progress(
     plan: &CrossClusterCopyPlan,
     to: &ConnectionArgs,

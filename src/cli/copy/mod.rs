@@ -1,7 +1,9 @@
-//! `kafkarium copy FROM TO`: copies topics, their records and the positions of consumer groups from one cluster to another.
+//! `kafkarium copy FROM TO`: copies topics, their records and the positions of consumer groups from
+//! one cluster to another.
 //!
-//! Invariants: each record is written once, however often the copy is interrupted and resumed. The command changes nothing else: an existing topic
-//! keeps its settings, and a group with members keeps its offsets.
+//! Invariants: each record is written once, however often the copy is interrupted and resumed. The
+//! command changes nothing else: an existing topic keeps its settings, and a group with members
+//! keeps its offsets.
 //!
 //! Not here: which topics and records are copied (`plan`), reading and writing (`tasks::transfer`).
 
@@ -64,10 +66,12 @@ pub(crate) struct CopyArgs {
     /// The target cluster, in the same form
     #[arg(value_name = "TO")]
     to: String,
-    /// The topics, separated by commas; 'orders-*' matches a prefix [default: all except internal topics]
+    /// The topics, separated by commas; 'orders-*' matches a prefix [default: all except internal
+    /// topics]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = "Source")]
     topics: Vec<WildcardNamePattern>,
-    /// The first record: earliest, an offset, -1000 (the last thousand of each partition), 2h (the last two hours) or a timestamp
+    /// The first record: earliest, an offset, -1000 (the last thousand of each partition), 2h (the
+    /// last two hours) or a timestamp
     #[arg(
         long,
         value_name = "WHERE",
@@ -79,7 +83,8 @@ pub(crate) struct CopyArgs {
     /// The last record: 1h (an hour ago) or a timestamp [default: the end when the copy starts]
     #[arg(long, value_name = "WHEN", value_parser = parse_time, help_heading = "Source")]
     until: Option<ConsumeStartPosition>,
-    /// Copy only records that match a filter of the Records screen: value.total > 100 and key ~ "eu-"
+    /// Copy only records that match a filter of the Records screen: value.total > 100 and key ~
+    /// "eu-"
     #[arg(long = "where", value_name = "CONDITION", help_heading = "Source")]
     condition: Option<String>,
     /// The highest number of records per partition
@@ -100,7 +105,8 @@ pub(crate) struct CopyArgs {
     /// Append to topics that already have other records
     #[arg(long, help_heading = "Target")]
     append: bool,
-    /// Continue after records that the source has deleted before they were copied [default: stop there]
+    /// Continue after records that the source has deleted before they were copied [default: stop
+    /// there]
     #[arg(long, help_heading = "Source")]
     allow_gaps: bool,
     /// Show what would be copied, and copy nothing
@@ -114,7 +120,8 @@ pub(crate) struct CopyArgs {
     /// A client configuration for TO
     #[arg(long, value_name = "FILE", help_heading = "Connection")]
     to_config: Option<PathBuf>,
-    /// Accept any certificate of both clusters. Insecure: others on the network can read and change the traffic
+    /// Accept any certificate of both clusters. Insecure: others on the network can read and change
+    /// the traffic
     #[arg(long, help_heading = "Connection")]
     insecure: bool,
     /// The format of the result
@@ -137,8 +144,8 @@ struct SourceAndTargetClusters {
 }
 
 impl CopyArgs {
-    /// Copies until the end or an interrupt. With `--follow` it restarts after its records when the source gets new
-    /// partitions or topics.
+    /// Copies until the end or an interrupt. With `--follow` it restarts after its records when the
+    /// source gets new partitions or topics.
     pub(crate) fn run(&self) -> CliResult {
         self.run_once()?;
         while self.changes.take_restart_request() {

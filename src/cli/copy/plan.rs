@@ -1,4 +1,5 @@
-//! The plan of a copy: the topics, their names and replicas in the target, and the first and last offsets.
+//! The plan of a copy: the topics, their names and replicas in the target, and the first and last
+//! offsets.
 //!
 //! Not here: the creation of topics, and the copy itself.
 
@@ -151,7 +152,8 @@ impl CrossClusterCopyPlan {
         })
     }
 
-    /// The progress of each partition, from the group in the target; new ones start at their first offset.
+    /// The progress of each partition, from the group in the target; new ones start at their first
+    /// offset.
     pub(crate) fn resolve_checkpoints(
         &self,
         stored: &BTreeMap<TopicPartition, (i64, String)>,

@@ -1,4 +1,5 @@
-//! The progress of a copy: one line that is updated in a terminal, and a line now and then elsewhere.
+//! The progress of a copy: one line that is updated in a terminal, and a line now and then
+//! elsewhere.
 
 use crate::cli::progress::{CliProgressPrinter, format_eta, format_rate, reporting_interval};
 use kafkarium_client::copying::{PartitionCopySpec, TopicCopier};
@@ -10,7 +11,8 @@ pub(crate) struct CopyProgressPrinter {
     initial_done: u64,
 }
 
-/// The copied and the total offsets of a partition. Without an end offset, the total is the current position.
+/// The copied and the total offsets of a partition. Without an end offset, the total is the current
+/// position.
 fn copied_and_total_offsets(copy: &PartitionCopySpec, start: i64) -> (u64, u64) {
     let done = u64::try_from(copy.progress.next_offset - start).unwrap_or(0);
     let all = copy.end.map_or(done, |end| u64::try_from(end - start).unwrap_or(0));

@@ -1,6 +1,8 @@
-//! Converts the cells of a CSV column to JSON: by the types that a schema allows, and by the column's decimal sign.
+//! Converts the cells of a CSV column to JSON: by the types that a schema allows, and by the
+//! column's decimal sign.
 //!
-//! Invariant: a column's numbers are read as `sql` reads them (`kafkarium_text::CsvNumberStats`), or they are refused.
+//! Invariant: a column's numbers are read as `sql` reads them (`kafkarium_text::CsvNumberStats`),
+//! or they are refused.
 //!
 //! Not here: which rows are observed before a cell is converted.
 
@@ -56,7 +58,8 @@ fn comma_reading(cell: &str) -> Option<String> {
 }
 
 impl CellConverter {
-    /// A converter for a column of these types, in a file with this separator. `sign` is the user's choice.
+    /// A converter for a column of these types, in a file with this separator. `sign` is the user's
+    /// choice.
     pub(crate) fn new(
         types: ValueTypes,
         separator: u8,
@@ -105,12 +108,14 @@ impl CellConverter {
         self.observed_sign() == ObservedSign::Comma
     }
 
-    /// Whether it has read a cell such as `1.200` with a decimal point, although all of its cells fit a decimal comma too.
+    /// Whether it has read a cell such as `1.200` with a decimal point, although all of its cells
+    /// fit a decimal comma too.
     pub(crate) fn has_assumed_point(&self) -> bool {
         self.used_sign == Some(ObservedSign::Point) && self.stats.fits_decimal_comma()
     }
 
-    /// Adds a cell that is neither empty nor null, and returns whether later cells can change how it is read.
+    /// Adds a cell that is neither empty nor null, and returns whether later cells can change how
+    /// it is read.
     ///
     /// # Errors
     /// If it changes the sign with which earlier cells were converted.
@@ -133,7 +138,8 @@ impl CellConverter {
         }
     }
 
-    /// The number in an observed cell, in JSON's notation. `None`: it has none that the column takes. `has_file_commas`: some column has decimal commas.
+    /// The number in an observed cell, in JSON's notation. `None`: it has none that the column
+    /// takes. `has_file_commas`: some column has decimal commas.
     ///
     /// # Errors
     /// If the cell can be two numbers.
@@ -196,7 +202,8 @@ impl CellConverter {
         }
     }
 
-    /// An observed cell as a value in JSON. `None`: the field is left out. A cell that fits no type is a text, which the schema refuses.
+    /// An observed cell as a value in JSON. `None`: the field is left out. A cell that fits no type
+    /// is a text, which the schema refuses.
     ///
     /// # Errors
     /// If the cell can be two numbers.

@@ -1,12 +1,15 @@
 //! Records from CSV files, as spreadsheets save them.
 //!
-//! Invariants: if the separator is ambiguous, the command asks for it. A cell that is no part of a record is an error,
-//! and is never left out. Every error names its line and, if possible, its column.
+//! Invariants: if the separator is ambiguous, the command asks for it. A cell that is no part of a
+//! record is an error, and is never left out. Every error names its line and, if possible, its
+//! column.
 //!
-//! An empty cell means no key, no headers, no partition, no timestamp, an empty value, and `null` in a JSON object.
-//! Numbers and booleans keep their digits in the object. Text that is no JSON number (`007`) stays text. With a schema, the type of a field decides (`cells`).
+//! An empty cell means no key, no headers, no partition, no timestamp, an empty value, and `null`
+//! in a JSON object. Numbers and booleans keep their digits in the object. Text that is no JSON
+//! number (`007`) stays text. With a schema, the type of a field decides (`cells`).
 //!
-//! The meaning of `1.200` depends on the rest of its column, so a row with such a cell waits for later rows, within [`LOOKAHEAD_BYTES_MAX`].
+//! The meaning of `1.200` depends on the rest of its column, so a row with such a cell waits for
+//! later rows, within [`LOOKAHEAD_BYTES_MAX`].
 //!
 //! Not here: rows and cells (`kafkarium_text`).
 
@@ -26,7 +29,8 @@ use std::io::Read;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::Instant;
 
-/// Numbers of so many digits are taken for seconds: as milliseconds they lie in the first months of 1970.
+/// Numbers of so many digits are taken for seconds: as milliseconds they lie in the first months
+/// of 1970.
 const SECONDS_DIGITS: usize = 10;
 /// The most memory for rows that wait for the decimal sign of a column, in bytes.
 const LOOKAHEAD_BYTES_MAX: usize = 64 << 20;
@@ -193,7 +197,8 @@ impl<'a> CsvRecordBuilder<'a> {
         let column = |(role, title): (CsvColumnRole, &[u8])| {
             let name = column_name(title).unwrap_or_default();
             let declared = values.and_then(|schema| schema.field_types(name));
-            // A field `timestamp` of the schema would get its default if the column were only the record's timestamp.
+            // A field `timestamp` of the schema would get its default if the column were only the
+            // record's timestamp.
             let is_field = matches!(role, CsvColumnRole::Field(_))
                 || has_fields && declared.is_some_and(|it| it.is_named);
             let whole = |schema: Option<&SchemaSerializer>| {
@@ -219,7 +224,8 @@ impl<'a> CsvRecordBuilder<'a> {
         })
     }
 
-    /// Observes the next row. If later rows can change how it is read, it observes those too, up to the limits. Returns the rows, and whether more follow.
+    /// Observes the next row. If later rows can change how it is read, it observes those too, up to
+    /// the limits. Returns the rows, and whether more follow.
     fn observe_rows(
         &mut self,
         rows: &Receiver<Result<CsvRow, String>>,

@@ -1,6 +1,8 @@
-//! The console's screens and keys in `docs/console.md` and `docs/keys.md`, from the table of keys and the help of each screen.
+//! The console's screens and keys in `docs/console.md` and `docs/keys.md`, from the table of keys
+//! and the help of each screen.
 //!
-//! Invariant: the page has the texts of `?`; a key with the same meaning on several screens is described once.
+//! Invariant: the page has the texts of `?`; a key with the same meaning on several screens is
+//! described once.
 
 use super::reference::escape_cell;
 use crate::cli::grouped_help::wrapping_options;
@@ -23,7 +25,8 @@ fn screens_with_key(key_label: &str, help: &str) -> Vec<&'static str> {
     pages::ALL.iter().filter(|sheet| has(sheet.keys)).map(|sheet| sheet.name).collect()
 }
 
-/// Whether a screen's row only repeats what its keys do everywhere: move, change the pane, list the actions or filter.
+/// Whether a screen's row only repeats what its keys do everywhere: move, change the pane, list the
+/// actions or filter.
 fn is_global_meaning(key_label: &str, help: &str) -> bool {
     ["j k ↓ ↑", "h j k l", "Tab"].contains(&key_label) || ["all actions", "filter"].contains(&help)
 }
@@ -60,7 +63,8 @@ pub(super) fn keys_section() -> String {
     )
 }
 
-/// A table for each screen, with the keys that only it has, and one for each set of screens that share keys.
+/// A table for each screen, with the keys that only it has, and one for each set of screens that
+/// share keys.
 fn screen_keys_table() -> String {
     let mut rows: Vec<(Vec<&str>, Vec<String>)> = Vec::new();
     for sheet in pages::ALL {
@@ -93,7 +97,8 @@ fn screen_keys_table() -> String {
     text
 }
 
-/// The keys of a section of the help with their effects, several to a row, without the digits that open screens.
+/// The keys of a section of the help with their effects, several to a row, without the digits that
+/// open screens.
 fn global_keys_table(group: HelpSection) -> String {
     let keys: Vec<String> = KEYMAP
         .iter()

@@ -1,6 +1,8 @@
-//! `kafkarium man`, `kafkarium completions` and the generated parts of `docs/`, made from the grammar of `--help`.
+//! `kafkarium man`, `kafkarium completions` and the generated parts of `docs/`, made from the
+//! grammar of `--help`.
 //!
-//! Invariant: texts that the grammar, the catalogue or the list of exit codes has are not repeated here.
+//! Invariant: texts that the grammar, the catalogue or the list of exit codes has are not repeated
+//! here.
 //!
 //! Not here: the installation of the pages.
 
@@ -113,7 +115,8 @@ impl ManArgs {
     }
 }
 
-/// The date in the heads of the pages: today, or `SOURCE_DATE_EPOCH` (seconds since 1970) for reproducible packages.
+/// The date in the heads of the pages: today, or `SOURCE_DATE_EPOCH` (seconds since 1970) for
+/// reproducible packages.
 fn page_date() -> String {
     let epoch =
         std::env::var("SOURCE_DATE_EPOCH").ok().and_then(|seconds| seconds.trim().parse().ok());

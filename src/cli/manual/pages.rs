@@ -1,4 +1,5 @@
-//! The generated parts of `docs/`: whole pages, and parts between two markers in a page that is otherwise written by hand.
+//! The generated parts of `docs/`: whole pages, and parts between two markers in a page that is
+//! otherwise written by hand.
 //!
 //! Invariant: only the text between the markers is replaced, so writing twice changes nothing.
 //!
@@ -24,7 +25,8 @@ const PARTS: [GeneratedDocSection; 8] = [
     ("settings.md", "brokers", settings::broker_settings_table),
 ];
 
-/// The text of every generated page in a folder as it ought to be, beside its path. A page that is generated in parts has to be there already.
+/// The text of every generated page in a folder as it ought to be, beside its path. A page that is
+/// generated in parts has to be there already.
 ///
 /// # Errors
 /// If a page cannot be read, or lacks the markers of one of its parts.

@@ -1,6 +1,7 @@
 //! All commands on one page of Markdown: `docs/commands.md`.
 //!
-//! Invariants: the descriptions are those of `--help`; a command or an option that exists in several places is described once.
+//! Invariants: the descriptions are those of `--help`; a command or an option that exists in
+//! several places is described once.
 
 use super::{ENV_VARIABLES, FILES};
 use crate::cli::exit::ExitStatus;
@@ -63,7 +64,8 @@ and `-n` a count. `-f` follows new records, and `-o json` prints one JSON object
 const COMMON_OPTIONS: [&str; 5] =
     ["--set KEY=VALUE", "--dry-run", "-n, --max N", "-f, --follow", "-o, --output FORMAT"];
 
-/// Commands in which one of [`COMMON_OPTIONS`] does more than [`SHARED_INTRO`] explains, so that it keeps its row.
+/// Commands in which one of [`COMMON_OPTIONS`] does more than [`SHARED_INTRO`] explains, so that it
+/// keeps its row.
 const COMMON_OPTION_EXCEPTIONS: [(&str, &str); 5] = [
     ("attach", "-o, --output FORMAT"),
     ("clusters", "--set KEY=VALUE"),
@@ -87,8 +89,8 @@ const PAGES: [(&str, &str); 8] = [
 /// Commands for the simulator and for packages, whose options only `--help` lists.
 const HELP_ONLY_COMMANDS: [&str; 4] = ["completions", "man", "replay", "sim"];
 
-/// The program's commands that are also in the command language, which describes them. `produce`, `consume` and others
-/// have the name of one, and options of their own.
+/// The program's commands that are also in the command language, which describes them. `produce`,
+/// `consume` and others have the name of one, and options of their own.
 const LANGUAGE_COMMANDS: [&str; 12] = [
     "topics",
     "config",
@@ -104,7 +106,8 @@ const LANGUAGE_COMMANDS: [&str; 12] = [
     "quotas",
 ];
 
-/// The tables of the command language: a heading, and the titles of the groups of `ctl --help` below it.
+/// The tables of the command language: a heading, and the titles of the groups of `ctl --help`
+/// below it.
 const LANGUAGE_TABLES: [(&str, &[&str]); 8] = [
     ("Brokers", &["Brokers"]),
     ("Links, disks and clocks", &["Network", "Disks and clocks"]),
@@ -256,7 +259,8 @@ struct OptionReferenceRow {
     commands: Vec<String>,
 }
 
-/// The options of a command and of those below it, without those that the command language describes.
+/// The options of a command and of those below it, without those that the command language
+/// describes.
 fn all_options(command: &Command, docs: &[CommandDoc]) -> Vec<OptionDocRow> {
     let mut rows: Vec<OptionDocRow> = Vec::new();
     let subcommand = command
@@ -304,7 +308,8 @@ fn shared_options(
     shared
 }
 
-/// One of the program's commands as rows: what it does, with its shared options, then its own options and subcommands.
+/// One of the program's commands as rows: what it does, with its shared options, then its own
+/// options and subcommands.
 fn program_command_rows(
     command: &Command,
     shared: &[(String, Vec<OptionReferenceRow>)],
@@ -429,7 +434,8 @@ fn find_command_doc<'a>(
     docs.iter().find(|doc| is_language_command(command) && names.contains(&doc.name))
 }
 
-/// The options and arguments of a command itself, without those that the command language describes.
+/// The options and arguments of a command itself, without those that the command language
+/// describes.
 fn own_options(command: &Command, doc: Option<&CommandDoc>) -> Vec<OptionDocRow> {
     let is_described = |argument: &Arg| {
         let name =
@@ -447,7 +453,8 @@ fn own_options(command: &Command, doc: Option<&CommandDoc>) -> Vec<OptionDocRow>
         .collect()
 }
 
-/// The commands of the command language: arguments, then the tables of commands and that of conditions.
+/// The commands of the command language: arguments, then the tables of commands and that of
+/// conditions.
 fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Command) {
     text.push_str(LANGUAGE_INTRO);
     let operations = format!(
@@ -493,7 +500,8 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
     });
 }
 
-/// Writes the table of the arguments that several commands of the language have, and returns their names and texts.
+/// Writes the table of the arguments that several commands of the language have, and returns their
+/// names and texts.
 fn write_shared_arguments<'a>(
     text: &mut String,
     docs: &'a [CommandDoc],
@@ -536,7 +544,8 @@ fn matching_program_options(doc: &CommandDoc, grammar: &Command) -> Vec<String> 
     names.filter(|name| !DIFFERENT.contains(&name.as_str()) && has(name)).collect()
 }
 
-/// A command with its effect and examples, and a row for each option that neither a shared row nor an example explains.
+/// A command with its effect and examples, and a row for each option that neither a shared row nor
+/// an example explains.
 fn write_language_command(
     text: &mut String,
     doc: &CommandDoc,
@@ -588,21 +597,23 @@ fn write_language_command(
     append_fmt(text, format_args!("| **`{usage}`** | {} |\n{rows}", escape_cell(&what)));
 }
 
-/// Whether examples add something to a command's usage. If it only takes a name, a few examples do not.
+/// Whether examples add something to a command's usage. If it only takes a name, a few examples do
+/// not.
 fn needs_examples(doc: &CommandDoc, count: usize) -> bool {
     const NAMES: [&str; 6] = ["BROKER", "GROUP", "LINK", "READER", "TRANSACTIONAL-ID", "USER"];
     count > 3 || !matches!(doc.arguments.as_slice(), [only] if NAMES.contains(&only.name.as_str()))
 }
 
-/// Whether the help of an option is a few words without a default, a format or a remark, so that an example can replace it.
+/// Whether the help of an option is a few words without a default, a format or a remark, so that an
+/// example can replace it.
 fn is_plain_phrase(help: &str) -> bool {
     help.split(' ').count() <= 9
         && !help.contains([';', ':', '(', '['])
         && !help.contains("default")
 }
 
-/// Whether an argument needs no explanation: `TOPIC` is “The topic”, conditions have a table, and the page explains
-/// defaults for all commands at once.
+/// Whether an argument needs no explanation: `TOPIC` is “The topic”, conditions have a table, and
+/// the page explains defaults for all commands at once.
 fn is_self_explanatory(name: &str, help: &str) -> bool {
     !name.starts_with('-')
         && (["N", "CONDITION"].contains(&name)

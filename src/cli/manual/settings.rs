@@ -1,6 +1,8 @@
-//! The tables of settings and APIs in `docs/`, from the engine's table of configurations and the protocol's table of APIs.
+//! The tables of settings and APIs in `docs/`, from the engine's table of configurations and the
+//! protocol's table of APIs.
 //!
-//! Invariant: a default is the value in a new cluster of three brokers, for each preset of `--timing`.
+//! Invariant: a default is the value in a new cluster of three brokers, for each preset of
+//! `--timing`.
 
 use super::reference::escape_cell;
 use crate::cli::grouped_help::wrapping_options;
@@ -71,9 +73,9 @@ pub(super) fn api_versions_table() -> String {
     text
 }
 
-/// The settings with an effect as a table, and the names of the others. Brokers' settings have a column for when they
-/// can change, other settings one with the brokers' settings for their default. Brokers' settings that do not differ
-/// from Kafka's are listed by name only.
+/// The settings with an effect as a table, and the names of the others. Brokers' settings have a
+/// column for when they can change, other settings one with the brokers' settings for their
+/// default. Brokers' settings that do not differ from Kafka's are listed by name only.
 fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
     let column = if is_broker_table { "can change" } else { "brokers' default" };
     let mut text = format!(
@@ -163,7 +165,8 @@ fn is_synonym(def: &ConfigDef) -> bool {
         && others.any(|other| other.synonyms.iter().any(|synonym| synonym.name == def.name))
 }
 
-/// Whether a setting has Kafka's default with every `--timing`, and its text names no difference from Kafka.
+/// Whether a setting has Kafka's default with every `--timing`, and its text names no difference
+/// from Kafka.
 fn has_kafka_default(def: &ConfigDef) -> bool {
     let is_different =
         ["Kafka", "kafkarium", "here", "--"].iter().any(|word| def.doc.contains(word));
@@ -172,7 +175,8 @@ fn has_kafka_default(def: &ConfigDef) -> bool {
     !is_different && default_values(def).iter().all(|value| *value == default)
 }
 
-/// The brokers' configurations with the default of a topic's or a group's, in the order in which they count.
+/// The brokers' configurations with the default of a topic's or a group's, in the order in which
+/// they count.
 fn format_synonyms(def: &ConfigDef) -> String {
     let of_broker = |name| {
         find_config_def(ConfigScope::Broker, name)

@@ -1,7 +1,7 @@
 //! `kafkarium sql QUERY`: queries the topics of any Kafka-compatible cluster as tables.
 //!
-//! Invariants: results go to standard output, messages to standard error. An interrupted query prints the rows that it has, and reports that they are
-//! incomplete.
+//! Invariants: results go to standard output, messages to standard error. An interrupted query
+//! prints the rows that it has, and reports that they are incomplete.
 //!
 //! Not here: SQL (`kafkarium_sql`).
 
@@ -77,13 +77,16 @@ pub(crate) struct SqlArgs {
     /// Run a query that was saved in the console under this name
     #[arg(long, value_name = "NAME", conflicts_with = "query")]
     saved: Option<String>,
-    /// An SQLite database, created if missing: its tables can be joined with topics, created and filled
+    /// An SQLite database, created if missing: its tables can be joined with topics, created and
+    /// filled
     #[arg(long, value_name = "FILE")]
     db: Option<PathBuf>,
-    /// Run an insert as a continuous query: process each new record exactly once, as a consumer group
+    /// Run an insert as a continuous query: process each new record exactly once, as a consumer
+    /// group
     #[arg(long, conflicts_with = "chart", help_heading = "Continuous queries")]
     follow: bool,
-    /// The consumer group of a continuous query; processes with the same group share the partitions [default: derived from the query]
+    /// The consumer group of a continuous query; processes with the same group share the partitions
+    /// [default: derived from the query]
     #[arg(long, value_name = "NAME", requires = "follow", help_heading = "Continuous queries")]
     group: Option<String>,
     /// Where a new group starts
@@ -100,7 +103,8 @@ pub(crate) struct SqlArgs {
     output: SqlOutputFormat,
     #[arg(long, help = EXACT_CELLS_HELP, help_heading = "Output")]
     exact_cells: bool,
-    /// Draw the last column as a chart: bars, or a line if the first column is a time or a growing number
+    /// Draw the last column as a chart: bars, or a line if the first column is a time or a growing
+    /// number
     #[arg(long, conflicts_with = "output", help_heading = "Output")]
     chart: bool,
 }

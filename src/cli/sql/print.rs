@@ -146,7 +146,8 @@ impl<'a> JsonRowPrinter<'a> {
     }
 }
 
-/// The names of the columns, with a number after a repeated one: `value`, `value_2`. A reader of JSON keeps one field of a name.
+/// The names of the columns, with a number after a repeated one: `value`, `value_2`. A reader of
+/// JSON keeps one field of a name.
 fn unique_field_names(columns: &[String]) -> Vec<String> {
     let mut names: Vec<String> = Vec::with_capacity(columns.len());
     for column in columns {

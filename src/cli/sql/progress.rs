@@ -1,4 +1,5 @@
-//! The progress of a query: one line that is updated in a terminal, and a line now and then elsewhere.
+//! The progress of a query: one line that is updated in a terminal, and a line now and then
+//! elsewhere.
 
 use crate::cli::output;
 use crate::cli::progress::{format_eta, format_rate, reporting_interval};

@@ -1,10 +1,10 @@
-//! How much a consumer requests at once: what the network carries in about a second. So records arrive early over a
-//! slow network, and in large responses over a fast one. Kafka's own clients always request 1 MiB per partition and 50
-//! MiB in all.
+//! How much a consumer requests at once: what the network carries in about a second. So records
+//! arrive early over a slow network, and in large responses over a fast one. Kafka's own clients
+//! always request 1 MiB per partition and 50 MiB in all.
 //!
-//! Invariants: the size changes only after a response that was as large as allowed, because smaller ones do not show
-//! the speed of the network. Partitions take turns at the start of a request, so that a partition with many records
-//! does not delay the others.
+//! Invariants: the size changes only after a response that was as large as allowed, because smaller
+//! ones do not show the speed of the network. Partitions take turns at the start of a request, so
+//! that a partition with many records does not delay the others.
 
 use crate::metadata::TopicPartition;
 
@@ -47,7 +47,8 @@ impl AdaptiveFetchSize {
         &self.first_partition
     }
 
-    /// Adapts the limit to a response with its size and duration; `served` is the first partition with records in it.
+    /// Adapts the limit to a response with its size and duration; `served` is the first partition
+    /// with records in it.
     pub(crate) fn on_response(
         &mut self,
         latency_ms: u64,

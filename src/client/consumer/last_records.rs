@@ -1,5 +1,6 @@
-//! Finds where the last records of a partition begin. Transaction markers, aborted records and compaction take offsets without
-//! leaving a record, so the search reads growing ranges backwards from the end until it has counted enough.
+//! Finds where the last records of a partition begin. Transaction markers, aborted records and
+//! compaction take offsets without leaving a record, so the search reads growing ranges backwards
+//! from the end until it has counted enough.
 
 use super::Consumer;
 use crate::metadata::TopicPartition;
@@ -63,7 +64,8 @@ impl LastRecordsSearch {
         self.next = self.next.max(offset);
     }
 
-    /// Counts the records of a response. One without batches means that compaction has removed the rest of the range.
+    /// Counts the records of a response. One without batches means that compaction has removed the
+    /// rest of the range.
     pub fn on_fetched(&mut self, part: &FetchReplyPartition, read_committed: bool) {
         for batch in visible_batches(part, read_committed) {
             let offsets =

@@ -1,12 +1,15 @@
-//! A consumer with assigned partitions: finds the start offsets, fetches from the leaders or from replicas nearby (`preferred_replica`), and follows them when
-//! they change.
+//! A consumer with assigned partitions: finds the start offsets, fetches from the leaders or from
+//! replicas nearby (`preferred_replica`), and follows them when they change.
 //!
-//! It reads either all partitions of some topics, or those that [`Consumer::assign`] and [`Consumer::revoke`] set.
+//! It reads either all partitions of some topics, or those that [`Consumer::assign`] and
+//! [`Consumer::revoke`] set.
 //!
-//! Invariants: a response to a request from before a partition was revoked and assigned again is ignored. Before the consumer fetches from a new
-//! leader, it compares its position with that leader's log (`validation`).
+//! Invariants: a response to a request from before a partition was revoked and assigned again is
+//! ignored. Before the consumer fetches from a new leader, it compares its position with that
+//! leader's log (`validation`).
 //!
-//! Unlike a complete client it has no group (`client::group`), no fetch session, and one fetch in flight per broker.
+//! Unlike a complete client it has no group (`client::group`), no fetch session, and one fetch in
+//! flight per broker.
 
 mod fetch_size;
 pub mod last_records;
@@ -78,15 +81,18 @@ pub struct ConsumerOptions {
     pub read_committed: bool,
     /// How long a broker may delay a response, in milliseconds (`fetch.max.wait.ms`).
     pub max_wait_ms: u32,
-    /// The maximum size of a response, in bytes (`fetch.max.bytes`); over a slow connection it is less.
+    /// The maximum size of a response, in bytes (`fetch.max.bytes`); over a slow connection it is
+    /// less.
     pub max_bytes: u32,
     /// Whether it returns unchanged batches ([`Consumer::take_batches`]) instead of records.
     pub raw_batches: bool,
     /// How long to wait for a response, in milliseconds (`request.timeout.ms`).
     pub request_timeout_ms: u64,
-    /// How often to request metadata, in milliseconds (`metadata.max.age.ms`): topics may have more partitions.
+    /// How often to request metadata, in milliseconds (`metadata.max.age.ms`): topics may have more
+    /// partitions.
     pub metadata_max_age_ms: u64,
-    /// Its rack: it reads from an in-sync replica in the same rack, if there is one (`client.rack`).
+    /// Its rack: it reads from an in-sync replica in the same rack, if there is one
+    /// (`client.rack`).
     pub rack: Option<String>,
 }
 
@@ -132,8 +138,8 @@ enum ConsumerRequestKind {
     Offsets(Vec<TopicPartition>, u64),
     /// Whether positions are in another leader's log.
     Validation(BTreeMap<TopicPartition, validation::PositionValidation>),
-    /// With the requested offsets, and the time in milliseconds: a response counts only if the position has not changed
-    /// since.
+    /// With the requested offsets, and the time in milliseconds: a response counts only if the
+    /// position has not changed since.
     Fetch(BrokerId, BTreeMap<TopicPartition, i64>, u64),
 }
 
@@ -154,13 +160,15 @@ struct ConsumerPartitionFetchState {
     start: StartOffset,
     /// The leader epoch of the record before the position; −1 if it is not known.
     leader_epoch: i32,
-    /// Leaders of an older epoch are ignored: they lack records already read, and return OFFSET_OUT_OF_RANGE.
+    /// Leaders of an older epoch are ignored: they lack records already read, and return
+    /// OFFSET_OUT_OF_RANGE.
     newest_epoch: i32,
     /// The number of its assignment.
     assignment: u64,
     /// The replica that it reads instead of the leader.
     preferred_replica: Option<PreferredReadReplica>,
-    /// The number of consecutive responses without records of any partition, although this one has some.
+    /// The number of consecutive responses without records of any partition, although this one has
+    /// some.
     empty_responses: u32,
 }
 
@@ -268,8 +276,9 @@ impl Consumer {
         }
     }
 
-    /// Assigns a partition, with a start position and the leader epoch of the record before it (−1 if that is unknown):
-    /// older leaders are ignored. Only for a consumer that was created [`new_unassigned`](Consumer::new_unassigned).
+    /// Assigns a partition, with a start position and the leader epoch of the record before it (−1
+    /// if that is unknown): older leaders are ignored. Only for a consumer that was created
+    /// [`new_unassigned`](Consumer::new_unassigned).
     pub fn assign(&mut self, partition: TopicPartition, start: StartOffset, leader_epoch: i32) {
         assert!(self.is_manually_assigned, "partitions come with their topics");
         if !self.topics.contains(&partition.topic) {
@@ -298,7 +307,8 @@ impl Consumer {
         self.positions.contains_key(partition)
     }
 
-    /// The position in a partition: the next offset, and the leader epoch of the record before it (−1 if unknown).
+    /// The position in a partition: the next offset, and the leader epoch of the record before it
+    /// (−1 if unknown).
     pub fn position(&self, partition: &TopicPartition) -> Option<(i64, i32)> {
         let position = self.positions.get(partition)?;
         Some((position.next?, position.leader_epoch))
@@ -338,8 +348,8 @@ impl Consumer {
             .all(|position| position.stable_at_ms.is_some_and(|stable_ms| stable_ms >= at_ms))
     }
 
-    /// Every partition with its next offset (`None` while it is being looked up, also after OFFSET_OUT_OF_RANGE) and
-    /// its last known high watermark (−1 before the first response).
+    /// Every partition with its next offset (`None` while it is being looked up, also after
+    /// OFFSET_OUT_OF_RANGE) and its last known high watermark (−1 before the first response).
     pub fn positions(&self) -> impl Iterator<Item = (&TopicPartition, Option<i64>, i64)> {
         self.positions
             .iter()
@@ -375,7 +385,8 @@ impl Consumer {
         for (name, _) in
             known.iter().filter(|(name, id)| id.is_some() && self.metadata.topic_id(name) != *id)
         {
-            // Another topic with the same name: its epochs start again, and its leaders have to confirm the position.
+            // Another topic with the same name: its epochs start again, and its leaders have to
+            // confirm the position.
             for (_, position) in
                 self.positions.iter_mut().filter(|(partition, _)| partition.topic == *name)
             {
@@ -385,7 +396,8 @@ impl Consumer {
         }
         self.brokers = addresses.iter().map(|(broker, _, _)| *broker).collect();
         self.addresses.extend(addresses);
-        // Without a leader every response arrives at once, so the next request is sent a little later.
+        // Without a leader every response arrives at once, so the next request is sent a little
+        // later.
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
         self.metadata_until_ms = now_ms + self.options.metadata_max_age_ms;
         for topic in &self.topics {
@@ -412,7 +424,8 @@ impl Consumer {
                 let is_selected = self.options.partitions.is_empty()
                     || self.options.partitions.contains(&partition.partition);
                 if is_selected && !self.is_manually_assigned {
-                    // A new partition of a known topic is read from its start, because all its records are new.
+                    // A new partition of a known topic is read from its start, because all its
+                    // records are new.
                     let start = if is_known { StartOffset::Earliest } else { self.options.start };
                     self.positions
                         .entry(partition)
@@ -514,7 +527,8 @@ impl Consumer {
                                 position.start = StartOffset::Latest;
                                 continue;
                             }
-                            // The offset was out of range, but not beyond the end: it is older than the first record.
+                            // The offset was out of range, but not beyond the end: it is older than
+                            // the first record.
                             StartOffset::Offset(requested) if requested < offset => {
                                 position.start = StartOffset::Earliest;
                                 continue;
@@ -686,8 +700,8 @@ impl Consumer {
         }
     }
 
-    /// For callers that read whole batches: the offset up to which a partition was read. If compaction has removed its
-    /// last records, no batch arrives for them.
+    /// For callers that read whole batches: the offset up to which a partition was read. If
+    /// compaction has removed its last records, no batch arrives for them.
     fn skip_trailing_gap(&mut self, partition: &TopicPartition, is_empty: bool) {
         let Some(position) = self.positions.get_mut(partition).filter(|_| self.options.raw_batches)
         else {

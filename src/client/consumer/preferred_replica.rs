@@ -1,10 +1,10 @@
-//! The replica from which a consumer with a rack fetches: the one that the leader names, until a fetch fails, a new
-//! leader is elected, or `metadata.max.age.ms` has passed (KIP-392; Kafka's
+//! The replica from which a consumer with a rack fetches: the one that the leader names, until a
+//! fetch fails, a new leader is elected, or `metadata.max.age.ms` has passed (KIP-392; Kafka's
 //! `SubscriptionState.updatePreferredReadReplica` and `FetchCollector`).
 //!
-//! Invariants: without a rack the consumer fetches from the leader. If a follower lacks an offset, the consumer asks
-//! the leader before it resets its position. The high watermark of a follower can be older than the leader's, so it
-//! never lowers the known one.
+//! Invariants: without a rack the consumer fetches from the leader. If a follower lacks an offset,
+//! the consumer asks the leader before it resets its position. The high watermark of a follower can
+//! be older than the leader's, so it never lowers the known one.
 
 use super::{Consumer, ConsumerPartitionFetchState};
 use crate::metadata::TopicPartition;
@@ -57,7 +57,8 @@ impl Consumer {
         }
     }
 
-    /// Returns to the leaders for all partitions that are fetched from a broker that does not respond.
+    /// Returns to the leaders for all partitions that are fetched from a broker that does not
+    /// respond.
     pub(super) fn clear_preferred_replica(&mut self, broker: BrokerId) {
         for position in self.positions.values_mut() {
             position.preferred_replica =

@@ -59,7 +59,8 @@ fn only_request(consumer: &mut Consumer, now_ms: u64) -> OutgoingClientRequest {
     calls.remove(0)
 }
 
-/// The receiver of a request for the end of an epoch: the leader, its epoch, and the epoch in question.
+/// The receiver of a request for the end of an epoch: the leader, its epoch, and the epoch in
+/// question.
 fn requested_epoch(call: &OutgoingClientRequest) -> (DestinationBroker, i32, i32) {
     let Request::OffsetForLeaderEpoch(request) = &call.request else { panic!("{call:?}") };
     let part = &request.topics[0].partitions[0];
@@ -71,8 +72,8 @@ fn fetch_offset(call: &OutgoingClientRequest) -> i64 {
     request.topics[0].partitions[0].fetch_offset
 }
 
-/// A consumer that has read offsets 0 to 4 from broker 1 in epoch 1, and now knows that broker 2 leads in epoch 3, with
-/// its request to that broker.
+/// A consumer that has read offsets 0 to 4 from broker 1 in epoch 1, and now knows that broker 2
+/// leads in epoch 3, with its request to that broker.
 fn consumer_after_election(reset: OffsetResetStrategy) -> (Consumer, OutgoingClientRequest) {
     let options =
         ConsumerOptions { start: StartOffset::Offset(0), reset, ..ConsumerOptions::default() };

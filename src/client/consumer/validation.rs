@@ -1,12 +1,13 @@
-//! Checks whether a consumer's position is still valid after a partition has a new leader or leader epoch (KIP-320;
-//! `SubscriptionState.maybeValidatePosition` and `maybeCompleteValidation`).
+//! Checks whether a consumer's position is still valid after a partition has a new leader or leader
+//! epoch (KIP-320; `SubscriptionState.maybeValidatePosition` and `maybeCompleteValidation`).
 //!
-//! After an unclean election the log can lack records that the consumer has read. Then the consumer continues at the
-//! offset where the logs diverge. If no broker knows this offset, the consumer resets its position as
-//! `auto.offset.reset` says; with `none` it returns an error and keeps its position.
+//! After an unclean election the log can lack records that the consumer has read. Then the consumer
+//! continues at the offset where the logs diverge. If no broker knows this offset, the consumer
+//! resets its position as `auto.offset.reset` says; with `none` it returns an error and keeps its
+//! position.
 //!
-//! Invariant: a consumer fetches from a leader only after the leader has returned the end offset of the last record's
-//! epoch, unless that epoch is unknown.
+//! Invariant: a consumer fetches from a leader only after the leader has returned the end offset of
+//! the last record's epoch, unless that epoch is unknown.
 
 use super::{
     Consumer, ConsumerPartitionFetchState, ConsumerRequestKind, OffsetResetStrategy,

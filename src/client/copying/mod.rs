@@ -1,13 +1,16 @@
-//! Copies partitions to another cluster: decides which of the fetched records to write next, and tracks the written records and the position of the
-//! copy.
+//! Copies partitions to another cluster: decides which of the fetched records to write next, and
+//! tracks the written records and the position of the copy.
 //!
-//! A transaction of the copy's producer writes batches, and commits their source offsets for a group in the target. After a restart the copy reads
-//! these offsets and continues after them, so it writes no record twice.
+//! A transaction of the copy's producer writes batches, and commits their source offsets for a
+//! group in the target. After a restart the copy reads these offsets and continues after them, so
+//! it writes no record twice.
 //!
-//! Invariants: a committed position is in the same transaction as the records before it. Records keep their order, key, value, headers and timestamp.
-//! Records that a range, a filter or a limit leaves out are never copied later.
+//! Invariants: a committed position is in the same transaction as the records before it. Records
+//! keep their order, key, value, headers and timestamp. Records that a range, a filter or a limit
+//! leaves out are never copied later.
 //!
-//! Not here: fetching and producing (`consumer`, `transaction`), connections, and the list of partitions.
+//! Not here: fetching and producing (`consumer`, `transaction`), connections, and the list of
+//! partitions.
 
 pub(crate) mod offset_map;
 pub(crate) mod packing;
@@ -23,13 +26,15 @@ use std::fmt;
 use std::str::FromStr;
 use uuid::Uuid;
 
-/// The maximum length of the metadata in a commit, in characters (`offset.metadata.max.bytes` is 4096).
+/// The maximum length of the metadata in a commit, in characters (`offset.metadata.max.bytes` is
+/// 4096).
 const METADATA_CHARS_MAX: usize = 4_000;
 /// The maximum number of ranges that are remembered for a partition.
 const RUNS_MAX: usize = 50_000;
 /// The minimum share of a partition in a transaction, in bytes, however many partitions there are.
 const SHARE_BYTES_MIN: usize = 64 * 1024;
-/// The prefix of the commit metadata, which can be old, and written by another version of the program.
+/// The prefix of the commit metadata, which can be old, and written by another version of the
+/// program.
 const METADATA_PREFIX: &str = "kafkarium-copy-1";
 
 /// The progress of a partition's copy: the metadata of the group's committed offset.
@@ -46,7 +51,8 @@ pub struct CopyCheckpoint {
 }
 
 impl CopyCheckpoint {
-    /// The progress as a text for a commit. If it is too long, it loses ranges; those that `pinned` (ascending) need go last.
+    /// The progress as a text for a commit. If it is too long, it loses ranges; those that `pinned`
+    /// (ascending) need go last.
     fn to_metadata(&self, pinned: &[i64]) -> String {
         let mut short = self.clone();
         loop {
@@ -183,7 +189,8 @@ impl TopicCopier {
         self.partitions.values().all(PartitionCopyState::is_fully_fetched)
     }
 
-    /// The next transaction, with about this many bytes. `None` if there is nothing to write or commit.
+    /// The next transaction, with about this many bytes. `None` if there is nothing to write or
+    /// commit.
     ///
     /// # Errors
     /// If a batch cannot be read: its partition and the reason.
@@ -205,8 +212,8 @@ impl TopicCopier {
         Ok(self.partitions.values().any(|state| state.in_flight.is_some()).then_some(batches))
     }
 
-    /// Takes the offsets of the transaction's written batches. Returns the group's new offsets, and the metadata for
-    /// them.
+    /// Takes the offsets of the transaction's written batches. Returns the group's new offsets, and
+    /// the metadata for them.
     pub fn on_batches_written(
         &mut self,
         at: &BTreeMap<TopicPartition, Vec<i64>>,
@@ -268,7 +275,8 @@ impl PartitionCopyState {
         self.copy.is_done() || self.copy.end.is_some_and(|end| self.read_to >= end)
     }
 
-    /// Prepares about this many bytes for a transaction. Returns the batches, and how many bytes were released.
+    /// Prepares about this many bytes for a transaction. Returns the batches, and how many bytes
+    /// were released.
     fn prepare_batches(
         &mut self,
         bytes: usize,

@@ -1,11 +1,12 @@
 //! Maps the offsets of a partition to the offsets of its copy.
 //!
-//! Both logs have gaps: compaction, aborted records, transaction markers and records that were not copied take offsets
-//! too. So the map stores runs of records whose offsets increase together on both sides.
+//! Both logs have gaps: compaction, aborted records, transaction markers and records that were not
+//! copied take offsets too. So the map stores runs of records whose offsets increase together on
+//! both sides.
 //!
-//! Invariants: an offset is never mapped beyond the first copied record at or after it, so a group that continues there
-//! misses no record. The mapping is exact unless runs had to be dropped; offsets that were marked beforehand are
-//! dropped last.
+//! Invariants: an offset is never mapped beyond the first copied record at or after it, so a group
+//! that continues there misses no record. The mapping is exact unless runs had to be dropped;
+//! offsets that were marked beforehand are dropped last.
 
 use std::fmt::{self, Write as _};
 use std::str::FromStr;
@@ -19,8 +20,8 @@ struct CopiedOffsetRange {
     target: i64,
     /// How many there are.
     length: i64,
-    /// The source offset at which the previous run ended, even if that run was dropped. Nothing was copied from there
-    /// up to this run.
+    /// The source offset at which the previous run ended, even if that run was dropped. Nothing was
+    /// copied from there up to this run.
     gap_start: i64,
 }
 
@@ -50,7 +51,8 @@ pub struct CopyOffsetMap {
 }
 
 impl CopyOffsetMap {
-    /// Adds records that were copied from offset `source` on to `target` on. Calls are in the order of offsets.
+    /// Adds records that were copied from offset `source` on to `target` on. Calls are in the order
+    /// of offsets.
     pub fn add_range(&mut self, source: i64, target: i64, length: i64) {
         match self.runs.last_mut() {
             Some(last) if last.source_end() == source && last.target_end() == target => {
@@ -63,8 +65,8 @@ impl CopyOffsetMap {
         }
     }
 
-    /// The offset in the copy of the first copied record at or after an offset, or else the end. `None` if nothing was
-    /// copied.
+    /// The offset in the copy of the first copied record at or after an offset, or else the end.
+    /// `None` if nothing was copied.
     pub fn translate(&self, source: i64) -> Option<TranslatedOffset> {
         let after = self.runs.partition_point(|run| run.source <= source);
         let before = after.checked_sub(1).map(|at| self.runs[at]);
@@ -90,8 +92,9 @@ impl CopyOffsetMap {
         self.runs.last().map(CopiedOffsetRange::target_end)
     }
 
-    /// Removes runs until at most `max_runs` are left: old ones before new ones, and every second one before complete
-    /// ranges. Those that `pinned` (ascending) need go last. The first and the last run stay.
+    /// Removes runs until at most `max_runs` are left: old ones before new ones, and every second
+    /// one before complete ranges. Those that `pinned` (ascending) need go last. The first and the
+    /// last run stay.
     pub(crate) fn shrink_to(&mut self, pinned: &[i64], max_runs: usize) {
         let max_runs = max_runs.max(2);
         let mut keeps_pinned = true;
@@ -130,8 +133,8 @@ impl CopyOffsetMap {
     }
 }
 
-/// Each run as hexadecimal distances from the end of the previous one: source, target and length; a fourth number is
-/// the new start if runs between them were dropped.
+/// Each run as hexadecimal distances from the end of the previous one: source, target and length; a
+/// fourth number is the new start if runs between them were dropped.
 impl fmt::Display for CopyOffsetMap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut source = 0;
@@ -194,7 +197,8 @@ mod tests {
     fn an_offset_maps_to_the_next_copied_record() {
         let mut map = CopyOffsetMap::default();
         assert_eq!(map.translate(5), None);
-        // 100 to 109 became 0 to 9; 10 is a marker; 110 to 119 were omitted; 120 to 124 became 11 to 15.
+        // 100 to 109 became 0 to 9; 10 is a marker; 110 to 119 were omitted; 120 to 124 became 11
+        // to 15.
         map.add_range(100, 0, 4);
         map.add_range(104, 4, 6);
         map.add_range(120, 11, 5);

@@ -1,8 +1,9 @@
-//! Turns fetched records into batches that a producer can send. Complete batches stay as they are; others are
-//! decompressed, and their records get a new batch with the same codec.
+//! Turns fetched records into batches that a producer can send. Complete batches stay as they are;
+//! others are decompressed, and their records get a new batch with the same codec.
 //!
-//! A broker refuses batches with gaps between offsets, with `LogAppendTime` or with a delete horizon (`LogValidator`),
-//! and each small batch costs a request: these are repacked too. Records keep their content and timestamp.
+//! A broker refuses batches with gaps between offsets, with `LogAppendTime` or with a delete
+//! horizon (`LogValidator`), and each small batch costs a request: these are repacked too. Records
+//! keep their content and timestamp.
 //!
 //! Invariant: a batch with a wrong CRC is never sent, because it would get a correct one.
 
@@ -48,7 +49,8 @@ pub(crate) struct CopyBatchPacker<'a> {
 }
 
 impl<'a> CopyBatchPacker<'a> {
-    /// A packer for all records, or for those that match a filter, up to `remaining`; batches have at most `bytes_max` bytes.
+    /// A packer for all records, or for those that match a filter, up to `remaining`; batches have
+    /// at most `bytes_max` bytes.
     pub(crate) fn new(
         filter: Option<RecordPredicate<'a>>,
         remaining: u64,
@@ -186,7 +188,8 @@ impl<'a> CopyBatchPacker<'a> {
     }
 }
 
-/// Whether a batch can be written unchanged: all of its records are needed, and brokers accept it from a producer.
+/// Whether a batch can be written unchanged: all of its records are needed, and brokers accept it
+/// from a producer.
 fn can_write_unchanged(read: &FetchedBatch, end: i64) -> bool {
     let header = &read.batch.header;
     header.base_offset >= read.from

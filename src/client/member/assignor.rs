@@ -1,10 +1,11 @@
-//! The assignors of classic groups, which run in the group's leader (`RangeAssignor`, `RoundRobinAssignor`,
-//! `CooperativeStickyAssignor`).
+//! The assignors of classic groups, which run in the group's leader (`RangeAssignor`,
+//! `RoundRobinAssignor`, `CooperativeStickyAssignor`).
 //!
-//! Invariants: a partition is assigned to one member at most, which has to subscribe to the topic. Every partition of a
-//! subscribed topic is assigned, unless cooperative-sticky has to revoke it first: it never assigns a partition that
-//! another member still owns (KIP-429). Range and round robin return the same assignments as Kafka's.
-//! Cooperative-sticky is as balanced as Kafka's and moves as few partitions, but can choose different ones.
+//! Invariants: a partition is assigned to one member at most, which has to subscribe to the topic.
+//! Every partition of a subscribed topic is assigned, unless cooperative-sticky has to revoke it
+//! first: it never assigns a partition that another member still owns (KIP-429). Range and round
+//! robin return the same assignments as Kafka's. Cooperative-sticky is as balanced as Kafka's and
+//! moves as few partitions, but can choose different ones.
 //!
 //! Not here: racks.
 
@@ -19,7 +20,8 @@ pub enum ClientSideAssignor {
     Range,
     /// Distributes the partitions of all topics in turn.
     RoundRobin,
-    /// Members keep their partitions as far as the distribution is balanced; only partitions that move are interrupted.
+    /// Members keep their partitions as far as the distribution is balanced; only partitions that
+    /// move are interrupted.
     CooperativeSticky,
 }
 
@@ -50,7 +52,8 @@ impl ClientSideAssignor {
         self == ClientSideAssignor::CooperativeSticky
     }
 
-    /// Assigns the partitions of topics (with their numbers) to members. The result contains every member.
+    /// Assigns the partitions of topics (with their numbers) to members. The result contains every
+    /// member.
     pub fn assign(
         self,
         members: &[ClientAssignorMember],
@@ -196,7 +199,8 @@ enum PartitionOwnerClaim {
     },
 }
 
-/// Claims to existing partitions whose topics their owners still subscribe to; the latest generation counts.
+/// Claims to existing partitions whose topics their owners still subscribe to; the latest
+/// generation counts.
 fn current_owners(
     members: &[&ClientAssignorMember],
     partitions: &BTreeMap<String, i32>,
@@ -223,7 +227,8 @@ fn current_owners(
     owned
 }
 
-/// Partitions without an owner go to the member with the fewest, those with the fewest subscribers first.
+/// Partitions without an owner go to the member with the fewest, those with the fewest subscribers
+/// first.
 fn assign_unowned(
     members: &[&ClientAssignorMember],
     partitions: &BTreeMap<String, i32>,
@@ -252,8 +257,8 @@ fn assign_unowned(
     }
 }
 
-/// Moves partitions from a member to one that has at least two fewer, until there is none. It ends, because each move
-/// reduces the sum of the squares of the loads.
+/// Moves partitions from a member to one that has at least two fewer, until there is none. It ends,
+/// because each move reduces the sum of the squares of the loads.
 fn balance(members: &[&ClientAssignorMember], loads: &mut PartitionsByMember) {
     while let Some((from, to, partition)) = next_move(members, loads) {
         loads[from].remove(&partition);
@@ -371,8 +376,8 @@ mod tests {
         );
     }
 
-    /// Usually two rounds are enough: one revokes, the next assigns. If subscriptions differ, that can give another
-    /// member too many.
+    /// Usually two rounds are enough: one revokes, the next assigns. If subscriptions differ, that
+    /// can give another member too many.
     const ROUNDS_MAX: usize = 4;
 
     proptest! {

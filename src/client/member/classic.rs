@@ -1,10 +1,10 @@
-//! The classic group protocol (`ConsumerCoordinator`, and KIP-429 for cooperative rebalancing): JoinGroup, SyncGroup,
-//! Heartbeat, LeaveGroup.
+//! The classic group protocol (`ConsumerCoordinator`, and KIP-429 for cooperative rebalancing):
+//! JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
 //!
-//! Invariants: a member sends JoinGroup only after it has given up its revoked partitions. A response for an older
-//! generation changes nothing. The leader joins again when the partitions of its topics change, as in Kafka. In the
-//! cooperative protocol a static leader that restarts joins again too, and in the eager ones if a topic changed before
-//! it was back, unlike Kafka's.
+//! Invariants: a member sends JoinGroup only after it has given up its revoked partitions. A
+//! response for an older generation changes nothing. The leader joins again when the partitions of
+//! its topics change, as in Kafka. In the cooperative protocol a static leader that restarts joins
+//! again too, and in the eager ones if a topic changed before it was back, unlike Kafka's.
 //!
 //! Not here: changes of the subscription.
 
@@ -57,8 +57,8 @@ enum ClientClassicRebalancePhase {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct LastAssignmentTopicMetadata {
     topics: Vec<String>,
-    /// The partitions of existing topics; `None` as long as they are unknown, because the assignment is from before a
-    /// restart.
+    /// The partitions of existing topics; `None` as long as they are unknown, because the
+    /// assignment is from before a restart.
     partitions: Option<BTreeMap<String, i32>>,
     check_at_ms: u64,
 }
@@ -231,16 +231,17 @@ impl GroupMember {
             });
         }
         if response.skip_assignment {
-            // A static leader that has restarted: the group keeps its assignment, but a member has to watch the topics
-            // (KIP-814).
+            // A static leader that has restarted: the group keeps its assignment, but a member has
+            // to watch the topics (KIP-814).
             self.classic.phase = ClientClassicRebalancePhase::Syncing(GroupAssignment::new());
             self.classic.watched = Some(LastAssignmentTopicMetadata {
                 topics: subscribed_topics(&candidates),
                 partitions: None,
                 check_at_ms: 0,
             });
-            // Before its restart it may have lost partitions of this generation without reporting it: then no member
-            // has them, and no other would notice. A rebalance interrupts no member in the cooperative protocol.
+            // Before its restart it may have lost partitions of this generation without reporting
+            // it: then no member has them, and no other would notice. A rebalance interrupts no
+            // member in the cooperative protocol.
             self.classic.must_assign = self.options.is_cooperative();
         } else {
             self.classic.phase = ClientClassicRebalancePhase::Assigning(candidates);
@@ -353,8 +354,8 @@ impl GroupMember {
         }
     }
 
-    /// Takes a new assignment: revokes partitions that are not in it, and then joins again so that other members get
-    /// them (KIP-429).
+    /// Takes a new assignment: revokes partitions that are not in it, and then joins again so that
+    /// other members get them (KIP-429).
     fn apply_assignment(&mut self, now_ms: u64, assigned: BTreeSet<TopicPartition>) {
         self.classic.phase = ClientClassicRebalancePhase::Stable;
         self.classic.rejoin_reason = "";
@@ -384,8 +385,8 @@ impl GroupMember {
         }
     }
 
-    /// The group rebalances: in the eager protocol all partitions are revoked before the member joins again, in the
-    /// cooperative one none.
+    /// The group rebalances: in the eager protocol all partitions are revoked before the member
+    /// joins again, in the cooperative one none.
     pub(super) fn rejoin(&mut self, now_ms: u64) {
         match self.classic.phase {
             ClientClassicRebalancePhase::Stable => {
@@ -479,8 +480,9 @@ impl GroupMember {
         }
     }
 
-    /// A static leader that has restarted finds out which partitions existed when they were assigned: all that some
-    /// member has. A topic that changed before it was back would else stay without a reader.
+    /// A static leader that has restarted finds out which partitions existed when they were
+    /// assigned: all that some member has. A topic that changed before it was back would else stay
+    /// without a reader.
     pub(super) fn on_group_described(
         &mut self,
         now_ms: u64,

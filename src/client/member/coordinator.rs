@@ -1,7 +1,7 @@
 //! Finds the group coordinator, and interprets its errors.
 //!
-//! Invariant: an error code has the same meaning for every request. The code that handles the response decides what
-//! follows.
+//! Invariant: an error code has the same meaning for every request. The code that handles the
+//! response decides what follows.
 
 use super::{GroupMember, GroupMemberRequestKind, RETRY_BACKOFF_MS};
 use crate::{ClientStateMachineOutput, ConsumerError, DestinationBroker};
@@ -48,7 +48,8 @@ impl CoordinatorResponseStatus {
             ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => {
                 CoordinatorResponseStatus::Fenced
             }
-            // A former coordinator with old metadata returns this for a group that was created elsewhere.
+            // A former coordinator with old metadata returns this for a group that was created
+            // elsewhere.
             ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => {
                 CoordinatorResponseStatus::UnknownMember
             }

@@ -1,13 +1,17 @@
-//! A member of a consumer group, with the classic protocol (`classic`) or the consumer protocol of KIP-848 (`reconcile`). It finds its coordinator,
-//! joins, sends heartbeats and commits offsets. It joins again by itself after its coordinator has died, the group has rebalanced, or the coordinator
-//! no longer knows it. It reports its assigned partitions with their start offsets, and the partitions that it has to revoke.
+//! A member of a consumer group, with the classic protocol (`classic`) or the consumer protocol of
+//! KIP-848 (`reconcile`). It finds its coordinator, joins, sends heartbeats and commits offsets. It
+//! joins again by itself after its coordinator has died, the group has rebalanced, or the
+//! coordinator no longer knows it. It reports its assigned partitions with their start offsets, and
+//! the partitions that it has to revoke.
 //!
-//! Invariants: offsets of processed records are committed before a partition is revoked or the member leaves, unless the coordinator is unreachable
-//! for half the rebalance timeout. The member never commits offsets of partitions that it does not own. After `FENCED_INSTANCE_ID` or another fatal
-//! error it ends with a reason.
+//! Invariants: offsets of processed records are committed before a partition is revoked or the
+//! member leaves, unless the coordinator is unreachable for half the rebalance timeout. The member
+//! never commits offsets of partitions that it does not own. After `FENCED_INSTANCE_ID` or another
+//! fatal error it ends with a reason.
 //!
-//! Not here: fetching (`client::group` connects this with the consumer), the assignment (`assignor`), and static members that are away: they keep
-//! their partitions because they do not leave.
+//! Not here: fetching (`client::group` connects this with the consumer), the assignment
+//! (`assignor`), and static members that are away: they keep their partitions because they do not
+//! leave.
 
 pub mod assignor;
 mod classic;
@@ -48,21 +52,25 @@ pub struct GroupMemberClientOptions {
     /// The topics that it subscribes to.
     pub topics: Vec<String>,
     pub protocol: GroupProtocolChoice,
-    /// `group.instance.id`: a static member, which keeps its partitions if it returns within the session timeout.
+    /// `group.instance.id`: a static member, which keeps its partitions if it returns within the
+    /// session timeout.
     pub instance_id: Option<String>,
-    /// `partition.assignment.strategy`, the best first, in the classic protocol. Rebalances are cooperative only if all of these are.
+    /// `partition.assignment.strategy`, the best first, in the classic protocol. Rebalances are
+    /// cooperative only if all of these are.
     pub assignors: Vec<ClientSideAssignor>,
-    /// After this time without a heartbeat the coordinator removes the member, in milliseconds (`session.timeout.ms`);
-    /// in the protocol of KIP-848 the coordinator decides it.
+    /// After this time without a heartbeat the coordinator removes the member, in milliseconds
+    /// (`session.timeout.ms`); in the protocol of KIP-848 the coordinator decides it.
     pub session_timeout_ms: u32,
-    /// The time between two heartbeats, in milliseconds (`heartbeat.interval.ms`); in the protocol of KIP-848 until the
-    /// coordinator returns another one.
+    /// The time between two heartbeats, in milliseconds (`heartbeat.interval.ms`); in the protocol
+    /// of KIP-848 until the coordinator returns another one.
     pub heartbeat_interval_ms: u32,
     /// How long the others wait for it in a rebalance, in milliseconds (`max.poll.interval.ms`).
     pub rebalance_timeout_ms: u32,
-    /// The interval of commits, in milliseconds; `None`: only manual ones, and none in a rebalance or when it leaves.
+    /// The interval of commits, in milliseconds; `None`: only manual ones, and none in a rebalance
+    /// or when it leaves.
     pub auto_commit_interval_ms: Option<u64>,
-    /// How often the leader checks whether topics have changed, in milliseconds (`metadata.max.age.ms`).
+    /// How often the leader checks whether topics have changed, in milliseconds
+    /// (`metadata.max.age.ms`).
     pub metadata_max_age_ms: u64,
 }
 
@@ -92,7 +100,8 @@ impl GroupMemberClientOptions {
     }
 }
 
-/// A position in a partition: the next offset to read, and the leader epoch of the record before it.
+/// A position in a partition: the next offset to read, and the leader epoch of the record before
+/// it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OffsetAndEpoch {
     pub offset: i64,
@@ -113,7 +122,8 @@ pub enum GroupMemberClientEvent {
     Assigned(BTreeMap<TopicPartition, Option<OffsetAndEpoch>>),
     /// Revoked partitions. Their processed offsets are committed before another member gets them.
     Revoked(BTreeSet<TopicPartition>),
-    /// The member was removed, so other members may have these partitions already. Nothing can be committed for them.
+    /// The member was removed, so other members may have these partitions already. Nothing can be
+    /// committed for them.
     Lost(BTreeSet<TopicPartition>),
     /// A temporary error.
     Warning(String),
@@ -186,7 +196,8 @@ enum GroupLeaveState {
     Left,
 }
 
-/// A member of a consumer group: it finds its coordinator, joins, sends heartbeats and commits offsets.
+/// A member of a consumer group: it finds its coordinator, joins, sends heartbeats and commits
+/// offsets.
 #[derive(Debug, Clone)]
 pub struct GroupMember {
     options: GroupMemberClientOptions,
@@ -278,8 +289,8 @@ impl GroupMember {
         self.generation
     }
 
-    /// The generation of the partitions in `owned` (with KIP-848 the epoch); `None` if other members
-    /// may already have them.
+    /// The generation of the partitions in `owned` (with KIP-848 the epoch); `None` if other
+    /// members may already have them.
     pub fn owned_partitions_generation(&self) -> Option<i32> {
         self.is_in_generation().then_some(self.generation)
     }
@@ -289,14 +300,16 @@ impl GroupMember {
         self.coordinator
     }
 
-    /// Notes that the records before a position are processed. Ignored for partitions that it does not own.
+    /// Notes that the records before a position are processed. Ignored for partitions that it does
+    /// not own.
     pub fn mark_processed(&mut self, partition: &TopicPartition, position: OffsetAndEpoch) {
         if self.owned.contains(partition) || self.revoking.contains(partition) {
             self.processed.insert(partition.clone(), position);
         }
     }
 
-    /// The committed offset that the coordinator returned last for a partition; −1: none is committed.
+    /// The committed offset that the coordinator returned last for a partition; −1: none is
+    /// committed.
     pub fn last_fetched_committed_offset(&self, partition: &TopicPartition) -> Option<i64> {
         self.fetched_offsets.get(partition).copied()
     }
@@ -318,15 +331,17 @@ impl GroupMember {
             && !self.calls.any(|pending| matches!(pending, GroupMemberRequestKind::Commit { .. }))
     }
 
-    /// Leaves the group: commits, unless the caller does, and sends a LeaveGroup request unless the member is static.
-    /// It has ended when [`GroupMember::has_left_or_failed`] is true, after `within_ms` milliseconds at most.
+    /// Leaves the group: commits, unless the caller does, and sends a LeaveGroup request unless the
+    /// member is static. It has ended when [`GroupMember::has_left_or_failed`] is true, after
+    /// `within_ms` milliseconds at most.
     pub fn leave(&mut self, now_ms: u64, within_ms: u64) {
         if self.leaving == GroupLeaveState::Staying {
             self.leaving = GroupLeaveState::Until(now_ms + within_ms);
         }
     }
 
-    /// Whether it has ended: it has left, or [`failure`](GroupMember::failure) has the reason why it cannot be a member.
+    /// Whether it has ended: it has left, or [`failure`](GroupMember::failure) has the reason why
+    /// it cannot be a member.
     pub fn has_left_or_failed(&self) -> bool {
         self.leaving == GroupLeaveState::Left
     }
@@ -413,7 +428,8 @@ impl GroupMember {
         self.events.push(GroupMemberClientEvent::Revoked(partitions));
     }
 
-    /// Commits processed offsets until a time in milliseconds; true when that is done or no longer possible.
+    /// Commits processed offsets until a time in milliseconds; true when that is done or no longer
+    /// possible.
     fn commit_before_revocation(
         &mut self,
         now_ms: u64,

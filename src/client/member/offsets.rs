@@ -1,7 +1,7 @@
 //! The offsets of a group member: start positions and committed offsets.
 //!
-//! Invariants: only one commit is in flight, so an older one never overtakes a newer one. A commit has the member's
-//! generation, so the coordinator refuses it from a member that was removed.
+//! Invariants: only one commit is in flight, so an older one never overtakes a newer one. A commit
+//! has the member's generation, so the coordinator refuses it from a member that was removed.
 //!
 //! Not here: the metadata of commits.
 
@@ -114,7 +114,8 @@ impl GroupMember {
                             self.committed.insert(partition.clone(), position);
                         }
                         self.fetched_offsets.insert(partition.clone(), part.committed_offset);
-                        // Records processed during the request may be committed already, and are not read again.
+                        // Records processed during the request may be committed already, and are
+                        // not read again.
                         let own = self
                             .processed
                             .get(&partition)
@@ -245,7 +246,8 @@ impl GroupMember {
                     CoordinatorResponseStatus::Fatal(ErrorCode::FencedInstanceId) => {
                         worst = CoordinatorResponseStatus::from_code(part.error_code)
                     }
-                    // An error of the partition, not of the member: the topic was deleted, for example.
+                    // An error of the partition, not of the member: the topic was deleted, for
+                    // example.
                     CoordinatorResponseStatus::Fatal(_) => {
                         self.events.push(GroupMemberClientEvent::Warning(format!(
                             "{partition} is not committed: {error}"
@@ -264,7 +266,8 @@ impl GroupMember {
         let is_refused = worst == CoordinatorResponseStatus::Rejoin;
         self.handle_response_status(now_ms, worst);
         if is_refused && self.is_revoking() && !self.uses_consumer_protocol() {
-            // The other members have already rejoined: records since the last commit are read again.
+            // The other members have already rejoined: records since the last commit are read
+            // again.
             self.finish_revocation();
         }
     }

@@ -1,9 +1,10 @@
-//! The consumer group protocol of KIP-848 (`ConsumerMembershipManager`). It has one request, ConsumerGroupHeartbeat:
-//! the coordinator returns the assignment, and the member reports its partitions.
+//! The consumer group protocol of KIP-848 (`ConsumerMembershipManager`). It has one request,
+//! ConsumerGroupHeartbeat: the coordinator returns the assignment, and the member reports its
+//! partitions.
 //!
-//! Invariants: a member commits and gives up revoked partitions before it reports this. It reports new partitions only
-//! when it owns them. After a heartbeat without a response the next one has all fields, because the coordinator may not
-//! have received the last one.
+//! Invariants: a member commits and gives up revoked partitions before it reports this. It reports
+//! new partitions only when it owns them. After a heartbeat without a response the next one has all
+//! fields, because the coordinator may not have received the last one.
 //!
 //! Not here: regular expressions, client-side assignors, racks.
 
@@ -148,7 +149,8 @@ impl GroupMember {
         let joins = self.generation < 0;
         let is_full = joins || self.reconciling.reported.is_none();
         if is_full {
-            // Partitions that it no longer owns can go to other members. The response has the new assignment.
+            // Partitions that it no longer owns can go to other members. The response has the new
+            // assignment.
             self.reconciling.target = None;
         }
         let owned = (is_full || has_moved).then(|| self.owned_and_revoking());

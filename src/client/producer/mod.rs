@@ -1,8 +1,9 @@
-//! A producer. It is idempotent with `acks=all`, and repeats batches until they are acknowledged or have timed out. It reports the result of
-//! every record.
+//! A producer. It is idempotent with `acks=all`, and repeats batches until they are acknowledged or
+//! have timed out. It reports the result of every record.
 //!
-//! Unless `pipelining` is used, records of a partition keep their order: a batch is sent only after the previous one was acknowledged or has timed
-//! out. The result of a batch that has timed out is unknown, so an idempotent producer continues with its next epoch, in which the sequence numbers
+//! Unless `pipelining` is used, records of a partition keep their order: a batch is sent only after
+//! the previous one was acknowledged or has timed out. The result of a batch that has timed out is
+//! unknown, so an idempotent producer continues with its next epoch, in which the sequence numbers
 //! start at 0 (KIP-360, `TransactionManager.bumpIdempotentProducerEpoch`).
 
 mod out_of_order;
@@ -35,13 +36,15 @@ pub struct ProducerOptions {
     pub is_idempotent: bool,
     /// `retries`: how often a batch is sent again; `None`: until its delivery timeout.
     pub retries: Option<u32>,
-    /// `max.in.flight.requests.per.connection`. It counts only without idempotence, where a retry can then change the order of records.
+    /// `max.in.flight.requests.per.connection`. It counts only without idempotence, where a retry
+    /// can then change the order of records.
     pub max_in_flight: usize,
     /// The codec.
     pub compression: Compression,
     /// The largest batch before compression, in bytes (`batch.size`).
     pub batch_bytes_max: usize,
-    /// After this time without an acknowledgement a record fails, in milliseconds (`delivery.timeout.ms`).
+    /// After this time without an acknowledgement a record fails, in milliseconds
+    /// (`delivery.timeout.ms`).
     pub delivery_timeout_ms: u64,
     /// How long to wait for a response, in milliseconds (`request.timeout.ms`).
     pub request_timeout_ms: u64,
@@ -49,9 +52,11 @@ pub struct ProducerOptions {
     pub retry_backoff_ms: u64,
     /// Whether a topic that is not there may be created by asking for it (if the brokers do that).
     pub creates_topics: bool,
-    /// Whether it addresses topics by their first ids (KIP-516), so that no record reaches a later topic of the same name.
+    /// Whether it addresses topics by their first ids (KIP-516), so that no record reaches a later
+    /// topic of the same name.
     pub pins_topic_ids: bool,
-    /// How often to request metadata, in milliseconds (`metadata.max.age.ms`): topics may have more partitions.
+    /// How often to request metadata, in milliseconds (`metadata.max.age.ms`): topics may have more
+    /// partitions.
     pub metadata_max_age_ms: u64,
 }
 
@@ -108,14 +113,16 @@ pub struct DeliveryReport {
     pub crc: Option<u32>,
     /// Its offset (−1 with acks=0), or why it may not be written.
     pub outcome: Result<i64, DeliveryError>,
-    /// Whether it may be in the log despite an error: an attempt got no response, or an error that can follow the append.
+    /// Whether it may be in the log despite an error: an attempt got no response, or an error that
+    /// can follow the append.
     pub may_be_written: bool,
 }
 
 /// Why a record may not be written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DeliveryError {
-    /// There was no acknowledgement in time; with the last error of the partition's leader, if there was one.
+    /// There was no acknowledgement in time; with the last error of the partition's leader, if
+    /// there was one.
     TimedOut(Option<ErrorCode>),
     /// The topic has no such partition: its name, the partition, and how many there are.
     NoSuchPartition(String, i32, i32),
@@ -172,7 +179,8 @@ struct PartitionSendQueue {
     not_before_ms: u64,
     /// The leader has refused the sealed batch as out of order.
     out_of_order: Option<out_of_order::SequenceErrorLeaderCheck>,
-    /// The records before the sealed batch are lost (after an unclean election): it has to start a new sequence.
+    /// The records before the sealed batch are lost (after an unclean election): it has to start a
+    /// new sequence.
     is_sequence_lost: bool,
     /// The last error of the sealed batch.
     last_error: Option<ErrorCode>,
@@ -184,7 +192,8 @@ struct PartitionSendQueue {
 }
 
 impl PartitionSendQueue {
-    /// Splits the sealed batch into smaller ones (`ProducerBatch.split`). False if that is not possible.
+    /// Splits the sealed batch into smaller ones (`ProducerBatch.split`). False if that is not
+    /// possible.
     fn split_batch(&mut self, partition: &TopicPartition) -> bool {
         let divisible = self.sealed.as_ref().filter(|sealed| sealed.records.len() > 1);
         let Some(Ok(records)) = divisible.map(|sealed| records::decode(&sealed.batch)) else {
@@ -249,7 +258,8 @@ pub struct Producer {
     /// Why it has no id.
     init_error: Option<ErrorCode>,
     needs_metadata: bool,
-    /// The earliest time for the next metadata request: without a leader every response arrives at once.
+    /// The earliest time for the next metadata request: without a leader every response arrives at
+    /// once.
     metadata_not_before_ms: u64,
     /// From here on it is too old.
     metadata_until_ms: u64,
@@ -260,7 +270,8 @@ pub struct Producer {
     brokers: Vec<BrokerId>,
     /// The broker of each Produce request in flight.
     busy_brokers: Vec<BrokerId>,
-    /// With `acks=0`, the brokers whose connection has closed. Their records wait, as in Kafka's producer.
+    /// With `acks=0`, the brokers whose connection has closed. Their records wait, as in Kafka's
+    /// producer.
     disconnected: BTreeSet<BrokerId>,
     throttled: ThrottleDeadlines,
     deliveries: Vec<DeliveryReport>,
@@ -315,7 +326,8 @@ impl Producer {
         std::mem::take(&mut self.deliveries)
     }
 
-    /// The last error of the first batch that waits for a retry, or of the request for a producer id.
+    /// The last error of the first batch that waits for a retry, or of the request for a producer
+    /// id.
     pub fn last_error(&self) -> Option<ErrorCode> {
         self.queues.values().find_map(|queue| queue.last_error).or(self.init_error)
     }
@@ -452,7 +464,8 @@ impl Producer {
         }
     }
 
-    /// It is unknown which sequences were written: the next batch of each partition starts a new one.
+    /// It is unknown which sequences were written: the next batch of each partition starts a new
+    /// one.
     fn bump_epoch(&mut self) {
         let next = |(id, epoch): (i64, i16)| epoch.checked_add(1).map(|epoch| (id, epoch));
         self.producer = self.producer.and_then(next);
@@ -754,7 +767,8 @@ impl Client for Producer {
         let can_send = now_ms >= self.not_before_ms;
         if self.options.acks == -1 && self.options.is_idempotent && self.producer.is_none() {
             if !has_id_request && can_send {
-                // The crate's default is an empty name, which brokers refuse: no name is no transactions.
+                // The crate's default is an empty name, which brokers refuse: no name is no
+                // transactions.
                 let request = InitProducerIdRequest::default().with_transactional_id(None);
                 let request = Request::InitProducerId(request);
                 self.send_request(
@@ -871,8 +885,8 @@ impl Client for Producer {
     }
 }
 
-/// Whether this error for a producer id is permanent. All others are temporary, for example during the election of a
-/// controller.
+/// Whether this error for a producer id is permanent. All others are temporary, for example during
+/// the election of a controller.
 fn is_fatal_init_error(error: ErrorCode) -> bool {
     matches!(
         error,

@@ -1,13 +1,15 @@
-//! Handles OUT_OF_ORDER_SEQUENCE_NUMBER for a batch although the producer has skipped none. Either an unclean election
-//! has removed the previous batches, or the broker is no longer the leader and does not know it: then it lacks batches
-//! that the new leader has acknowledged.
+//! Handles OUT_OF_ORDER_SEQUENCE_NUMBER for a batch although the producer has skipped none. Either
+//! an unclean election has removed the previous batches, or the broker is no longer the leader and
+//! does not know it: then it lacks batches that the new leader has acknowledged.
 //!
-//! The producer repeats the same batch until it knows which case applies, because no leader accepts the same batch
-//! twice. With a new epoch it would be a different batch, and a leader that has the first one would accept it again.
-//! `TransactionManager.canRetry` changes the epoch at once, so records can be written twice.
+//! The producer repeats the same batch until it knows which case applies, because no leader accepts
+//! the same batch twice. With a new epoch it would be a different batch, and a leader that has the
+//! first one would accept it again. `TransactionManager.canRetry` changes the epoch at once, so
+//! records can be written twice.
 //!
-//! Invariant: a broker counts as the leader only if most running brokers name it as the leader, in the same epoch. A
-//! broker that is cut off still lists brokers that it cannot reach, and no other broker confirms its metadata.
+//! Invariant: a broker counts as the leader only if most running brokers name it as the leader, in
+//! the same epoch. A broker that is cut off still lists brokers that it cannot reach, and no other
+//! broker confirms its metadata.
 
 use super::{Producer, ProducerRequestKind};
 use crate::metadata::{ClientMetadataCache, TopicPartition};
@@ -16,7 +18,8 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 
-/// How often a batch is repeated unchanged after OUT_OF_ORDER_SEQUENCE_NUMBER, before its sequence counts as lost.
+/// How often a batch is repeated unchanged after OUT_OF_ORDER_SEQUENCE_NUMBER, before its sequence
+/// counts as lost.
 pub(super) const OUT_OF_ORDER_MAX: u32 = 10;
 
 /// A leader's refusal, and the brokers that confirm it as the leader.

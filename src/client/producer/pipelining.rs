@@ -1,8 +1,9 @@
 //! Several Produce requests in flight to one broker, for a producer without idempotence.
 //!
-//! The rest of the producer handles one batch of a partition at a time, the sealed one. So a batch leaves that place when it is sent, and returns to
-//! it for its response. A batch that has to be retried goes before all new ones, as in Kafka's `RecordAccumulator.reenqueue`. The batches that were
-//! already in flight overtake it, which is how a retry changes the order of records.
+//! The rest of the producer handles one batch of a partition at a time, the sealed one. So a batch
+//! leaves that place when it is sent, and returns to it for its response. A batch that has to be
+//! retried goes before all new ones, as in Kafka's `RecordAccumulator.reenqueue`. The batches that
+//! were already in flight overtake it, which is how a retry changes the order of records.
 
 use super::{PartitionSendQueue, Producer, SealedBatch};
 use crate::metadata::TopicPartition;

@@ -172,8 +172,9 @@ fn metadata_with_leader(brokers: i32, leader: i32, epoch: i32) -> Response {
     )
 }
 
-/// A leader that always returns OUT_OF_ORDER_SEQUENCE_NUMBER; `metadata_for` answers metadata requests. Returns how often the
-/// batch was repeated unchanged, and then its producer epoch, sequence number and target; at most `times_max` times.
+/// A leader that always returns OUT_OF_ORDER_SEQUENCE_NUMBER; `metadata_for` answers metadata
+/// requests. Returns how often the batch was repeated unchanged, and then its producer epoch,
+/// sequence number and target; at most `times_max` times.
 fn out_of_order(
     times_max: u32,
     metadata_for: impl Fn(DestinationBroker) -> Option<Response>,
@@ -233,8 +234,8 @@ fn an_out_of_order_batch_is_resent_in_the_next_epoch_once_most_brokers_confirm_t
     );
 }
 
-/// It lacks records that its successor has acknowledged, and the successor cannot be reached. Seeds 4833 and 912010828
-/// of the simulator had this case.
+/// It lacks records that its successor has acknowledged, and the successor cannot be reached. Seeds
+/// 4833 and 912010828 of the simulator had this case.
 #[test]
 fn the_epoch_stays_if_only_a_deposed_leader_is_reachable() {
     let is_cut_off =

@@ -1,11 +1,12 @@
-//! A member of a share group (KIP-932). It finds its coordinator, sends heartbeats, and keeps a share session with each
-//! broker that leads one of its partitions. It returns the offsets that it acquired, and acknowledges them to the
-//! leaders.
+//! A member of a share group (KIP-932). It finds its coordinator, sends heartbeats, and keeps a
+//! share session with each broker that leads one of its partitions. It returns the offsets that it
+//! acquired, and acknowledges them to the leaders.
 //!
-//! Invariants: a record is acknowledged to the leader that delivered it, in the same share session. After any failure a
-//! new session starts, and records of the old one can no longer be acknowledged. An acceptance counts as stored only if
-//! the leader confirmed it while the member certainly held the lock: later, Kafka returns the same response for records
-//! that other members have acknowledged.
+//! Invariants: a record is acknowledged to the leader that delivered it, in the same share session.
+//! After any failure a new session starts, and records of the old one can no longer be
+//! acknowledged. An acceptance counts as stored only if the leader confirmed it while the member
+//! certainly held the lock: later, Kafka returns the same response for records that other members
+//! have acknowledged.
 //!
 //! Not here: how long records are processed.
 
@@ -35,7 +36,8 @@ const RETRY_BACKOFF_MS: u64 = 100;
 const MIN_BYTES: i32 = 1;
 /// The maximum size of a fetch response, in bytes.
 const MAX_BYTES: i32 = 1 << 20;
-/// After this many responses without records there are none: at first a leader still reads the group's state.
+/// After this many responses without records there are none: at first a leader still reads the
+/// group's state.
 const EMPTY_RESPONSES_MAX: u32 = 3;
 /// The epoch that ends a session or a membership.
 const FINAL_EPOCH: i32 = -1;
@@ -161,7 +163,8 @@ pub struct ShareConsumer {
     metadata_at_ms: Option<u64>,
     epoch: i32,
     heartbeat_at_ms: u64,
-    /// Its last heartbeat got a response. Otherwise an assignment may be lost, and it requests a full response.
+    /// Its last heartbeat got a response. Otherwise an assignment may be lost, and it requests a
+    /// full response.
     has_heartbeat_response: bool,
     assigned: BTreeSet<(Uuid, i32)>,
     sessions: BTreeMap<BrokerId, ShareConsumerSession>,
@@ -178,8 +181,8 @@ pub struct ShareConsumer {
 }
 
 impl ShareConsumer {
-    /// A member that has not joined yet. Its requests are numbered from `last_call` on, because another member may have
-    /// used its connections before.
+    /// A member that has not joined yet. Its requests are numbered from `last_call` on, because
+    /// another member may have used its connections before.
     pub fn new(options: ShareConsumerOptions, last_call: u64) -> ShareConsumer {
         ShareConsumer {
             options,
@@ -645,7 +648,8 @@ impl ShareConsumer {
     ) {
         for (acquired, ack_type) in acks {
             let outcome = match outcome(&acquired) {
-                // After the lock's expiry, Kafka also confirms records that other members have finished.
+                // After the lock's expiry, Kafka also confirms records that other members have
+                // finished.
                 ShareAckOutcome::Stored if now_ms >= acquired.locked_until_ms => {
                     ShareAckOutcome::Unknown
                 }

@@ -1,4 +1,5 @@
-//! Handles the responses of a share group's leaders: acquired records, and the results of acknowledgements.
+//! Handles the responses of a share group's leaders: acquired records, and the results of
+//! acknowledgements.
 
 use super::{
     AcquiredOffsetRange, RETRY_BACKOFF_MS, ShareAckOutcome, ShareConsumer,
@@ -97,7 +98,8 @@ impl ShareConsumer {
         }
     }
 
-    /// Records that a leader delivers again, since it has a new epoch: the member no longer has them from before.
+    /// Records that a leader delivers again, since it has a new epoch: the member no longer has
+    /// them from before.
     fn drop_redelivered(&mut self, now_ms: u64, redelivered: &AcquiredOffsetRange) {
         let is_other = |range: &AcquiredOffsetRange| {
             range.partition != redelivered.partition
@@ -131,7 +133,8 @@ impl ShareConsumer {
         requested_ms: u64,
         response: &ShareFetchResponse,
     ) {
-        // Clocks differ: the member certainly holds the records for nine tenths of the lock's duration.
+        // Clocks differ: the member certainly holds the records for nine tenths of the lock's
+        // duration.
         let lock_ms = u64::try_from(response.acquisition_lock_timeout_ms).unwrap_or(0);
         let locked_until_ms = requested_ms + lock_ms * 9 / 10;
         for topic_id in &response.responses {

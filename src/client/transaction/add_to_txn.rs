@@ -1,8 +1,8 @@
-//! Version 1 of transactions (KIP-98): the client adds partitions and groups to a transaction before it writes to them.
-//! Brokers before Kafka 4 require this; newer ones accept it.
+//! Version 1 of transactions (KIP-98): the client adds partitions and groups to a transaction
+//! before it writes to them. Brokers before Kafka 4 require this; newer ones accept it.
 //!
-//! Not here: the producer epoch, which such brokers do not raise by themselves (their producers request it after each
-//! transaction).
+//! Not here: the producer epoch, which such brokers do not raise by themselves (their producers
+//! request it after each transaction).
 
 use super::{TransactionalProducer, TransactionalProducerRequestKind};
 use crate::metadata::to_topic_name;

@@ -1,7 +1,8 @@
-//! Writes existing batches in transactions: they stay as they are, compressed or not, and get only a new header.
+//! Writes existing batches in transactions: they stay as they are, compressed or not, and get only
+//! a new header.
 //!
-//! The group's offsets are added after all batches are written, because they can depend on the offsets of these
-//! batches.
+//! The group's offsets are added after all batches are written, because they can depend on the
+//! offsets of these batches.
 
 use super::{
     ProducerTransactionProgress, TransactionRecordsAndOffsets, TransactionalProducer,
@@ -12,8 +13,8 @@ use kafkarium_protocol::batch::Batch;
 use std::collections::BTreeMap;
 
 impl TransactionalProducer {
-    /// Starts a transaction that writes these batches, in order within a partition, and then waits for
-    /// [`set_offsets_to_commit`](Self::set_offsets_to_commit). It commits.
+    /// Starts a transaction that writes these batches, in order within a partition, and then waits
+    /// for [`set_offsets_to_commit`](Self::set_offsets_to_commit). It commits.
     ///
     /// # Panics
     /// If another transaction has not ended.
@@ -32,8 +33,8 @@ impl TransactionalProducer {
         });
     }
 
-    /// The first offset of each batch in the current transaction, when all are written and it waits for
-    /// [`set_offsets_to_commit`](Self::set_offsets_to_commit).
+    /// The first offset of each batch in the current transaction, when all are written and it waits
+    /// for [`set_offsets_to_commit`](Self::set_offsets_to_commit).
     pub fn written_base_offsets(&self) -> Option<BTreeMap<TopicPartition, Vec<i64>>> {
         let active = self.active.as_ref().filter(|active| active.awaits_offsets)?;
         // Before the first turn the batches are not prepared.
@@ -94,7 +95,8 @@ mod tests {
     use kafkarium_protocol::error::ErrorCode;
     use kafkarium_protocol::records::BatchBuilder;
 
-    /// A broker that leads and coordinates everything, and accepts batches only in the order of their sequence numbers.
+    /// A broker that leads and coordinates everything, and accepts batches only in the order of
+    /// their sequence numbers.
     #[derive(Default)]
     struct FakeBroker {
         /// The first offset of each batch, by its first sequence number.

@@ -1,12 +1,16 @@
-//! A transactional producer with one transaction at a time. It finds its coordinator, gets a producer id and epoch, writes the records, commits the
-//! offsets of a group, and ends the transaction. It repeats each step until that succeeds or can no longer succeed (KIP-98, KIP-447, KIP-890).
+//! A transactional producer with one transaction at a time. It finds its coordinator, gets a
+//! producer id and epoch, writes the records, commits the offsets of a group, and ends the
+//! transaction. It repeats each step until that succeeds or can no longer succeed (KIP-98, KIP-447,
+//! KIP-890).
 //!
-//! Invariants: a transaction is reported as committed only after the coordinator has confirmed it, and as aborted only if it cannot have been
-//! committed. Each batch is the first of its producer epoch in its partition, because every end of a transaction raises the epoch. Offsets are sent
+//! Invariants: a transaction is reported as committed only after the coordinator has confirmed it,
+//! and as aborted only if it cannot have been committed. Each batch is the first of its producer
+//! epoch in its partition, because every end of a transaction raises the epoch. Offsets are sent
 //! last; if the group has removed the member meanwhile, the transaction is aborted.
 //!
-//! Brokers before Kafka 4 need the partitions of a transaction in advance: [`TransactionalProducer::with_transactions_v1`] sends them (`add_to_txn`).
-//! Existing batches are written without re-encoding (`batches`).
+//! Brokers before Kafka 4 need the partitions of a transaction in advance:
+//! [`TransactionalProducer::with_transactions_v1`] sends them (`add_to_txn`). Existing batches are
+//! written without re-encoding (`batches`).
 
 mod add_to_txn;
 mod batches;
@@ -45,9 +49,11 @@ const IN_FLIGHT_MAX: usize = 5;
 /// The options of a transactional producer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TxnProducerOptions {
-    /// Its transactional id (`transactional.id`): a new producer with the same id fences the previous one.
+    /// Its transactional id (`transactional.id`): a new producer with the same id fences the
+    /// previous one.
     pub transactional_id: String,
-    /// How long a transaction may be open before the coordinator aborts it, in milliseconds (`transaction.timeout.ms`).
+    /// How long a transaction may be open before the coordinator aborts it, in milliseconds
+    /// (`transaction.timeout.ms`).
     pub transaction_timeout_ms: i32,
     /// How long to wait for a response, in milliseconds (`request.timeout.ms`).
     pub request_timeout_ms: u64,
@@ -98,7 +104,8 @@ struct TxnPartitionBatches {
     not_before_ms: u64,
     /// The number of batches in flight; at most one unless there are many to write.
     in_flight: usize,
-    /// A batch was not written. Responses for later ones are ignored, and all are sent again from the failed one on.
+    /// A batch was not written. Responses for later ones are ignored, and all are sent again from
+    /// the failed one on.
     is_recovering: bool,
     /// The first offset of each batch that was written.
     base_offsets: Vec<i64>,
@@ -235,7 +242,8 @@ impl TransactionalProducer {
         self.active = Some(ProducerTransactionProgress::new(transaction));
     }
 
-    /// Sets the metadata for the committed offset of each of these partitions in the current transaction.
+    /// Sets the metadata for the committed offset of each of these partitions in the current
+    /// transaction.
     ///
     /// # Panics
     /// If there is no transaction.
@@ -498,7 +506,8 @@ impl TransactionalProducer {
                 self.group_coordinator = None;
                 self.back_off(now_ms);
             }
-            // The member was removed from the group, or the transaction cannot continue: it is aborted.
+            // The member was removed from the group, or the transaction cannot continue: it is
+            // aborted.
             Some(
                 ErrorCode::IllegalGeneration
                 | ErrorCode::UnknownMemberId

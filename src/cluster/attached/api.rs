@@ -15,7 +15,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 impl AttachedCluster {
-    /// Access for other programs. From now on everything that can be counted is requested, in view or not.
+    /// Access for other programs. From now on everything that can be counted is requested, in view
+    /// or not.
     pub fn enable_api(&self) -> Arc<dyn ClusterApi> {
         self.inner.lock_state().polls_everything = true;
         Arc::new(self.clone())

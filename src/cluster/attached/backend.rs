@@ -1,6 +1,7 @@
 //! [`AttachedBackend`]: the console's access to an attached cluster.
 //!
-//! Invariants: no call waits for a broker. A pause freezes the view, not the cluster, and shows its age.
+//! Invariants: no call waits for a broker. A pause freezes the view, not the cluster, and shows its
+//! age.
 //!
 //! Not here: the view (`observation`) and commands (`execute`).
 

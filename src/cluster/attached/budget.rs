@@ -1,7 +1,8 @@
-//! The limit for requests to an attached cluster: a number per second, and some more at the start, so that the first
-//! view is complete soon.
+//! The limit for requests to an attached cluster: a number per second, and some more at the start,
+//! so that the first view is complete soon.
 //!
-//! Invariant: in any period there are at most as many requests as the budget allows, plus those of [`BURST_S`] seconds.
+//! Invariant: in any period there are at most as many requests as the budget allows, plus those of
+//! [`BURST_S`] seconds.
 
 /// The requests of this many seconds may be sent at once.
 const BURST_S: u64 = 3;

@@ -1,6 +1,7 @@
 //! What each command changes on an attached cluster.
 //!
-//! Invariant: no match has a wildcard arm, so a new command does not compile until it is described here.
+//! Invariant: no match has a wildcard arm, so a new command does not compile until it is described
+//! here.
 //!
 //! Not here: whether a change is allowed (`consent`).
 #![deny(clippy::wildcard_enum_match_arm)]
@@ -13,7 +14,8 @@ use kafkarium_command::{
 };
 use std::fmt;
 
-/// The kinds of resources that a lesson can create. They are removed in this order: a deleted topic takes its offsets out of a group.
+/// The kinds of resources that a lesson can create. They are removed in this order: a deleted topic
+/// takes its offsets out of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ResourceKind {
     TransactionalId,
@@ -241,7 +243,8 @@ fn produce_changes(command: &ProduceOrStopCommand) -> Vec<Change> {
             vec![Change::Shared("an internal topic")]
         }
         ProduceOrStopCommand::Records(produce) => {
-            // A broker may create the topic (`auto.create.topics.enable`), and a transactional id fences its other producer.
+            // A broker may create the topic (`auto.create.topics.enable`), and a transactional id
+            // fences its other producer.
             let id = produce.open_transaction.as_deref().map(Resource::transactional_id);
             [Resource::topic(&produce.topic)].into_iter().chain(id).map(Change::Use).collect()
         }

@@ -1,6 +1,7 @@
 //! Removes what a lesson has created on an attached cluster.
 //!
-//! Invariant: it deletes only what `consent` has recorded as created by this run, and reports everything that it removes or leaves.
+//! Invariant: it deletes only what `consent` has recorded as created by this run, and reports
+//! everything that it removes or leaves.
 //!
 //! Not here: healing faults (`faults`).
 
@@ -15,11 +16,13 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_workload::commands::WorkloadLauncher;
 use std::time::{Duration, Instant};
 
-/// How long the clean-up waits for each step. The session of a consumer that was killed can last 45 s.
+/// How long the clean-up waits for each step. The session of a consumer that was killed can last
+/// 45 s.
 const STEP_TIMEOUT: Duration = Duration::from_secs(90);
 /// The pause before a deletion is repeated.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
-/// The errors about a resource that the lesson has not got as far as creating, or has deleted itself.
+/// The errors about a resource that the lesson has not got as far as creating, or has deleted
+/// itself.
 const NOT_FOUND_ERRORS: [ErrorCode; 4] = [
     ErrorCode::UnknownTopicOrPartition,
     ErrorCode::UnknownTopicId,
@@ -56,12 +59,14 @@ impl AttachedCluster {
             .collect()
     }
 
-    /// The commands with which a lesson has changed something that it had not created. The clean-up does not revert them.
+    /// The commands with which a lesson has changed something that it had not created. The clean-up
+    /// does not revert them.
     pub fn foreign_changes(&self) -> Vec<String> {
         self.inner.lock_state().change_log.foreign_changes.clone()
     }
 
-    /// Closes the cluster, ends the program's producers and consumers, and waits for the commands that are changing something.
+    /// Closes the cluster, ends the program's producers and consumers, and waits for the commands
+    /// that are changing something.
     pub fn stop_clients(&self) {
         self.close();
 
@@ -76,7 +81,8 @@ impl AttachedCluster {
         clients.stop_reassigners();
     }
 
-    /// Stops the clients, and deletes what this run has created. Faults have to be healed first, because that needs a controller.
+    /// Stops the clients, and deletes what this run has created. Faults have to be healed first,
+    /// because that needs a controller.
     pub fn remove_created(&self) -> CleanUpReport {
         self.stop_clients();
         let created = self.inner.lock_state().change_log.created.clone();
@@ -121,8 +127,9 @@ impl AttachedCluster {
 
     /// Deletes the settings of a topic that is about to be deleted, if the cluster allows that.
     ///
-    /// A broker of Kafka 4.3.1 that replays a topic's settings and its deletion at a start keeps the settings, and applies them to the
-    /// next topic of that name. A lesson's retention of seconds must not reach somebody else's records.
+    /// A broker of Kafka 4.3.1 that replays a topic's settings and its deletion at a start keeps
+    /// the settings, and applies them to the next topic of that name. A lesson's retention of
+    /// seconds must not reach somebody else's records.
     fn delete_topic_settings(&self, name: &str) {
         let entity = ConfigResourceArg::Topic(name.to_owned());
         let describe =
@@ -189,7 +196,8 @@ impl AttachedCluster {
         )))
     }
 
-    /// Executes a command that deletes something, and repeats it while the members of a group are still leaving.
+    /// Executes a command that deletes something, and repeats it while the members of a group are
+    /// still leaving.
     fn delete(&self, command: &Command) -> Result<Removal, String> {
         let deadline = Instant::now() + STEP_TIMEOUT;
         loop {

@@ -1,8 +1,9 @@
-//! The one place through which every change of an attached cluster passes. It knows what the user has allowed, and what this run has
-//! created.
+//! The one place through which every change of an attached cluster passes. It knows what the user
+//! has allowed, and what this run has created.
 //!
-//! Invariants: a resource belongs to a lesson only if the cluster has reported its name as unused just before the lesson's command created
-//! it. The text of a lesson never decides that. After [`AttachedCluster::close`], only `heal` and the clean-up change the cluster.
+//! Invariants: a resource belongs to a lesson only if the cluster has reported its name as unused
+//! just before the lesson's command created it. The text of a lesson never decides that. After
+//! [`AttachedCluster::close`], only `heal` and the clean-up change the cluster.
 //!
 //! Not here: what a command changes (`changes`), and the removal of what was created (`clean_up`).
 
@@ -23,12 +24,14 @@ use std::fmt;
 use std::time::{Duration, Instant};
 use uuid::Uuid;
 
-/// How long a lookup is repeated while no broker answers it. A new coordinator is elected within that time.
+/// How long a lookup is repeated while no broker answers it. A new coordinator is elected within
+/// that time.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(30);
 const LOOKUP_BACKOFF: Duration = Duration::from_millis(250);
 /// The most resources that one lesson creates.
 const CREATED_MAX: usize = 10_000;
-/// The most commands that are remembered because they have changed something that the lesson does not own.
+/// The most commands that are remembered because they have changed something that the lesson does
+/// not own.
 const FOREIGN_CHANGES_MAX: usize = 100;
 /// Why nothing is changed after [`AttachedCluster::close`].
 pub(super) const CLOSED_REFUSAL: &str = "kafkarium is ending, so it begins no further change";
@@ -40,7 +43,8 @@ pub enum ChangePermission {
     ReadOnly,
     /// Everything: `attach --operate`.
     Operator,
-    /// Faults, and the topics, groups and transactional ids that this run creates: `play --attached`.
+    /// Faults, and the topics, groups and transactional ids that this run creates:
+    /// `play --attached`.
     Lesson,
     /// Everything, and what this run creates is removed at its end: `play --attached --operate`.
     OperatingLesson,
@@ -76,11 +80,14 @@ impl fmt::Display for LessonRefusal {
 /// What is known of a resource that this run has created.
 #[derive(Debug, Clone, Default)]
 pub(super) struct CreatedResource {
-    /// The id of a topic, once the cluster has reported one. A topic of that name with another id belongs to somebody else.
+    /// The id of a topic, once the cluster has reported one. A topic of that name with another id
+    /// belongs to somebody else.
     topic_id: Option<TopicId>,
-    /// The id of a deleted topic of that name, which the observed metadata still had at the creation.
+    /// The id of a deleted topic of that name, which the observed metadata still had at the
+    /// creation.
     earlier_topic_id: Option<TopicId>,
-    /// The topics in which this run has used a group. An offset in another topic shows that somebody else uses it too.
+    /// The topics in which this run has used a group. An offset in another topic shows that
+    /// somebody else uses it too.
     pub(super) group_topics: BTreeSet<String>,
     /// The names of the settings that this run has given a group. They outlast the group.
     pub(super) group_settings: BTreeSet<String>,
@@ -152,7 +159,8 @@ impl AttachedCluster {
         }
     }
 
-    /// Why a change that no command describes is refused, such as a new password; `None`: the caller may make it.
+    /// Why a change that no command describes is refused, such as a new password; `None`: the
+    /// caller may make it.
     pub(super) fn refusal_of(&self, change: &Change) -> Option<String> {
         if self.is_closed() {
             return Some(CLOSED_REFUSAL.to_owned());
@@ -160,7 +168,8 @@ impl AttachedCluster {
         self.known_refusal(change)
     }
 
-    /// Checks the commands of a lesson before the first of them runs. Each is checked again when it runs.
+    /// Checks the commands of a lesson before the first of them runs. Each is checked again when it
+    /// runs.
     ///
     /// # Errors
     /// For the first command that would be refused, or that creates an existing topic.
@@ -214,7 +223,8 @@ impl AttachedCluster {
             }
         }
 
-        // The lookups come last, because the first search for a coordinator makes the cluster create its internal topic.
+        // The lookups come last, because the first search for a coordinator makes the cluster
+        // create its internal topic.
         to_look_up.sort_by_key(|(_, resource)| resource.kind != ResourceKind::Topic);
         for (command, resource) in to_look_up {
             let reason = match self.exists(&resource) {
@@ -236,7 +246,8 @@ impl AttachedCluster {
         if let Some(reason) = changes.iter().find_map(|change| self.known_refusal(change)) {
             return Reply::unavailable(reason);
         }
-        // A fault can take minutes, so `faults` checks before each call of the node command whether the user has left.
+        // A fault can take minutes, so `faults` checks before each call of the node command whether
+        // the user has left.
         if changes.iter().all(|change| *change == Change::Fault) {
             return execute();
         }
@@ -250,7 +261,8 @@ impl AttachedCluster {
         reply
     }
 
-    /// Claims what a command is about to create, so that the clean-up also knows of it if the response never arrives.
+    /// Claims what a command is about to create, so that the clean-up also knows of it if the
+    /// response never arrives.
     fn begin_change(&self, command: &Command, changes: &[Change]) -> Result<Consent, String> {
         if self.is_closed() {
             return Err(CLOSED_REFUSAL.to_owned());
@@ -293,7 +305,8 @@ impl AttachedCluster {
         Ok(consent)
     }
 
-    /// Checks that a change concerns only what this run owns. Returns the resource if the change creates it.
+    /// Checks that a change concerns only what this run owns. Returns the resource if the change
+    /// creates it.
     fn check_ownership<'a>(&self, change: &'a Change) -> Result<Option<&'a Resource>, String> {
         match change {
             Change::Fault | Change::OwnClients => Ok(None),
@@ -414,7 +427,8 @@ impl AttachedCluster {
         }
     }
 
-    /// Refuses every further change but `heal`, and ends the commands that wait to make one. It does not block.
+    /// Refuses every further change but `heal`, and ends the commands that wait to make one. It
+    /// does not block.
     pub fn close(&self) {
         let mut observed = self.inner.lock_state();
         observed.change_log.is_closed = true;

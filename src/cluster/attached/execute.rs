@@ -1,6 +1,7 @@
 //! Executes commands on an attached cluster, with Kafka's own requests.
 //!
-//! Invariants: every command passes through `consent`. One that is impossible from outside, such as a slow disk, is refused with the reason.
+//! Invariants: every command passes through `consent`. One that is impossible from outside, such as
+//! a slow disk, is refused with the reason.
 //!
 //! Not here: the requests (`admin`).
 
@@ -146,7 +147,8 @@ impl AttachedCluster {
         self.inner.lock_state().observer.nodes().filter(|(_, only_votes)| !only_votes).count()
     }
 
-    /// How many of its voters are no brokers. It waits for the first description of the quorum, for `timeout` at most.
+    /// How many of its voters are no brokers. It waits for the first description of the quorum, for
+    /// `timeout` at most.
     pub fn dedicated_controller_count(&self, timeout: Duration) -> usize {
         self.inner.wait_until(timeout, |observed| observed.observer.active_controller().is_some());
         self.inner.lock_state().observer.nodes().filter(|(_, is_dedicated)| *is_dedicated).count()
@@ -157,7 +159,8 @@ impl AttachedCluster {
     /// # Errors
     /// If there is none, or it is not known which it is.
     pub fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
-        // Clients cannot tell a broker that was killed from one that is cut off, so only those of the node command count.
+        // Clients cannot tell a broker that was killed from one that is cut off, so only those of
+        // the node command count.
         let downed = self.downed_nodes();
         if *selector == BrokerSelector::Killed && !downed.is_empty() {
             return Ok(downed);
@@ -173,8 +176,8 @@ impl AttachedCluster {
         state.observer.resolve_brokers(selector)
     }
 
-    /// Waits until the metadata of each of these brokers has a topic, with leaders for this many partitions (`None`: 1). Brokers learn of a change one after
-    /// the other.
+    /// Waits until the metadata of each of these brokers has a topic, with leaders for this many
+    /// partitions (`None`: 1). Brokers learn of a change one after the other.
     pub fn wait_for_topic(&self, topic: &str, partitions: Option<i32>, brokers: &[BrokerId]) {
         let Ok(mut transport) = self.open_transport() else { return };
         let expected = usize::try_from(partitions.unwrap_or(1)).unwrap_or(1);

@@ -1,9 +1,12 @@
-//! The faults of an attached cluster: those of nodes and links, through the node command, and those of the program's own consumers.
+//! The faults of an attached cluster: those of nodes and links, through the node command, and those
+//! of the program's own consumers.
 //!
-//! Invariants: the node command runs only after the user has confirmed the cluster's name, and injects no fault after the user has left.
-//! A fault is listed from the moment that its command starts, and stays listed if that command hangs or fails after it has had its effect.
+//! Invariants: the node command runs only after the user has confirmed the cluster's name, and
+//! injects no fault after the user has left. A fault is listed from the moment that its command
+//! starts, and stays listed if that command hangs or fails after it has had its effect.
 //!
-//! Not here: how the command is run (`node_command`), rolling restarts (`restart`), and how the user is asked (`tui`, `cli`).
+//! Not here: how the command is run (`node_command`), rolling restarts (`restart`), and how the
+//! user is asked (`tui`, `cli`).
 
 use super::consent::{CLOSED_REFUSAL, ChangePermission};
 use super::handle::AttachedCluster;
@@ -33,8 +36,9 @@ const NODE_COMMAND_TIMEOUT: Duration = Duration::from_secs(180);
 const SLOW_COMMAND_MS: u64 = 2_000;
 /// How long the cluster may take to show that a node is down, or is back.
 const NODE_STATE_TIMEOUT: Duration = Duration::from_millis(NODE_STATE_TIMEOUT_MS);
-/// After a failed command, a node has to keep answering for this long to count as unharmed, in milliseconds. A suspended broker and a
-/// dedicated controller are noticed only after timeouts of several seconds.
+/// After a failed command, a node has to keep answering for this long to count as unharmed, in
+/// milliseconds. A suspended broker and a dedicated controller are noticed only after timeouts of
+/// several seconds.
 const FAILED_COMMAND_GRACE_MS: u64 = 10_000;
 /// How long a fault waits for the user's confirmation.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(600);
@@ -94,11 +98,13 @@ impl InjectedFaults {
         }
     }
 
-    /// The state of each node that the node command has acted on, for the time in which it does not answer.
+    /// The state of each node that the node command has acted on, for the time in which it does not
+    /// answer.
     fn known_states(&self, now_ms: u64) -> BTreeMap<BrokerId, BrokerState> {
         let mut states = self.nodes.known_states();
 
-        // Some commands return only when the node is ready. One that fails at once has started nothing.
+        // Some commands return only when the node is ready. One that fails at once has started
+        // nothing.
         for (node, (action, since_ms)) in &self.running {
             if matches!(action, NodeAction::Start(_)) && now_ms >= since_ms + SLOW_COMMAND_MS {
                 states.insert(*node, BrokerState::Starting);
@@ -174,7 +180,8 @@ pub(super) fn node_fault_refusal(
 }
 
 impl AttachedObserverState {
-    /// Updates the faults of nodes from what the cluster shows, and passes all active faults to the observer.
+    /// Updates the faults of nodes from what the cluster shows, and passes all active faults to the
+    /// observer.
     pub(super) fn refresh_faults(&mut self, now_ms: u64) {
         let now = Instant::from_millis(now_ms);
         let awaits_quorum = self.awaits_quorum();
@@ -202,16 +209,17 @@ impl AttachedObserverState {
         self.feed.state_of(node).is_some_and(BrokerState::is_responsive)
     }
 
-    /// Whether nodes that the node command has taken down may be why there is no controller. Without one no broker starts, and no
-    /// dedicated controller is reported.
+    /// Whether nodes that the node command has taken down may be why there is no controller.
+    /// Without one no broker starts, and no dedicated controller is reported.
     fn awaits_quorum(&self) -> bool {
         self.coverage.lacks_controller && self.faults.nodes.down().next().is_some()
     }
 }
 
 impl AttachedCluster {
-    /// Lets commands stop and start nodes with a node command, once the user has confirmed that. `has_terminal`: no console is open, so
-    /// the command may use the terminal, and has no timeout. It has no effect on a cluster that may not be changed.
+    /// Lets commands stop and start nodes with a node command, once the user has confirmed that.
+    /// `has_terminal`: no console is open, so the command may use the terminal, and has no timeout.
+    /// It has no effect on a cluster that may not be changed.
     pub fn use_node_command(&self, node_command: NodeCommand, has_terminal: bool) {
         if self.inner.options.permission != ChangePermission::ReadOnly {
             let faults = &mut self.inner.lock_state().faults;
@@ -220,14 +228,15 @@ impl AttachedCluster {
         }
     }
 
-    /// Passes on whether the user has confirmed the cluster's name. Without that, the fault that waits is refused, and the next one asks again.
+    /// Passes on whether the user has confirmed the cluster's name. Without that, the fault that
+    /// waits is refused, and the next one asks again.
     pub fn confirm_faults(&self, is_confirmed: bool) {
         self.inner.lock_state().faults.confirmation =
             if is_confirmed { Confirmation::Given } else { Confirmation::NotAsked };
     }
 
-    /// What has to end before the active faults are known: the node commands that are running, and the observation of nodes whose
-    /// command has just failed. Each is the object of a sentence.
+    /// What has to end before the active faults are known: the node commands that are running, and
+    /// the observation of nodes whose command has just failed. Each is the object of a sentence.
     pub fn pending_node_commands(&self) -> Vec<String> {
         self.inner.lock_state().faults.pending(self.inner.now_ms())
     }
@@ -242,7 +251,8 @@ impl AttachedCluster {
         while !self.inner.wait_until(NODE_COMMAND_TIMEOUT, has_ended) {}
     }
 
-    /// The faults of the node command that are active or may be, each as the command that has injected it.
+    /// The faults of the node command that are active or may be, each as the command that has
+    /// injected it.
     pub fn active_faults(&self) -> Vec<String> {
         let faults = &self.inner.lock_state().faults;
         let mut lines: Vec<String> =
@@ -317,7 +327,8 @@ impl AttachedCluster {
         Ok(done_on(&format!("`{command}` is done."), &nodes))
     }
 
-    /// The ids in a resolved selector. No other id reaches the node command, where it may be part of a host name.
+    /// The ids in a resolved selector. No other id reaches the node command, where it may be part
+    /// of a host name.
     fn known_nodes(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
         let ids = selector.ids().expect("the caller has resolved it");
         self.check_nodes_exist(ids.iter().copied()).map(|()| ids.to_vec())
@@ -359,8 +370,8 @@ impl AttachedCluster {
         Err(format!("`{command}` was not confirmed, so nothing was changed"))
     }
 
-    /// Runs the node command for each action, and then waits until the cluster shows the effects. Nodes start together, because one
-    /// alone may have no quorum, and then would not answer.
+    /// Runs the node command for each action, and then waits until the cluster shows the effects.
+    /// Nodes start together, because one alone may have no quorum, and then would not answer.
     pub(super) fn change_processes(&self, actions: &[NodeAction]) -> Result<(), String> {
         self.for_each_action(actions, |action| {
             self.change_process(action)?;
@@ -368,7 +379,8 @@ impl AttachedCluster {
         })
     }
 
-    /// Checks that all actions fit the states of their nodes, and then runs `step` for all of them at the same time.
+    /// Checks that all actions fit the states of their nodes, and then runs `step` for all of them
+    /// at the same time.
     pub(super) fn for_each_action(
         &self,
         actions: &[NodeAction],
@@ -447,7 +459,8 @@ impl AttachedCluster {
         result.map_err(|error| describe_error(action, &error))
     }
 
-    /// Registers a call of the node command, and runs `before` under the same lock. Each node has one command at a time.
+    /// Registers a call of the node command, and runs `before` under the same lock. Each node has
+    /// one command at a time.
     fn begin_node_command<T>(
         &self,
         action: NodeAction,
@@ -473,7 +486,8 @@ impl AttachedCluster {
         Ok((call, before(&mut observed)))
     }
 
-    /// Runs a registered call. `after` notes the result under the lock that ends the call, so that a list of faults has one or the other.
+    /// Runs a registered call. `after` notes the result under the lock that ends the call, so that
+    /// a list of faults has one or the other.
     fn finish_node_command(
         &self,
         call: NodeCommandCall,
@@ -488,7 +502,8 @@ impl AttachedCluster {
         result
     }
 
-    /// Waits until the cluster shows that a node with a new fault does not answer, or that one without it does.
+    /// Waits until the cluster shows that a node with a new fault does not answer, or that one
+    /// without it does.
     pub(super) fn wait_for_node(&self, node: BrokerId, fault: Option<Fault>) -> Result<(), String> {
         let has_effect = |observed: &mut AttachedObserverState| match fault {
             Some(_) => !observed.is_responsive(node) || observed.change_log.is_closed,
@@ -513,7 +528,8 @@ impl AttachedCluster {
         Err(format!("the node command has succeeded, but broker {node} {state} after {waited_s} s"))
     }
 
-    /// Requests the log end offsets of a broker once more: the console shows them while it is down, and cannot ask for them then.
+    /// Requests the log end offsets of a broker once more: the console shows them while it is down,
+    /// and cannot ask for them then.
     fn refresh_log_ends(&self, broker: BrokerId) {
         let observed = self.inner.lock_state();
         let image = observed.observer.metadata_image();
@@ -608,7 +624,8 @@ impl AttachedCluster {
         result.map_err(|error| describe_error(action, &error))
     }
 
-    /// Ends every fault that this program has injected, and a rolling restart. One that cannot be ended does not keep the others.
+    /// Ends every fault that this program has injected, and a rolling restart. One that cannot be
+    /// ended does not keep the others.
     fn heal(&self) -> Result<Reply, String> {
         // The restart first starts the broker that it has stopped.
         let was_restarting = self.cancel_restart();
@@ -650,7 +667,8 @@ impl AttachedCluster {
         }
     }
 
-    /// Starts and resumes nodes, and waits for them only after all commands have ended, when a quorum is possible again.
+    /// Starts and resumes nodes, and waits for them only after all commands have ended, when a
+    /// quorum is possible again.
     fn recover_nodes(&self, actions: &[NodeAction]) -> Result<(), String> {
         let started = self.for_each_action(actions, |action| self.change_process(action));
         let answered =

@@ -1,8 +1,9 @@
-//! Feeds the observer of an attached cluster: responses become reports of its brokers, and the differences between two
-//! responses become events.
+//! Feeds the observer of an attached cluster: responses become reports of its brokers, and the
+//! differences between two responses become events.
 //!
-//! Invariants: an event is reported before the metadata that contains it, as brokers do, so both count as one event. A
-//! cause was observed (a leader that did not answer before it was replaced), never guessed.
+//! Invariants: an event is reported before the metadata that contains it, as brokers do, so both
+//! count as one event. A cause was observed (a leader that did not answer before it was replaced),
+//! never guessed.
 //!
 //! Not here: the resulting view (`observation`).
 
@@ -30,16 +31,19 @@ use std::sync::Arc;
 
 /// A client that was given no port.
 const NO_PORT: u16 = 0;
-/// A new leader proves for this long that there is a controller, also if DescribeQuorum fails, in milliseconds.
+/// A new leader proves for this long that there is a controller, also if DescribeQuorum fails, in
+/// milliseconds.
 const ELECTION_EVIDENCE_MS: u64 = 5_000;
 
-/// Turns the poller's responses into snapshots and events for the observer, and remembers what it has reported.
+/// Turns the poller's responses into snapshots and events for the observer, and remembers what it
+/// has reported.
 #[derive(Debug, Default)]
 pub(super) struct PolledClusterEventEmitter {
     image: Arc<MetadataImage>,
     /// When the reported metadata was received.
     metadata_ms: Option<u64>,
-    /// Up to when that metadata is known to be complete: a broker also answers while it is cut off from the controller.
+    /// Up to when that metadata is known to be complete: a broker also answers while it is cut off
+    /// from the controller.
     complete_until_ms: Option<u64>,
     /// The successor of the reported controller is elected after this time, in milliseconds.
     controller_confirmed_ms: Option<u64>,
@@ -131,7 +135,8 @@ impl PolledClusterEventEmitter {
         observer.refresh_detail_range();
         let mut updated = std::mem::take(&mut poller.remote.updated_brokers);
         if has_changed {
-            // Includes brokers that were not asked yet: a broker without a snapshot counts as starting.
+            // Includes brokers that were not asked yet: a broker without a snapshot counts as
+            // starting.
             updated.extend(self.states.keys());
         }
         let is_responding =
@@ -297,7 +302,8 @@ impl PolledClusterEventEmitter {
                 _ => state,
             };
             let before = self.states.get(&id);
-            // A broker with another error is in the same outage. A controller changes its reason when the quorum returns.
+            // A broker with another error is in the same outage. A controller changes its reason
+            // when the quorum returns.
             if before.is_some_and(|before| {
                 if is_controller_only { *before == state } else { before.name() == state.name() }
             }) {
@@ -360,8 +366,8 @@ impl PolledClusterEventEmitter {
         observer.apply_event(&BrokerEvent { id, cause, at, kind });
     }
 
-    /// Reports the events between the previous and the newest metadata, then the metadata. Returns whether it is new. `is_correction`: they
-    /// only differ because they are from two brokers.
+    /// Reports the events between the previous and the newest metadata, then the metadata. Returns
+    /// whether it is new. `is_correction`: they only differ because they are from two brokers.
     fn report_metadata_if_new(
         &mut self,
         poller: &ClusterPoller,
@@ -376,7 +382,8 @@ impl PolledClusterEventEmitter {
         if metadata_ms != self.metadata_ms {
             self.complete_until_ms = match remote.controller_seen_ms {
                 Some(seen_ms) => self.metadata_ms.min(Some(seen_ms)),
-                // A cluster that does not describe its quorum gives no better evidence than its metadata.
+                // A cluster that does not describe its quorum gives no better evidence than its
+                // metadata.
                 None if remote.unavailable.contains_key(&AttachedClusterDataKind::Quorum) => {
                     self.metadata_ms
                 }
@@ -444,7 +451,8 @@ impl PolledClusterEventEmitter {
         self.unresponsive_events.get(broker).copied()
     }
 
-    /// Reports the brokers that were fenced or unfenced while they kept answering. The others have the events of their outage.
+    /// Reports the brokers that were fenced or unfenced while they kept answering. The others have
+    /// the events of their outage.
     fn report_fencing(&self, before: &MetadataImage, observer: &mut Observer) {
         for (&broker, now) in &self.image.brokers {
             let has_changed =

@@ -58,8 +58,8 @@ impl AttachedObserverState {
         }
     }
 
-    /// Whether new settings delete records; `None` if that is not known. Only the settings of topics in view are up to
-    /// date, and they do not include the default behind an override.
+    /// Whether new settings delete records; `None` if that is not known. Only the settings of
+    /// topics in view are up to date, and they do not include the default behind an override.
     fn deletes_records(&self, command: &Command) -> Option<bool> {
         let (ConfigResourceArg::Topic(topic), set, delete) = command.config_changes()? else {
             return None;

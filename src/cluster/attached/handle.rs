@@ -160,7 +160,8 @@ impl AttachedCluster {
         &self.inner.options.name
     }
 
-    /// Waits until every broker in the metadata has answered once or counts as silent, for `limit` at most. Returns false if none has answered.
+    /// Waits until every broker in the metadata has answered once or counts as silent, for `limit`
+    /// at most. Returns false if none has answered.
     pub fn wait_for_brokers(&self, limit: Duration) -> bool {
         let started_at = Instant::now();
         let is_known = |observed: &mut AttachedObserverState| {
@@ -219,7 +220,8 @@ async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDrive
     driver.flush_and_close().await;
 }
 
-/// The configuration for new clients. While a broker is silent, which may be the bootstrap server, it also has a few that respond.
+/// The configuration for new clients. While a broker is silent, which may be the bootstrap server,
+/// it also has a few that respond.
 fn with_responding_brokers(config: &ConnectionConfig, poller: &ClusterPoller) -> ConnectionConfig {
     const ADDED_MAX: usize = 3;
     let mut config = config.clone();

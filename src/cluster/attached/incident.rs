@@ -1,6 +1,7 @@
 //! An attached cluster that runs an incident for a class.
 //!
-//! Not here: the format (`kafkarium_cluster::published_incident`), and a student's progress (`kafkarium_player`).
+//! Not here: the format (`kafkarium_cluster::published_incident`), and a student's progress
+//! (`kafkarium_player`).
 
 use crate::AttachedCluster;
 use kafkarium_admin::Transport;
@@ -26,7 +27,8 @@ impl AttachedCluster {
         )
     }
 
-    /// The reply to a query that the incident's brokers publish; `None` for any other command or cluster.
+    /// The reply to a query that the incident's brokers publish; `None` for any other command or
+    /// cluster.
     pub(super) fn published_reply(&self, command: &Command) -> Option<Reply> {
         (MEASUREMENTS.contains(command) && self.runs_incident()).then(|| {
             let text = self

@@ -1,10 +1,12 @@
-//! The attached host: an existing cluster in the console, observed through requests that every client may send.
+//! The attached host: an existing cluster in the console, observed through requests that every
+//! client may send.
 //!
-//! [`AttachedCluster`] is the handle. `poller` sends the requests, `remote_state` stores the responses, and `feed` passes them to the observer from which
-//! every screen is drawn.
+//! [`AttachedCluster`] is the handle. `poller` sends the requests, `remote_state` stores the
+//! responses, and `feed` passes them to the observer from which every screen is drawn.
 //!
-//! Invariants: no request changes the cluster unless the user allows it (`consent`). Data that the cluster refuses to return is missing, with a
-//! message, and the rest is shown. The request rate stays within the budget, for clusters of any size.
+//! Invariants: no request changes the cluster unless the user allows it (`consent`). Data that the
+//! cluster refuses to return is missing, with a message, and the rest is shown. The request rate
+//! stays within the budget, for clusters of any size.
 //!
 //! Not here: drawing, connections (`net`), the effects of commands (`admin`).
 #![forbid(unsafe_code)]

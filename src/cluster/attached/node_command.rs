@@ -1,6 +1,8 @@
-//! The node command: a shell command of the user that stops and starts the nodes of an attached cluster, and may cut their links.
+//! The node command: a shell command of the user that stops and starts the nodes of an attached
+//! cluster, and may cut their links.
 //!
-//! Invariants: only numbers and the fixed verbs are put into the command. It gets `cut` and `heal` only if it has `{peer}`.
+//! Invariants: only numbers and the fixed verbs are put into the command. It gets `cut` and `heal`
+//! only if it has `{peer}`.
 //!
 //! Not here: when it runs, and what has to be undone (`faults`).
 
@@ -16,7 +18,8 @@ use std::time::{Duration, Instant};
 
 /// How often it is checked whether the command has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// How long the error output may take to end after the command. A node that it has started can keep the pipe open.
+/// How long the error output may take to end after the command. A node that it has started can keep
+/// the pipe open.
 const OUTPUT_TIMEOUT: Duration = Duration::from_millis(200);
 /// How much of the end of the error output is kept, in bytes.
 const OUTPUT_BYTES_MAX: usize = 4_096;
@@ -71,7 +74,8 @@ impl NodeAction {
     }
 }
 
-/// Why a node command has not succeeded. The texts do not repeat the command, which may contain a password.
+/// Why a node command has not succeeded. The texts do not repeat the command, which may contain a
+/// password.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum NodeCommandError {
     /// It could not be started, or has reported an error.
@@ -86,8 +90,9 @@ pub(super) enum NodeCommandError {
 
 /// A shell command that acts on a node of the cluster, and exits with 0 when that is done.
 ///
-/// `{verb}` in it becomes `kill`, `stop`, `suspend`, `resume` or `start`, and `{id}` the node. A command that has `{peer}` also gets
-/// `cut` and `heal`, with the other end of the link there. For the other verbs, `{peer}` is empty.
+/// `{verb}` in it becomes `kill`, `stop`, `suspend`, `resume` or `start`, and `{id}` the node. A
+/// command that has `{peer}` also gets `cut` and `heal`, with the other end of the link there. For
+/// the other verbs, `{peer}` is empty.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeCommand(String);
 
@@ -120,9 +125,9 @@ impl NodeCommand {
 
     /// Runs the command, and waits until it exits.
     ///
-    /// With a `timeout` it runs in a process group of its own, so that it cannot read the keys of the console, and so that all its
-    /// processes can be ended. Without one it can ask for a password at the terminal. A Ctrl-C that ends this program does not
-    /// interrupt it halfway.
+    /// With a `timeout` it runs in a process group of its own, so that it cannot read the keys of
+    /// the console, and so that all its processes can be ended. Without one it can ask for a
+    /// password at the terminal. A Ctrl-C that ends this program does not interrupt it halfway.
     pub(super) fn run(
         &self,
         action: NodeAction,
@@ -134,7 +139,8 @@ impl NodeCommand {
         );
         let io_error = |error: io::Error| NodeCommandError::Failed(error.to_string());
 
-        // Only the foreground process group can read the terminal, and that one also gets its Ctrl-C.
+        // Only the foreground process group can read the terminal, and that one also gets its
+        // Ctrl-C.
         let shares_terminal = timeout.is_none() && File::open("/dev/tty").is_ok();
         let line = if shares_terminal {
             format!("trap '' INT\n{}", self.line(action))
@@ -176,7 +182,8 @@ fn wait_for_exit(child: &mut Child, timeout: Option<Duration>) -> io::Result<Opt
         std::thread::sleep(POLL_INTERVAL);
     }
 
-    // A command with other rights, such as one after `sudo`, cannot be killed. Waiting for it would hang too.
+    // A command with other rights, such as one after `sudo`, cannot be killed. Waiting for it would
+    // hang too.
     if kill_process_group(Pid::from_child(child), Signal::KILL).is_ok() {
         child.wait()?;
     }

@@ -1,6 +1,7 @@
 //! What the node command has done to each node, as far as is known.
 //!
-//! Invariant: a node that this program may have taken down is remembered until it answers again, also if a command has failed.
+//! Invariant: a node that this program may have taken down is remembered until it answers again,
+//! also if a command has failed.
 //!
 //! Not here: running the command (`faults`).
 
@@ -18,9 +19,11 @@ pub(super) const NODE_STATE_TIMEOUT_MS: u64 = 90_000;
 enum NodeStatus {
     /// The command of this fault is running, has succeeded, or has failed after the node went down.
     Down(Fault),
-    /// The command of this fault has failed, and the node still answers. It may be about to go down all the same.
+    /// The command of this fault has failed, and the node still answers. It may be about to go down
+    /// all the same.
     Unconfirmed(Fault),
-    /// The command that starts or resumes it has succeeded, and it does not answer yet. It has this fault, if this program took it down.
+    /// The command that starts or resumes it has succeeded, and it does not answer yet. It has this
+    /// fault, if this program took it down.
     Recovering(Option<Fault>),
     /// It has this fault, and a start has not brought it back.
     NotRecovered(Fault),
@@ -79,7 +82,8 @@ impl NodeFaults {
             .filter(|node| matches!(self.status(*node), Some(NodeStatus::Recovering(_))))
     }
 
-    /// The nodes that still answer after a command that should take them down has failed, each with the time of that failure.
+    /// The nodes that still answer after a command that should take them down has failed, each with
+    /// the time of that failure.
     pub(super) fn unconfirmed(&self) -> impl Iterator<Item = (BrokerId, u64)> {
         let unconfirmed =
             self.0.iter().filter(|(_, (status, _))| matches!(status, NodeStatus::Unconfirmed(_)));
@@ -109,7 +113,8 @@ impl NodeFaults {
         self.0.insert(node, (NodeStatus::Unconfirmed(fault), now_ms));
     }
 
-    /// Notes that a node was down before the failed command of a fault, so this program is not the cause.
+    /// Notes that a node was down before the failed command of a fault, so this program is not the
+    /// cause.
     pub(super) fn forget(&mut self, node: BrokerId) {
         self.0.remove(&node);
     }
@@ -126,7 +131,8 @@ impl NodeFaults {
         }
     }
 
-    /// Applies what the cluster shows. `observe` returns `None` for a node whose command is running.
+    /// Applies what the cluster shows. `observe` returns `None` for a node whose command is
+    /// running.
     pub(super) fn update(
         &mut self,
         now_ms: u64,

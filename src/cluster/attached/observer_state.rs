@@ -1,4 +1,5 @@
-//! [`AttachedObserverState`]: what is known of an attached cluster, which data is requested next, and the views that follow from it.
+//! [`AttachedObserverState`]: what is known of an attached cluster, which data is requested next,
+//! and the views that follow from it.
 //!
 //! Not here: the handle and its task (`handle`), and the requests (`poller`).
 
@@ -81,7 +82,8 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) is_complete: bool,
     /// The metadata is that of the best source among the brokers that answer.
     pub(super) has_compared_brokers: bool,
-    /// Every broker that answers has reported its disks, if it can, and the settings of topics were requested.
+    /// Every broker that answers has reported its disks, if it can, and the settings of topics were
+    /// requested.
     pub(super) knows_disks: bool,
     /// The offsets of the partitions in the scope have been requested.
     pub(super) knows_offsets: bool,
@@ -99,7 +101,8 @@ pub(super) struct AttachedClusterPollStatus {
 }
 
 impl AttachedClusterPollStatus {
-    /// Notes whose offsets are no longer requested, and whose are current again. `polled` is sorted.
+    /// Notes whose offsets are no longer requested, and whose are current again. `polled` is
+    /// sorted.
     fn note_polled_partitions(&mut self, polled: &[PartitionId], image: &MetadataImage) {
         let is_polled = |id: &PartitionId| polled.binary_search(id).is_ok();
         if self.polled_partitions != polled {
@@ -376,7 +379,8 @@ impl AttachedObserverState {
         );
         partitions
             .extend(self.faults.restart.iter().flat_map(|restart| &restart.measured_partitions));
-        // A lesson asks for the log ends of a broker that it has killed, also in a cluster that is too large to poll as a whole.
+        // A lesson asks for the log ends of a broker that it has killed, also in a cluster that is
+        // too large to poll as a whole.
         partitions.extend(
             self.change_log
                 .created_partitions(self.observer.metadata_image())
@@ -414,7 +418,8 @@ impl AttachedObserverState {
         }
     }
 
-    /// The partitions of as many topics in view as fit into [`COUNTED_PARTITIONS_MAX`], the selected one first.
+    /// The partitions of as many topics in view as fit into [`COUNTED_PARTITIONS_MAX`], the
+    /// selected one first.
     fn partitions_of_topics_in_view(&self) -> Vec<PartitionId> {
         let image = self.observer.metadata_image();
         let mut ids = Vec::new();
@@ -562,8 +567,8 @@ impl AttachedObserverState {
         self.scope = scope;
     }
 
-    /// Removes the offsets that their broker no longer returns, and those of partitions that have come back into view: they are from the
-    /// last time that those were shown.
+    /// Removes the offsets that their broker no longer returns, and those of partitions that have
+    /// come back into view: they are from the last time that those were shown.
     fn mask_outdated_offsets(&self, view: &mut ClusterView) {
         let image = self.observer.metadata_image();
         let coverage = &self.coverage;
@@ -620,7 +625,8 @@ impl AttachedObserverState {
         }
     }
 
-    /// Removes the committed offsets of a group that has come back into view. Without a coordinator they stay, beside that mark.
+    /// Removes the committed offsets of a group that has come back into view. Without a coordinator
+    /// they stay, beside that mark.
     fn mask_outdated_commits(&self, detail: &mut GroupDetail) {
         if detail.state != GroupState::NoCoordinator
             && matches!(self.observer.group_lag(&detail.name), Measured::Old { .. })
@@ -704,7 +710,8 @@ fn without_progress(status: ReplicaSyncStatus) -> ReplicaSyncStatus {
     if status == ReplicaSyncStatus::CatchingUp { ReplicaSyncStatus::OutOfSync } else { status }
 }
 
-/// Whether the ends of all logs can be requested every few seconds. In a larger cluster that would delay the rows in view.
+/// Whether the ends of all logs can be requested every few seconds. In a larger cluster that would
+/// delay the rows in view.
 fn can_poll_all_ends(view: &ClusterView) -> bool {
     const PARTITIONS_MAX: u32 = 15_000;
     const BROKERS_MAX: usize = 20;

@@ -1,5 +1,5 @@
-//! The preview of a destructive command: the request, its receiver, the command of Kafka's own tools, and the users of
-//! the resource.
+//! The preview of a destructive command: the request, its receiver, the command of Kafka's own
+//! tools, and the users of the resource.
 //!
 //! Invariant: the user has to type the full name of the resource.
 

@@ -29,8 +29,8 @@ const PARTITIONS_MAX: i32 = 2_000;
 /// ListOffsets' timestamps.
 pub(super) const LATEST: i64 = -1;
 pub(super) const EARLIEST: i64 = -2;
-/// The replica id in ListOffsets. A consumer gets the leader's high watermark, a debugging client the log end offset of any replica
-/// (`ListOffsetsRequest.DEBUGGING_REPLICA_ID`).
+/// The replica id in ListOffsets. A consumer gets the leader's high watermark, a debugging client
+/// the log end offset of any replica (`ListOffsetsRequest.DEBUGGING_REPLICA_ID`).
 pub(super) const CONSUMER_REPLICA_ID: i32 = -1;
 pub(super) const DEBUGGING_REPLICA_ID: i32 = -2;
 /// Kafka's `ConfigResource.Type`.
@@ -83,7 +83,8 @@ pub(super) fn build_describe_quorum() -> Request {
     Request::DescribeQuorum(m::DescribeQuorumRequest::default().with_topics(vec![topic]))
 }
 
-/// The eligible leader replicas of topics (KIP-966), from the partition at which the last response has ended.
+/// The eligible leader replicas of topics (KIP-966), from the partition at which the last response
+/// has ended.
 pub(super) fn build_describe_topic_partitions(
     topics: &[String],
     cursor: Option<Cursor>,

@@ -1,7 +1,7 @@
 //! The rolling restart of an attached cluster.
 //!
-//! Invariant: a broker is stopped only while those before it are back in all their ISRs. Real servers need minutes to catch up, so the
-//! restart waits for as long as it sees progress.
+//! Invariant: a broker is stopped only while those before it are back in all their ISRs. Real
+//! servers need minutes to catch up, so the restart waits for as long as it sees progress.
 //!
 //! Not here: the restart of a cluster that kafkarium hosts (`kafkarium_cluster::execute`).
 
@@ -18,9 +18,11 @@ use std::time::Duration;
 
 /// A restart fails after this long without progress, in milliseconds.
 const STALL_TIMEOUT_MS: u64 = 600_000;
-/// A lag rises and falls with every fetch, so its lowest values in periods of this length are compared, in milliseconds.
+/// A lag rises and falls with every fetch, so its lowest values in periods of this length are
+/// compared, in milliseconds.
 const LAG_WINDOW_MS: u64 = 60_000;
-/// The lag is measured in at most this many partitions, which keeps the requests for their offsets small.
+/// The lag is measured in at most this many partitions, which keeps the requests for their offsets
+/// small.
 const MEASURED_PARTITIONS_MAX: usize = 1_000;
 /// How often the progress is updated.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
@@ -41,7 +43,8 @@ enum Backlog {
     NoResponse,
     /// The ISRs cannot change, so they prove nothing.
     NoController,
-    /// It is missing from the ISRs of so many partitions. The lag is in offsets; `None`: it is unknown.
+    /// It is missing from the ISRs of so many partitions. The lag is in offsets; `None`: it is
+    /// unknown.
     OutOfSync {
         partitions: usize,
         lag: Option<u64>,
@@ -107,7 +110,8 @@ impl ProgressTracker {
 }
 
 impl AttachedObserverState {
-    /// The partitions of a broker whose ISR lacks it. A replica that a reassignment is adding was not in sync before the restart either.
+    /// The partitions of a broker whose ISR lacks it. A replica that a reassignment is adding was
+    /// not in sync before the restart either.
     fn partitions_out_of_sync(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> {
         let partitions = self.observer.metadata_image().partitions();
         partitions.filter_map(move |(id, _, state)| {
@@ -153,7 +157,8 @@ impl AttachedObserverState {
 }
 
 impl AttachedCluster {
-    /// Restarts brokers one after the other, each when those before are back in their ISRs. Those that are down come first.
+    /// Restarts brokers one after the other, each when those before are back in their ISRs. Those
+    /// that are down come first.
     pub(super) fn restart(&self, nodes: &[BrokerId]) -> Result<Reply, String> {
         let mut observed = self.inner.lock_state();
         if observed.faults.restart.is_some() {
@@ -178,7 +183,8 @@ impl AttachedCluster {
         }
     }
 
-    /// Starts the nodes that are `down`, and then restarts the `waiting` ones, each of which it removes when it begins to stop it.
+    /// Starts the nodes that are `down`, and then restarts the `waiting` ones, each of which it
+    /// removes when it begins to stop it.
     fn restart_in_turn(
         &self,
         down: Vec<BrokerId>,
@@ -189,7 +195,8 @@ impl AttachedCluster {
         let actions: Vec<NodeAction> = to_start.map(|node| self.recovery_action(*node)).collect();
         self.for_each_action(&actions, |action| self.change_process(action))?;
 
-        // While other nodes are down, these may be unable to rejoin. That matters only if a running one is to be stopped.
+        // While other nodes are down, these may be unable to rejoin. That matters only if a running
+        // one is to be stopped.
         if waiting.is_empty() && !self.downed_nodes().is_empty() {
             return down.iter().try_for_each(|node| self.wait_for_node(*node, None));
         }
@@ -200,7 +207,8 @@ impl AttachedCluster {
             let node = waiting.remove(0);
             let stopped = self.change_processes(&[NodeAction::Stop(node)]);
 
-            // The user who has left is asked before any further command runs. A cancelled restart leaves no broker down.
+            // The user who has left is asked before any further command runs. A cancelled restart
+            // leaves no broker down.
             if self.is_closed() {
                 self.inner.lock_state().faults.interrupted_restart = Some(node);
                 return Err("kafkarium is ending".to_owned());
@@ -277,7 +285,8 @@ impl AttachedCluster {
         self.inner.lock_state().faults.restart.as_ref()?.progress.clone()
     }
 
-    /// Starts the broker that a restart had stopped when the user left, which is what that user had asked for. `None`: there is none.
+    /// Starts the broker that a restart had stopped when the user left, which is what that user had
+    /// asked for. `None`: there is none.
     pub fn finish_interrupted_restart(&self) -> Option<Reply> {
         let node = self.inner.lock_state().faults.interrupted_restart.take()?;
         if !self.downed_nodes().contains(&node) {
@@ -297,7 +306,8 @@ impl AttachedCluster {
 mod tests {
     use super::*;
 
-    /// The minute in which a restart gives up, if it measures this backlog every second for an hour.
+    /// The minute in which a restart gives up, if it measures this backlog every second for an
+    /// hour.
     fn minute_of_failure(backlog_at: impl Fn(u64) -> Backlog) -> Option<u64> {
         let mut tracker = ProgressTracker::new(0);
         (0..3_600)

@@ -15,7 +15,8 @@ use kafkarium_view::{
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// How long `status` waits for the space of the disks. In a large cluster it knows only some by then.
+/// How long `status` waits for the space of the disks. In a large cluster it knows only some by
+/// then.
 const DISKS_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long it waits for DescribeQuorum, which times out on every broker if there is no controller.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
@@ -23,7 +24,8 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 /// The health of a cluster, in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClusterHealth {
-    /// Every broker answers and has space, no controller is missing, and every partition has a leader and all its replicas in sync.
+    /// Every broker answers and has space, no controller is missing, and every partition has a
+    /// leader and all its replicas in sync.
     Healthy,
     /// Something is wrong.
     Degraded,
@@ -66,7 +68,8 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
             ClusterHealth::Degraded
         }
 
-        // A cluster may deny the request for its quorum, but one that does not answer it cannot fail over.
+        // A cluster may deny the request for its quorum, but one that does not answer it cannot
+        // fail over.
         () if !knows_quorum || attached.is_controller_silent => ClusterHealth::Degraded,
         () => ClusterHealth::Healthy,
     };
@@ -105,7 +108,8 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         under_replicated,
         under_replicated_in_metadata: None,
     };
-    // A controller would fence a broker that is down. If it does not, only this client may be cut off from it.
+    // A controller would fence a broker that is down. If it does not, only this client may be cut
+    // off from it.
     let silent = view.brokers.iter().filter(|card| card.state.is_dead() && controller.is_none());
     let down: Vec<_> = silent.map(|card| card.id).collect();
     let counts =
@@ -172,7 +176,8 @@ fn describe_missing_controller(
     }
 }
 
-/// A line for a problem that degrades the cluster, and that the states of brokers and the counts of partitions do not show.
+/// A line for a problem that degrades the cluster, and that the states of brokers and the counts of
+/// partitions do not show.
 fn describe_hidden_problem(finding: &Finding) -> Option<String> {
     match &finding.problem {
         Problem::StaleLeader(_) => Some(format!("zombie: {}", finding.symptom())),
@@ -244,8 +249,9 @@ impl AttachedCluster {
         cluster_status(self)
     }
 
-    /// Waits until it is known whether the records that are uncommitted now get committed. A leader that is cut off from its followers
-    /// looks healthy in the metadata until its ISR shrinks, which takes Kafka 30 s or more.
+    /// Waits until it is known whether the records that are uncommitted now get committed. A leader
+    /// that is cut off from its followers looks healthy in the metadata until its ISR shrinks,
+    /// which takes Kafka 30 s or more.
     fn observe_high_watermarks(&self) {
         let timeout = Duration::from_millis(STALL_TREND_MS);
 
@@ -263,8 +269,9 @@ impl AttachedCluster {
         });
     }
 
-    /// The same with the cause of each problem. A trend needs several responses, so this first observes the cluster: for
-    /// `duration`, or else for as long as the trend of a lag takes, if a group has one.
+    /// The same with the cause of each problem. A trend needs several responses, so this first
+    /// observes the cluster: for `duration`, or else for as long as the trend of a lag takes, if a
+    /// group has one.
     pub fn status_with_diagnosis(&self, duration: Option<Duration>) -> (ClusterHealth, Reply) {
         let started_ms = self.inner.now_ms();
         let limit = duration.unwrap_or(LAG_TREND);

@@ -46,7 +46,8 @@ enum Product {
     Redpanda,
 }
 
-/// A cluster with a topic. By default it has one partition per broker, with a replica on the next broker.
+/// A cluster with a topic. By default it has one partition per broker, with a replica on the next
+/// broker.
 struct FakeCluster {
     brokers: i32,
     partitions: i32,
@@ -60,7 +61,8 @@ struct FakeCluster {
     /// The leader of the quorum, if it can be requested.
     controller: Option<i32>,
     refused: BTreeMap<ApiKey, ErrorCode>,
-    /// The partition and committed offset of each group. Its place in the order of names selects its coordinator.
+    /// The partition and committed offset of each group. Its place in the order of names selects
+    /// its coordinator.
     groups: BTreeMap<String, (i32, i64)>,
     requests: Vec<(u64, ApiKey)>,
 }
@@ -362,7 +364,8 @@ fn rates_come_from_offsets() {
         harness.cluster.ends.values_mut().for_each(|end| *end += 10);
     }
     let view = harness.view(None);
-    // Ten records every 50 ms in each of three partitions, measured by polls that are a second apart.
+    // Ten records every 50 ms in each of three partitions, measured by polls that are a second
+    // apart.
     let rate = view.totals.records_in_per_s;
     assert!((550..=650).contains(&rate), "{rate} of 600");
     let card = &view.brokers[0];

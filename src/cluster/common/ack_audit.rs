@@ -1,12 +1,12 @@
 //! The ledger for all producers: checks whether acknowledged records can still be read.
 //!
-//! The host stores the offset, the leader epoch and the checksum of each acknowledged batch, 24 bytes. A check
-//! compares them with the batch headers in the leader's log: all of them after a change of leaders, otherwise only the
-//! new ones.
+//! The host stores the offset, the leader epoch and the checksum of each acknowledged batch, 24
+//! bytes. A check compares them with the batch headers in the leader's log: all of them after a
+//! change of leaders, otherwise only the new ones.
 //!
-//! Invariants: the memory is bounded. A broker checks `CHECK_BATCHES_MAX` headers at a time at most. Records
-//! that retention, compaction or the deletion of a topic has removed are not lost, and records of partitions without a
-//! leader are unknown.
+//! Invariants: the memory is bounded. A broker checks `CHECK_BATCHES_MAX` headers at a time at
+//! most. Records that retention, compaction or the deletion of a topic has removed are not lost,
+//! and records of partitions without a leader are unknown.
 //!
 //! Not here: the program's own producers, whose ledger also finds duplicated and reordered records.
 
@@ -29,7 +29,8 @@ use std::ops::{ControlFlow, Range};
 
 /// The most batch headers that a broker checks at a time.
 const CHECK_BATCHES_MAX: usize = 2_048;
-/// The most batches of a partition that wait for their acknowledgement. If there are more, the oldest get none.
+/// The most batches of a partition that wait for their acknowledgement. If there are more, the
+/// oldest get none.
 const UNACKED_MAX: usize = 4_096;
 /// The most ranges of lost records that are reported of a topic.
 const LOST_RANGES_MAX: usize = 100;
@@ -101,8 +102,8 @@ impl AckAuditPendingBatches {
         batches.remove(index)
     }
 
-    /// Records the batches that a response acknowledges. A batch of an earlier request, perhaps to a leader that failed
-    /// before it answered, is read from the log.
+    /// Records the batches that a response acknowledges. A batch of an earlier request, perhaps to
+    /// a leader that failed before it answered, is read from the log.
     pub fn acknowledge(
         &mut self,
         audit: &mut AckAudit,
@@ -154,7 +155,8 @@ struct PartitionAckAudit {
     present: VecDeque<BatchOffsetsAndChecksum>,
     /// The batches that the leader lacks.
     missing: Vec<BatchOffsetsAndChecksum>,
-    /// The unchecked batches that the previous leader lacked. They stay lost if retention or compaction has passed their offsets.
+    /// The unchecked batches that the previous leader lacked. They stay lost if retention or
+    /// compaction has passed their offsets.
     missing_before: BTreeSet<BatchOffsetsAndChecksum>,
     /// The lost batches that were evicted. No later leader is checked for them.
     evicted_loss: Option<EvictedLoss>,
@@ -162,7 +164,8 @@ struct PartitionAckAudit {
     epoch: i32,
     /// A producer has written to it with acks=1.
     has_leader_acks: bool,
-    /// The end of the leader's metadata at the first acknowledgement. If metadata this new lacks the partition, it was deleted.
+    /// The end of the leader's metadata at the first acknowledgement. If metadata this new lacks
+    /// the partition, it was deleted.
     metadata_offset: i64,
 }
 
@@ -230,7 +233,8 @@ fn count_records<'a>(batches: impl IntoIterator<Item = &'a BatchOffsetsAndChecks
     batches.into_iter().map(|batch| batch.record_count()).sum()
 }
 
-/// Tracks the batches that were acknowledged to producers, to check that their leaders still have them.
+/// Tracks the batches that were acknowledged to producers, to check that their leaders still have
+/// them.
 #[derive(Debug, Clone)]
 pub struct AckAudit {
     /// This many batches are kept over all partitions, and as many again until the next clean-up.
@@ -238,7 +242,8 @@ pub struct AckAudit {
     partitions: BTreeMap<PartitionId, PartitionAckAudit>,
     /// Batches added since the last clean-up, in case no check follows.
     added_since_prune: usize,
-    /// With more partitions than this, deleted ones are dropped. It is twice what was left, so the cost for each stays constant.
+    /// With more partitions than this, deleted ones are dropped. It is twice what was left, so the
+    /// cost for each stays constant.
     prune_above: usize,
 }
 
@@ -369,7 +374,8 @@ impl AckAudit {
         }
     }
 
-    /// Keeps only the count of the lost batches beyond half of the limit, so that new batches still get a check.
+    /// Keeps only the count of the lost batches beyond half of the limit, so that new batches still
+    /// get a check.
     fn evict_oldest_losses(&mut self) {
         let lost: usize = self
             .partitions
@@ -404,7 +410,8 @@ impl AckAudit {
         self.prune_above = 2 * self.partitions.len();
     }
 
-    /// The batches that each leader checks next. The first requests of a pass have every partition, because each may have a new leader.
+    /// The batches that each leader checks next. The first requests of a pass have every partition,
+    /// because each may have a new leader.
     pub fn next_requests(
         &mut self,
         pass: &mut AckAuditPass,
@@ -463,7 +470,8 @@ impl AckAudit {
         topics.into_values().collect()
     }
 
-    /// The losses that a pass has found. `None` if nothing was acknowledged, or if it has found none and a leader has not answered.
+    /// The losses that a pass has found. `None` if nothing was acknowledged, or if it has found
+    /// none and a leader has not answered.
     pub fn losses(&self, pass: &AckAuditPass, image: &MetadataImage) -> Option<LedgerReport> {
         let topics = self.report(pass, image);
         let count = topics.iter().map(|topic| topic.lost).sum();
@@ -538,15 +546,16 @@ fn audit_partition_log(
     let statuses = find_batches(
         fingerprints,
         log.start_offset()..compacted_end(broker, id)?,
-        // A follower counts a gap in a compacted log to the epoch after it, so only the start of its own epoch is exact.
+        // A follower counts a gap in a compacted log to the epoch after it, so only the start of
+        // its own epoch is exact.
         |offset| log.epoch_at(offset).filter(|epoch| *epoch == progress.leader_epoch),
         |from, visit| store.scan_headers(progress.log, from, visit).is_ok(),
     )?;
     Some(LeaderAckAuditReply { epoch: progress.leader_epoch, statuses })
 }
 
-/// The offset below which compaction may have removed batches from a leader's log. As a follower it may have fetched a log that was compacted
-/// further than it has cleaned its own.
+/// The offset below which compaction may have removed batches from a leader's log. As a follower it
+/// may have fetched a log that was compacted further than it has cleaned its own.
 pub fn compacted_end(broker: &Broker, id: PartitionId) -> Option<i64> {
     let image = broker.metadata_image();
     let is_compacted =
@@ -558,8 +567,9 @@ pub fn compacted_end(broker: &Broker, id: PartitionId) -> Option<i64> {
     }
 }
 
-/// Looks for batches among the headers that `scan` visits from an offset on. `compacted` begins at the log start offset. Compaction may have
-/// changed or removed the batches in it, so there only another leader epoch proves a loss.
+/// Looks for batches among the headers that `scan` visits from an offset on. `compacted` begins at
+/// the log start offset. Compaction may have changed or removed the batches in it, so there only
+/// another leader epoch proves a loss.
 fn find_batches(
     fingerprints: &[BatchOffsetsAndChecksum],
     compacted: Range<i64>,
@@ -576,7 +586,8 @@ fn find_batches(
     // First the status that a batch has if no header decides it.
     for index in &sought {
         let batch = fingerprints[*index];
-        // A replica that has fetched a compacted log can lack the start of an epoch, so an earlier epoch proves nothing.
+        // A replica that has fetched a compacted log can lack the start of an epoch, so an earlier
+        // epoch proves nothing.
         let is_kept = compacted.contains(&batch.base_offset)
             && epoch_at(batch.base_offset) <= Some(batch.leader_epoch);
         statuses[*index] =

@@ -1,14 +1,15 @@
-//! The control socket, for commands from other processes of the same user: one line of JSON for each request and each
-//! response.
+//! The control socket, for commands from other processes of the same user: one line of JSON for
+//! each request and each response.
 //!
 //! ```text
 //! > {"line":"kill 2"}
 //! < {"ok":true,"text":"Broker 2 is dead.","data":{"brokers":[2]},"exit_code":0}
 //! ```
 //!
-//! Invariants: the socket always has mode 0600. Only the socket of a dead process is replaced, never another file. An
-//! invalid request gets an error, or its connection is closed. The socket's file is removed with its [`ControlSocketServer`].
-//! Requests of one connection are executed in order, those of several connections at the same time.
+//! Invariants: the socket always has mode 0600. Only the socket of a dead process is replaced,
+//! never another file. An invalid request gets an error, or its connection is closed. The socket's
+//! file is removed with its [`ControlSocketServer`]. Requests of one connection are executed in
+//! order, those of several connections at the same time.
 //!
 //! Not here: the commands ([`ClusterApi`]).
 
@@ -43,7 +44,8 @@ const MAX_PATH_BYTES: usize = 104;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControlSocketRequest {
     pub line: String,
-    /// Returns the recording that the line names, in `data` as base64, instead of executing it. The client writes the file.
+    /// Returns the recording that the line names, in `data` as base64, instead of executing it. The
+    /// client writes the file.
     #[serde(default)]
     pub recording: bool,
     /// Returns the recent events, as a list in `data`, instead of executing a line.
@@ -149,11 +151,12 @@ impl Drop for ControlSocketServer {
     }
 }
 
-/// Binds a socket that no other user can connect to at any time. It is created in a private folder and made private
-/// there. Then it gets its name, unless the name was taken meanwhile. (A umask would be simpler, but it also affects
-/// the files of all other threads.)
+/// Binds a socket that no other user can connect to at any time. It is created in a private folder
+/// and made private there. Then it gets its name, unless the name was taken meanwhile. (A umask
+/// would be simpler, but it also affects the files of all other threads.)
 fn bind_private(path: &Path) -> io::Result<UnixListener> {
-    // A killed process may have left its folder, and in a container every start has the same process id.
+    // A killed process may have left its folder, and in a container every start has the same
+    // process id.
     let mut names = (std::process::id()..).map(|number| path.with_file_name(format!(".k{number}")));
     let private_dir = names
         .find(|name| name.symlink_metadata().is_err())
@@ -163,14 +166,15 @@ fn bind_private(path: &Path) -> io::Result<UnixListener> {
     let temporary = private_dir.join("s");
     let listener = bind_and_link(&temporary, path);
 
-    // The private folder is not needed any more, after success or failure. What is left of it does no harm.
+    // The private folder is not needed any more, after success or failure. What is left of it does
+    // no harm.
     let _ = std::fs::remove_file(&temporary);
     let _ = std::fs::remove_dir(&private_dir);
     listener
 }
 
-/// Binds a socket at `temporary`, makes it private, and gives it the name `path`. Unlike a rename, a hard link fails if
-/// that name exists.
+/// Binds a socket at `temporary`, makes it private, and gives it the name `path`. Unlike a rename,
+/// a hard link fails if that name exists.
 fn bind_and_link(temporary: &Path, path: &Path) -> io::Result<UnixListener> {
     let listener = UnixListener::bind(temporary)?;
     std::fs::set_permissions(temporary, Permissions::from_mode(0o600))?;
@@ -207,8 +211,9 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
             return;
         }
 
-        // An error here is that of one connection (it was aborted), or there are too many open files. Then the connection is still to be accepted, and retrying
-        // without a pause would use a full core.
+        // An error here is that of one connection (it was aborted), or there are too many open
+        // files. Then the connection is still to be accepted, and retrying without a pause would
+        // use a full core.
         let Ok((stream, clone)) = stream.and_then(|stream| Ok((stream.try_clone()?, stream)))
         else {
             thread::sleep(ACCEPT_BACKOFF);
@@ -225,7 +230,8 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
 
         let shared_by_connection = Arc::clone(shared);
         let serving = move || {
-            // The peer sees the connection end, whatever the reason. No other program needs the error.
+            // The peer sees the connection end, whatever the reason. No other program needs the
+            // error.
             let _ = serve_connection(stream, &*shared_by_connection.api);
             shared_by_connection.lock_connections().remove(&number);
         };

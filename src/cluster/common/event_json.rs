@@ -1,4 +1,5 @@
-//! The names and the JSON fields of the brokers' events, for `serve`, the HTTP API and the simulator's trace.
+//! The names and the JSON fields of the brokers' events, for `serve`, the HTTP API and the
+//! simulator's trace.
 //!
 //! Invariant: names and fields keep their meanings; new ones can be added.
 

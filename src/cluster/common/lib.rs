@@ -1,5 +1,6 @@
-//! What the hosts of a cluster share: [`execute`] runs commands on a live or simulated cluster, [`event_json`] names
-//! events, and the control socket serves any host. [`recorded`] shows a recording, which needs no host.
+//! What the hosts of a cluster share: [`execute`] runs commands on a live or simulated cluster,
+//! [`event_json`] names events, and the control socket serves any host. [`recorded`] shows a
+//! recording, which needs no host.
 //!
 //! Not here: the hosts (`live`, `sim`, `attached`), and lessons (`player`).
 #![forbid(unsafe_code)]

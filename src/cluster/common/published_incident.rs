@@ -1,7 +1,9 @@
-//! How the brokers of an incident give its page and measurements to attached consoles, on the ports that those use anyway:
-//! as JSON in the response to a DescribeConfigs request for a reserved group.
+//! How the brokers of an incident give its page and measurements to attached consoles, on the ports
+//! that those use anyway: as JSON in the response to a DescribeConfigs request for a reserved
+//! group.
 //!
-//! Invariant: a console sends that request only to a cluster whose id starts with [`CLUSTER_ID_PREFIX`].
+//! Invariant: a console sends that request only to a cluster whose id starts with
+//! [`CLUSTER_ID_PREFIX`].
 //!
 //! This is no security boundary: the page includes the solution, and any client can request it.
 

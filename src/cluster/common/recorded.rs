@@ -1,7 +1,7 @@
 //! A recording as a host, on which no command works.
 //!
-//! Invariants: a view of any time is the same as in the console that was recorded. The recorded cluster is never
-//! contacted.
+//! Invariants: a view of any time is the same as in the console that was recorded. The recorded
+//! cluster is never contacted.
 //!
 //! Not here: the file format (`observation::file`), and going back in time (`tui`).
 
@@ -75,7 +75,8 @@ impl ConsoleBackend for PlaybackBackend {
             }
         });
 
-        // An earlier view has the name and the capabilities of the recorded host, which do not apply to a playback.
+        // An earlier view has the name and the capabilities of the recorded host, which do not
+        // apply to a playback.
         view.host = self.present.cluster_info();
         Arc::new(view)
     }

@@ -1,4 +1,5 @@
-//! Groups the nodes of a compose file into clusters, and gives a cluster the ids and ports that clients on the host expect.
+//! Groups the nodes of a compose file into clusters, and gives a cluster the ids and ports that
+//! clients on the host expect.
 //!
 //! Invariant: no two listeners get the same port.
 
@@ -35,7 +36,8 @@ pub(crate) struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    /// The cluster that has a service, or else the first one with a port on the host, and the other clusters.
+    /// The cluster that has a service, or else the first one with a port on the host, and the other
+    /// clusters.
     ///
     /// # Errors
     /// If there is no such cluster.
@@ -100,7 +102,8 @@ impl<'a> Cluster<'a> {
         (!brokers.is_empty()).then_some(Cluster { brokers, controllers, is_default: false })
     }
 
-    /// Removes the nodes that Compose does not start. A named service activates its profiles, and so does the first broker if none is active.
+    /// Removes the nodes that Compose does not start. A named service activates its profiles, and
+    /// so does the first broker if none is active.
     pub(crate) fn retain_active(&mut self, profiles: &mut Vec<String>, named: Option<&str>) {
         profiles.extend(
             self.services()
@@ -118,7 +121,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Adds the racks and topics of all brokers to the settings of the first. Returns a remark for each node whose other settings differ.
+    /// Adds the racks and topics of all brokers to the settings of the first. Returns a remark for
+    /// each node whose other settings differ.
     pub(crate) fn merge_settings(&self, settings: &mut BrokerSettings) -> Vec<String> {
         let all =
             Vec::from_iter(self.brokers.iter().chain(&self.controllers).map(Node::own_settings));
@@ -298,7 +302,8 @@ impl<'a> Cluster<'a> {
         (ClusterNodes { ids, controllers: self.controller_ids(), listeners }, remarks)
     }
 
-    /// Names every port that a node publishes on the host, unless a listener or the schema registry has it.
+    /// Names every port that a node publishes on the host, unless a listener or the schema registry
+    /// has it.
     pub(crate) fn describe_closed_ports(
         &self,
         nodes: &ClusterNodes,
@@ -354,7 +359,8 @@ impl<'a> Cluster<'a> {
         closed
     }
 
-    /// A node's listener that corresponds to one of the first broker: by its name, or else by its place.
+    /// A node's listener that corresponds to one of the first broker: by its name, or else by its
+    /// place.
     fn listener<'b>(&self, node: &'b Node, index: usize) -> Option<&'b DeclaredListener> {
         let DeclaredListener { name, protocol, .. } = &self.brokers[0].listeners[index];
         let by_place = node.listeners.get(index).filter(|listener| listener.protocol == *protocol);

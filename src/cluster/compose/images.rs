@@ -1,6 +1,8 @@
-//! The container images of brokers and schema registries: which service is one, and the defaults of its image.
+//! The container images of brokers and schema registries: which service is one, and the defaults of
+//! its image.
 //!
-//! The rules are those of the images' start scripts. Any other image counts as a broker if it has Kafka's variables.
+//! The rules are those of the images' start scripts. Any other image counts as a broker if it has
+//! Kafka's variables.
 //!
 //! Not here: the variables that all images share (`config/server_config/variables.rs`).
 
@@ -45,7 +47,8 @@ enum Image {
     ConfluentLocal,
     Debezium,
     Redpanda,
-    /// The images of Apache, Confluent, Strimzi and wurstmeister, and others that have Kafka's defaults.
+    /// The images of Apache, Confluent, Strimzi and wurstmeister, and others that have Kafka's
+    /// defaults.
     Kafka,
 }
 
@@ -75,13 +78,15 @@ pub(crate) struct Node<'a> {
     pub id: Option<i32>,
     pub is_broker: bool,
     pub is_controller: bool,
-    /// The hosts of its ZooKeeper, its controllers or its seeds, with ZooKeeper's path. The nodes of a cluster share one.
+    /// The hosts of its ZooKeeper, its controllers or its seeds, with ZooKeeper's path. The nodes
+    /// of a cluster share one.
     pub quorum: Vec<String>,
     pub listeners: Vec<DeclaredListener>,
 }
 
 impl<'a> Node<'a> {
-    /// The node of a service; `None` if it is another program, or a helper with the image of a broker.
+    /// The node of a service; `None` if it is another program, or a helper with the image of a
+    /// broker.
     pub(crate) fn detect(service: &'a Service, overrides: &Variables) -> Option<Node<'a>> {
         let image = Image::of(service);
         let variables = service.variables();
@@ -160,7 +165,8 @@ impl<'a> Node<'a> {
             Image::Redpanda => variables.retain(|name, _| name.starts_with("KAFKA_")),
             Image::Bitnami | Image::Kafka => {}
         }
-        // wurstmeister's image fills in the output of commands that ask Docker for the host's address.
+        // wurstmeister's image fills in the output of commands that ask Docker for the host's
+        // address.
         for value in variables.values_mut() {
             *value = value.replace("_{HOSTNAME_COMMAND}", "localhost");
         }
@@ -228,8 +234,8 @@ impl<'a> Node<'a> {
         self.read_settings(&self.variables).unwrap_or_default()
     }
 
-    /// Whether an `--override` is left out. A data folder from a version that read neither `working_dir` nor `configs` would lose records by
-    /// a retention in such a script.
+    /// Whether an `--override` is left out. A data folder from a version that read neither
+    /// `working_dir` nor `configs` would lose records by a retention in such a script.
     fn is_left_out(&self, setting: &str) -> bool {
         let has_new_source =
             !self.service.working_dir.is_empty() || !self.service.inline_files.is_empty();
@@ -340,7 +346,8 @@ impl<'a> Node<'a> {
             || self.listeners.iter().filter(is_published).filter_map(|listener| listener.protocol);
         let uses_tls = protocols().any(SecurityProtocol::uses_tls);
         let uses_sasl = protocols().any(SecurityProtocol::uses_sasl);
-        // Files and classes that only the listeners between containers need are no reason to refuse the start.
+        // Files and classes that only the listeners between containers need are no reason to refuse
+        // the start.
         let mut variables = self.variables.clone();
         variables.retain(|name, _| {
             uses_tls || !name.contains("_SSL_KEY") && !name.contains("_SSL_TRUST")
@@ -439,7 +446,8 @@ pub(crate) fn has_kafka_tools(service: &Service) -> bool {
     Image::of(service).is_some() && !is_zookeeper(service)
 }
 
-/// The command line of a service. The entrypoint of Redpanda's image passes it to `rpk`, and splits its words again.
+/// The command line of a service. The entrypoint of Redpanda's image passes it to `rpk`, and splits
+/// its words again.
 pub(crate) fn command_line(service: &Service) -> Vec<String> {
     let words = service.command_line();
     if Image::of(service) == Some(Image::Redpanda)

@@ -1,11 +1,13 @@
-//! Reads the Kafka cluster of a Docker Compose file: its brokers with their ids and ports on the host, its schema registry,
-//! and the topics that its helpers create.
+//! Reads the Kafka cluster of a Docker Compose file: its brokers with their ids and ports on the
+//! host, its schema registry, and the topics that its helpers create.
 //!
-//! `project.rs` reads the files, `service.rs` a service, and `images.rs` knows the images. `cluster.rs` chooses the nodes
-//! and their ports, and `topics.rs` finds the topics in the commands that `shell/` evaluates.
+//! `project.rs` reads the files, `service.rs` a service, and `images.rs` knows the images.
+//! `cluster.rs` chooses the nodes and their ports, and `topics.rs` finds the topics in the commands
+//! that `shell/` evaluates.
 //!
-//! Invariants: nothing in a file is executed. A path in a container is read only through a mount. An error in a service
-//! that is left out does no harm. No message contains the value of a variable.
+//! Invariants: nothing in a file is executed. A path in a container is read only through a mount.
+//! An error in a service that is left out does no harm. No message contains the value of a
+//! variable.
 //!
 //! Not here: the meaning of Kafka's settings (`config`).
 #![forbid(unsafe_code)]

@@ -1,4 +1,5 @@
-//! Reads the services of compose files: with `.env`, anchors, `include`, `extends`, and files that override others.
+//! Reads the services of compose files: with `.env`, anchors, `include`, `extends`, and files that
+//! override others.
 //!
 //! Not here: the fields of a service (`service.rs`).
 
@@ -20,7 +21,8 @@ const OVERRIDE_NAMES: [&str; 4] = [
     "docker-compose.override.yml",
     "docker-compose.override.yaml",
 ];
-/// The most files that `include` and `extends` read, and the most services that one extends. Both can form a cycle.
+/// The most files that `include` and `extends` read, and the most services that one extends. Both
+/// can form a cycle.
 const REFERENCES_MAX: usize = 200;
 
 /// The YAML of one file, and what its values are relative to.
@@ -110,8 +112,8 @@ pub(crate) fn read_services(
     Ok(Project { name, services, profiles, remarks })
 }
 
-/// The absolute path that identifies the project of a compose file or of its folder. Compose's default names count as one.
-/// The file need not exist.
+/// The absolute path that identifies the project of a compose file or of its folder. Compose's
+/// default names count as one. The file need not exist.
 ///
 /// # Errors
 /// If the working directory is unknown.
@@ -132,13 +134,15 @@ pub fn project_file(path: &Path) -> std::io::Result<PathBuf> {
     Ok(folder.join(name.unwrap_or(DEFAULT_NAMES[0].as_ref())))
 }
 
-/// The text of a project's first file. `None`: it is a pipe, which can be read only once, or it cannot be read.
+/// The text of a project's first file. `None`: it is a pipe, which can be read only once, or it
+/// cannot be read.
 pub fn read_project_text(path: &Path) -> Option<String> {
     let files = expand_folder(path, &mut Vec::new()).ok()?;
     read_text_file(files.first().filter(|file| file.is_file())?).ok()
 }
 
-/// The files that Compose reads in a folder; any other path stands for itself. Adds a remark for each file that it passes over.
+/// The files that Compose reads in a folder; any other path stands for itself. Adds a remark for
+/// each file that it passes over.
 fn expand_folder(path: &Path, remarks: &mut Vec<String>) -> Result<Vec<PathBuf>, ComposeError> {
     if !path.is_dir() {
         return Ok(vec![path.to_owned()]);
@@ -169,7 +173,8 @@ struct ProjectReader {
 }
 
 impl ProjectReader {
-    /// Adds the services of files that are merged, and returns the variables of their substitutions.
+    /// Adds the services of files that are merged, and returns the variables of their
+    /// substitutions.
     fn read_project(
         &mut self,
         paths: &[PathBuf],

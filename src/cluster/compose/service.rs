@@ -18,7 +18,8 @@ const REMARKS_MAX: usize = 20;
 /// The most ports of a range that are read.
 const RANGE_MAX: usize = 100;
 
-/// The keys of a service that change nothing of what clients get from a broker, and the prefixes of more.
+/// The keys of a service that change nothing of what clients get from a broker, and the prefixes of
+/// more.
 const IRRELEVANT_KEYS: &str = "annotations attach depends_on develop domainname expose extends \
                                external_links extra_hosts group_add init ipc labels links logging \
                                networks pid platform privileged pull_policy read_only restart \
@@ -33,7 +34,8 @@ pub(crate) struct PortMapping {
     pub container: u16,
 }
 
-/// A service, after substitutions and merges. It has no `Debug`, because its variables may be passwords.
+/// A service, after substitutions and merges. It has no `Debug`, because its variables may be
+/// passwords.
 #[derive(Default)]
 pub(crate) struct Service {
     pub name: String,
@@ -224,7 +226,8 @@ impl ServiceLayer<'_> {
         }
     }
 
-    /// The same for a value that a broker can do without, so a missing variable does not refuse the start.
+    /// The same for a value that a broker can do without, so a missing variable does not refuse the
+    /// start.
     fn optional_text(&mut self, value: &Value) -> Option<String> {
         let known = self.service.errors.len();
         let text = self.text(value);

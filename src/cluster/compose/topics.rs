@@ -1,4 +1,5 @@
-//! Finds the topics that the commands of services create, with `kafka-topics --create` or `rpk topic create`.
+//! Finds the topics that the commands of services create, with `kafka-topics --create` or
+//! `rpk topic create`.
 
 use crate::images;
 use crate::service::Service;
@@ -34,7 +35,8 @@ pub(crate) fn find_topics<'a>(
     for service in services.iter().filter(|service| !is_elsewhere(&service.name)) {
         let mut remarks = Vec::new();
         let mut is_of_kafka = is_node(service) || images::has_kafka_tools(service);
-        // Some projects create their topics in the health check, whose other commands do not matter.
+        // Some projects create their topics in the health check, whose other commands do not
+        // matter.
         let health_check =
             Some(&service.health_check).filter(|words| words.concat().contains("create"));
         for line in
@@ -136,7 +138,8 @@ fn is_tool(word: &str, tool: &str) -> bool {
     word.rsplit('/').next().is_some_and(|name| name.strip_suffix(".sh").unwrap_or(name) == tool)
 }
 
-/// The arguments of a command that creates topics. Another program, such as `timeout`, may start the tool.
+/// The arguments of a command that creates topics. Another program, such as `timeout`, may start
+/// the tool.
 fn create_arguments(words: &[String]) -> Option<&[String]> {
     let after =
         |tool| words.iter().position(|word| is_tool(word, tool)).map(|index| &words[index + 1..]);

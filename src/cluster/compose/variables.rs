@@ -1,7 +1,7 @@
 //! Substitutes variables, and reads `.env` files, by the rules of the Compose specification.
 //!
-//! No library fits: dotenvy substitutes from the environment of the process, lacks `${NAME:-default}`, and refuses values with
-//! blanks that Compose accepts.
+//! No library fits: dotenvy substitutes from the environment of the process, lacks
+//! `${NAME:-default}`, and refuses values with blanks that Compose accepts.
 
 use crate::Variables;
 

@@ -14,7 +14,8 @@ use yaml_serde::{Deserializer, Mapping, Value};
 /// The most memory of a file's values, and what a value takes besides its text, in bytes.
 const EXPANDED_BYTES_MAX: usize = 32 << 20;
 const VALUE_BYTES: usize = 80;
-/// The parser's time grows with the square of the open brackets. Brackets in texts can hide their depth, so their number has a limit too.
+/// The parser's time grows with the square of the open brackets. Brackets in texts can hide their
+/// depth, so their number has a limit too.
 const OPEN_BRACKETS_MAX: usize = 500;
 const BRACKETS_MAX: usize = 15_000;
 
@@ -46,7 +47,8 @@ pub(crate) fn parse_documents(text: &str) -> Result<Vec<Value>, String> {
         .try_for_each(|document| (&mut scan).deserialize(document))
         .map_err(invalid)?;
 
-    // Compose reads `5_000` as a number, as YAML 1.1 does. The library reads a text, which looks like a quoted one afterwards.
+    // Compose reads `5_000` as a number, as YAML 1.1 does. The library reads a text, which looks
+    // like a quoted one afterwards.
     let without_separators: String = text
         .char_indices()
         .filter(|(offset, _)| !scan.separators.contains(offset))
@@ -62,7 +64,8 @@ pub(crate) fn parse_documents(text: &str) -> Result<Vec<Value>, String> {
     Ok(documents)
 }
 
-/// Visits every value, fails when they have used up its bytes, and finds the underscores in numbers.
+/// Visits every value, fails when they have used up its bytes, and finds the underscores in
+/// numbers.
 struct ValueScan<'a> {
     text: &'a str,
     bytes_left: usize,
@@ -80,7 +83,8 @@ impl ValueScan<'_> {
         Ok(())
     }
 
-    /// Notes the underscores of a scalar, which is a slice of the text, if it is a number without quotes.
+    /// Notes the underscores of a scalar, which is a slice of the text, if it is a number without
+    /// quotes.
     fn find_separators(&mut self, scalar: &str) {
         let digits = scalar.trim_start_matches(['-', '+']);
         let is_number = digits.starts_with(|first: char| first.is_ascii_digit())
@@ -160,7 +164,8 @@ impl<'de> Visitor<'de> for &mut ValueScan<'_> {
     }
 }
 
-/// Resolves the keys `<<`, the inner ones first. The library's own function misses an anchor that merges another one.
+/// Resolves the keys `<<`, the inner ones first. The library's own function misses an anchor that
+/// merges another one.
 fn merge_keys(value: &mut Value) {
     match value {
         Value::Sequence(items) => items.iter_mut().for_each(merge_keys),

@@ -1,8 +1,9 @@
 //! The data folder of a cluster: finds, creates, marks and locks it.
 //!
-//! Invariants: a [`DataDir`] holds the lock, an advisory lock on the file `lock`, which ends with the process. A folder
-//! with other files is never used or emptied. Only the user can read the files in it. An ephemeral folder is removed
-//! when its [`DataDir`] is dropped; if the process was killed, the next one removes it.
+//! Invariants: a [`DataDir`] holds the lock, an advisory lock on the file `lock`, which ends with
+//! the process. A folder with other files is never used or emptied. Only the user can read the
+//! files in it. An ephemeral folder is removed when its [`DataDir`] is dropped; if the process was
+//! killed, the next one removes it.
 //!
 //! Not here: the brokers' data (`store`).
 
@@ -26,17 +27,21 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const MARKER_FILE: &str = "kafkarium.json";
 /// Locked by the process that uses the folder, and describes it.
 const LOCK_FILE: &str = "lock";
-/// The brokers of the cluster (`live/roster.rs`): proof that a folder is ours if its mark is damaged.
+/// The brokers of the cluster (`live/roster.rs`): proof that a folder is ours if its mark is
+/// damaged.
 pub(crate) const ROSTER_FILE: &str = "cluster.json";
-/// Exists while the folder is emptied: the next process completes a reset that a kill has interrupted.
+/// Exists while the folder is emptied: the next process completes a reset that a kill has
+/// interrupted.
 const RESET_FILE: &str = "resetting";
 /// The default name of the control socket.
 const SOCKET_FILE: &str = "control.sock";
 /// The longest path of a socket that every system accepts.
 const SOCKET_PATH_BYTES_MAX: usize = 103;
-/// The layout this program writes; it reads every one up to [`ROLES_FORMAT`] (docs/storage.md lists them).
+/// The layout this program writes; it reads every one up to [`ROLES_FORMAT`] (docs/storage.md lists
+/// them).
 const FORMAT: u32 = 2;
-/// The layout of brokers with several log directories: earlier programs would ignore all but the first.
+/// The layout of brokers with several log directories: earlier programs would ignore all but the
+/// first.
 const JBOD_FORMAT: u32 = 3;
 /// The layout of a folder with dedicated controllers.
 const ROLES_FORMAT: u32 = 4;
@@ -220,7 +225,8 @@ impl DataDir {
         }
     }
 
-    /// Writes this process and its control socket into the lock file, for programs that find the folder locked.
+    /// Writes this process and its control socket into the lock file, for programs that find the
+    /// folder locked.
     pub fn record_lock_owner(&mut self, socket: Option<PathBuf>) -> Result<(), DataDirError> {
         let since_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         self.holder =
@@ -228,7 +234,8 @@ impl DataDir {
         self.write_lock_file()
     }
 
-    /// Writes the cluster's id and address there, for [`socket_by_cluster_id`] and [`listen_address_of`].
+    /// Writes the cluster's id and address there, for [`socket_by_cluster_id`] and
+    /// [`listen_address_of`].
     pub fn record_cluster(&mut self, cluster_id: &str, listen: IpAddr) -> Result<(), DataDirError> {
         self.holder.listen = Some(listen);
         self.holder.cluster_id = Some(cluster_id.to_owned());
@@ -261,7 +268,8 @@ impl DataDir {
         }
     }
 
-    /// Before brokers get several log directories: earlier programs have to refuse the folder from now on.
+    /// Before brokers get several log directories: earlier programs have to refuse the folder from
+    /// now on.
     pub fn upgrade_for_log_dirs(&self, log_dirs: u8) -> Result<(), DataDirError> {
         if log_dirs > 1 { ensure_marker(&self.folder, JBOD_FORMAT) } else { Ok(()) }
     }
@@ -271,8 +279,8 @@ impl DataDir {
         ensure_marker(&self.folder, ROLES_FORMAT)
     }
 
-    /// Deletes everything in the folder except its mark, its lock, the folders of projects and files such as `lost+found`:
-    /// the next start creates a new cluster.
+    /// Deletes everything in the folder except its mark, its lock, the folders of projects and
+    /// files such as `lost+found`: the next start creates a new cluster.
     pub fn reset(&self) -> Result<(), DataDirError> {
         let resetting = self.folder.join(RESET_FILE);
         let sync = || files::sync_folder(&self.folder);
@@ -346,7 +354,8 @@ fn has_foreign_files(folder: &Path) -> Result<bool, DataDirError> {
     Ok(fs::read_dir(folder).map_err(io_error_mapper(folder))?.any(foreign))
 }
 
-/// Whether a folder with this entry counts as empty: it is our lock or mark, it has other data folders, or a file system or a tool has put it there.
+/// Whether a folder with this entry counts as empty: it is our lock or mark, it has other data
+/// folders, or a file system or a tool has put it there.
 fn stays_in_empty_folder(name: &OsStr) -> bool {
     let name = name.to_string_lossy();
     name == LOCK_FILE
@@ -355,7 +364,8 @@ fn stays_in_empty_folder(name: &OsStr) -> bool {
         || files::is_system_entry(&name)
 }
 
-/// Marks a folder with its layout, unless it is. With several log directories, or if there are some, the mark never falls.
+/// Marks a folder with its layout, unless it is. With several log directories, or if there are
+/// some, the mark never falls.
 fn ensure_marker(folder: &Path, least_format: u32) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
     let known = durable_file::read_json_or_backup::<DataDirFormatFile>(&path)
@@ -389,8 +399,8 @@ pub fn default_folder() -> Result<PathBuf, DataDirError> {
     Ok(strategy.data_dir().join("kafkarium"))
 }
 
-/// The folder for files that exist as long as a process: `$XDG_RUNTIME_DIR/kafkarium`, else a folder of the user in the
-/// folder for temporary files.
+/// The folder for files that exist as long as a process: `$XDG_RUNTIME_DIR/kafkarium`, else a
+/// folder of the user in the folder for temporary files.
 pub(crate) fn runtime_folder() -> PathBuf {
     let runtime =
         etcetera::base_strategy::Xdg::new().ok().and_then(|strategy| strategy.runtime_dir());
@@ -407,7 +417,8 @@ pub fn running_control_sockets() -> Vec<PathBuf> {
     candidate_folders().iter().filter_map(|folder| control_socket_of(folder)).collect()
 }
 
-/// The folders that a kafkarium of this user may hold. Where folders are shared (root, `sudo`, `/tmp`), those of other users are skipped.
+/// The folders that a kafkarium of this user may hold. Where folders are shared (root, `sudo`,
+/// `/tmp`), those of other users are skipped.
 fn candidate_folders() -> BTreeSet<PathBuf> {
     let default = default_folder().ok();
     let ephemeral =
@@ -426,7 +437,8 @@ fn candidate_folders() -> BTreeSet<PathBuf> {
         .collect()
 }
 
-/// The control socket of this user's kafkarium that hosts the cluster with an id. Only files are read; no process is asked.
+/// The control socket of this user's kafkarium that hosts the cluster with an id. Only files are
+/// read; no process is asked.
 pub fn socket_by_cluster_id(cluster_id: &str) -> Option<PathBuf> {
     let held = candidate_folders();
     let mut holders = held.iter().filter_map(|folder| Some((folder, lock_owner(folder)?)));
@@ -461,7 +473,8 @@ fn lock_owner(folder: &Path) -> Option<DataDirLockOwner> {
     Some(serde_json::from_str(&text).unwrap_or_default())
 }
 
-/// Whether a process holds the folder's lock. It tries a shared lock, so that two checks do not block each other.
+/// Whether a process holds the folder's lock. It tries a shared lock, so that two checks do not
+/// block each other.
 fn is_locked(folder: &Path) -> bool {
     let Ok(lock) = File::open(folder.join(LOCK_FILE)) else { return false };
     matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock))

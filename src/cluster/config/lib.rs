@@ -1,4 +1,5 @@
-//! What a live cluster starts from: its options, Kafka's broker settings, its data folder, and its certificates and users.
+//! What a live cluster starts from: its options, Kafka's broker settings, its data folder, and its
+//! certificates and users.
 //!
 //! Not here: running brokers (`live`), and the files of a broker's store (`storage`).
 #![forbid(unsafe_code)]

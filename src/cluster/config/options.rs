@@ -19,8 +19,9 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
-/// The timeouts of `--timing tolerant`, in milliseconds. With the defaults, a thread that waits 300 ms for a core causes an election,
-/// and 600 ms fence its broker. Heartbeats and retries keep their short intervals, so only the detection of a failure takes longer.
+/// The timeouts of `--timing tolerant`, in milliseconds. With the defaults, a thread that waits
+/// 300 ms for a core causes an election, and 600 ms fence its broker. Heartbeats and retries keep
+/// their short intervals, so only the detection of a failure takes longer.
 pub const TOLERANT_TIMEOUTS_MS: [(&str, u64); 6] = [
     ("broker.session.timeout.ms", 3_000),
     ("controller.quorum.election.timeout.ms", 400),
@@ -42,7 +43,8 @@ pub enum DataDirLocation {
     Ephemeral,
 }
 
-/// A second port of each broker, whose clients know the cluster by another name: a further one of Kafka's `advertised.listeners`.
+/// A second port of each broker, whose clients know the cluster by another name: a further one of
+/// Kafka's `advertised.listeners`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExtraAdvertisedListener {
     /// The host name or address that clients on these ports receive, without brackets.
@@ -51,8 +53,8 @@ pub struct ExtraAdvertisedListener {
     pub first_port: u16,
 }
 
-/// A listener's port of the broker at an index, from 0: that in `ports`, or without such a list the one that follows
-/// `first_port`. 0: a free one.
+/// A listener's port of the broker at an index, from 0: that in `ports`, or without such a list the
+/// one that follows `first_port`. 0: a free one.
 pub fn port_at(first_port: u16, ports: &[u16], index: u16) -> u16 {
     match ports {
         [] if first_port > 0 => first_port.saturating_add(index),
@@ -87,13 +89,16 @@ pub struct ExtraListenerOptions {
     pub name: String,
     /// What is spoken there.
     pub protocol: SecurityProtocol,
-    /// The host name or address that its clients receive, without brackets; `None`: that of the plain listener.
+    /// The host name or address that its clients receive, without brackets; `None`: that of the
+    /// plain listener.
     pub host: Option<String>,
     /// Broker 1's port, the others follow; 0: each takes a free one.
     pub first_port: u16,
-    /// The port of each broker, in the order of their ids, if they do not follow each other. Further brokers take free ones.
+    /// The port of each broker, in the order of their ids, if they do not follow each other.
+    /// Further brokers take free ones.
     pub ports: Vec<u16>,
-    /// The port of broker 1 that its clients receive, the others follow; `None`: its own. A container may map it.
+    /// The port of broker 1 that its clients receive, the others follow; `None`: its own. A
+    /// container may map it.
     pub advertised_port: Option<u16>,
     /// The address to listen on; `None`: that of the plain listener.
     pub listen: Option<IpAddr>,
@@ -109,7 +114,8 @@ impl ExtraListenerOptions {
     /// The default distance of the secured ports from the plain ones.
     const SECURE_PORT_OFFSET: u16 = 1_000;
 
-    /// The listener of `--secure`: TLS and a login. `first_port`: `None` for the usual distance from the plain ports, which begin at `plain`.
+    /// The listener of `--secure`: TLS and a login. `first_port`: `None` for the usual distance
+    /// from the plain ports, which begin at `plain`.
     pub fn sasl_ssl(first_port: Option<u16>, plain: u16) -> ExtraListenerOptions {
         let default_port = if plain == 0 {
             0
@@ -157,29 +163,35 @@ pub struct ClusterOptions {
     pub is_broker_count_default: bool,
     /// Their ids, in rising order; empty: from 1 on. A data folder keeps the ids that it has.
     pub broker_ids: Vec<BrokerId>,
-    /// How many of them vote in the metadata quorum; `None` is three, one with fewer brokers, and none beside dedicated controllers.
+    /// How many of them vote in the metadata quorum; `None` is three, one with fewer brokers, and
+    /// none beside dedicated controllers.
     pub controllers: Option<u8>,
-    /// How many nodes are only controllers; `None`: as many as the data folder has, or none. A data folder keeps its roles.
+    /// How many nodes are only controllers; `None`: as many as the data folder has, or none. A data
+    /// folder keeps its roles.
     pub dedicated_controllers: Option<u8>,
     /// The ids of all controllers, dedicated or not, if a compose file names them.
     pub controller_ids: Vec<BrokerId>,
     /// Their racks; `None`: those that the data folder knows.
     pub racks: Option<Racks>,
-    /// How many log directories each broker has, 1 to 8; `None`: as many as the data folder knows, or one.
+    /// How many log directories each broker has, 1 to 8; `None`: as many as the data folder knows,
+    /// or one.
     pub log_dirs: Option<u8>,
     /// The first broker's port; the others follow. 0: each takes a free one and keeps it.
     pub first_port: u16,
-    /// The port of each broker, in the order of their ids, if they do not follow each other. Further brokers take free ones.
+    /// The port of each broker, in the order of their ids, if they do not follow each other.
+    /// Further brokers take free ones.
     pub ports: Vec<u16>,
     /// The address to listen on.
     pub listen: IpAddr,
-    /// Whether the plain listener is only for the cluster's own clients, because the settings have none that they can use.
+    /// Whether the plain listener is only for the cluster's own clients, because the settings have
+    /// none that they can use.
     pub is_plain_listener_internal: bool,
     /// Whether `listeners` or `advertised.listeners` decide the ports, so that `--port` does not.
     pub has_configured_listeners: bool,
     /// Whether the start prints the listeners, because they follow from Kafka's settings.
     pub describes_listeners: bool,
-    /// The host name or address that clients receive, without brackets; `None` is the address listened on.
+    /// The host name or address that clients receive, without brackets; `None` is the address
+    /// listened on.
     pub advertise: Option<String>,
     /// Second ports, for clients that know the cluster by another name.
     pub advertised_listener: Option<ExtraAdvertisedListener>,
@@ -193,7 +205,8 @@ pub struct ClusterOptions {
     pub topics: Vec<InitialTopic>,
     /// The schema registry that the settings name.
     pub registry: Option<ImportedRegistry>,
-    /// Whether the clients of other programs wait until the cluster has its first users, topics and records.
+    /// Whether the clients of other programs wait until the cluster has its first users, topics and
+    /// records.
     pub holds_clients: bool,
     /// The id of a new cluster; `None`: a random one.
     pub cluster_id: Option<String>,
@@ -278,7 +291,8 @@ impl ClusterOptions {
         })
     }
 
-    /// The voters of a new cluster with these brokers. Those that are not among them are dedicated controllers.
+    /// The voters of a new cluster with these brokers. Those that are not among them are dedicated
+    /// controllers.
     pub fn initial_voter_ids(&self, brokers: &[BrokerId]) -> Vec<BrokerId> {
         if !self.controller_ids.is_empty() {
             return self.controller_ids.clone();
@@ -299,7 +313,8 @@ impl ClusterOptions {
         }
     }
 
-    /// Moves every `PLAINTEXT` listener to loopback. The others keep their addresses and their advertised hosts.
+    /// Moves every `PLAINTEXT` listener to loopback. The others keep their addresses and their
+    /// advertised hosts.
     ///
     /// # Errors
     /// If there are no others.
@@ -329,7 +344,8 @@ impl ClusterOptions {
         Ok(())
     }
 
-    /// What the start reports: the warnings about settings, and that other machines can use a secured cluster without a login.
+    /// What the start reports: the warnings about settings, and that other machines can use a
+    /// secured cluster without a login.
     pub fn start_warnings(&self) -> Vec<String> {
         self.warnings.iter().cloned().chain(self.exposed_plaintext_warning()).collect()
     }
@@ -350,7 +366,8 @@ impl ClusterOptions {
         })
     }
 
-    /// A line for each listener, with its ports and its advertised addresses, if the start prints them.
+    /// A line for each listener, with its ports and its advertised addresses, if the start prints
+    /// them.
     pub fn listener_lines(&self) -> Vec<String> {
         if !self.describes_listeners {
             return Vec::new();

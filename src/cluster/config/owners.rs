@@ -1,9 +1,10 @@
 //! The projects whose data a folder has, which it records at each start.
 //!
-//! Invariant: the settings of a compose file or a `server.properties` delete no records of another project, however the
-//! folder was chosen.
+//! Invariant: the settings of a compose file or a `server.properties` delete no records of another
+//! project, however the folder was chosen.
 //!
-//! Not here: the choice of a folder (`project_folder.rs`), and the settings that delete (`retention.rs`).
+//! Not here: the choice of a folder (`project_folder.rs`), and the settings that delete
+//! (`retention.rs`).
 
 use crate::data_dir::{DataDirError, ROSTER_FILE};
 use crate::options::{ClusterOptions, DataDirLocation};
@@ -16,7 +17,8 @@ use std::fmt;
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The most owners that a folder records. Two already make it shared, so more would only add names to messages.
+/// The most owners that a folder records. Two already make it shared, so more would only add names
+/// to messages.
 const OWNERS_MAX: usize = 8;
 
 /// A cluster of a compose project.
@@ -86,7 +88,8 @@ impl fmt::Display for FolderOwner {
             }
             FolderOwner::NoProject => f.write_str("a start without --compose"),
             FolderOwner::Project(ComposeProject { file, service, .. }) => {
-                // The name stands for all of Compose's default names, so only the folder is certain.
+                // The name stands for all of Compose's default names, so only the folder is
+                // certain.
                 write!(f, "the project {}", file.strip_suffix("/compose.yaml").unwrap_or(file))?;
                 service
                     .iter()
@@ -96,7 +99,8 @@ impl fmt::Display for FolderOwner {
     }
 }
 
-/// The owners of a data folder, as a part of `cluster.json`. The default is that of an earlier version's folder.
+/// The owners of a data folder, as a part of `cluster.json`. The default is that of an earlier
+/// version's folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FolderOwners(Vec<FolderOwner>);
 
@@ -134,7 +138,8 @@ impl FolderOwners {
         describe(self.0.iter().filter(|owner| owner.is_project()))
     }
 
-    /// The owners of `folder` besides the clusters of a project, in words. `None`: all its data are the project's.
+    /// The owners of `folder` besides the clusters of a project, in words. `None`: all its data are
+    /// the project's.
     pub fn describe_others(&self, project: &ComposeProject, folder: &Path) -> Option<String> {
         describe(self.0.iter().filter(|owner| match owner {
             FolderOwner::Unrecorded => !is_folder_of(folder, project),
@@ -143,7 +148,8 @@ impl FolderOwners {
         }))
     }
 
-    /// Protects the data of other owners from a start in `folder`, and warns of them. Returns what to store for the next start.
+    /// Protects the data of other owners from a start in `folder`, and warns of them. Returns what
+    /// to store for the next start.
     pub fn admit(
         &self,
         options: &mut ClusterOptions,
@@ -162,7 +168,8 @@ impl FolderOwners {
         let withheld =
             if is_shared { retention.protect_existing_topics(options) } else { Vec::new() };
 
-        // Most folders of earlier versions have one project. A start that deletes nothing of them takes them over.
+        // Most folders of earlier versions have one project. A start that deletes nothing of them
+        // takes them over.
         if withheld.is_empty() && retention.is_complete {
             others.retain(|owner| *owner != FolderOwner::Unrecorded);
         }
@@ -237,7 +244,8 @@ mod tests {
         ComposeProject::new(Path::new(file), None, Some(file.rsplit('/').next().expect("a name")))
     }
 
-    /// Starts with an hour of retention, from a file or from `--set`. Returns whether that applies, and the warnings.
+    /// Starts with an hour of retention, from a file or from `--set`. Returns whether that applies,
+    /// and the warnings.
     fn start(
         owners: &mut FolderOwners,
         project: Option<ComposeProject>,

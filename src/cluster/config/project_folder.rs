@@ -1,6 +1,7 @@
 //! The data folders of compose projects, which are below the default folder.
 //!
-//! Invariant: the name of a project's folder depends only on the path of its compose file, and is the same in every version.
+//! Invariant: the name of a project's folder depends only on the path of its compose file, and is
+//! the same in every version.
 //!
 //! Not here: what is in a data folder (`data_dir.rs`).
 
@@ -24,12 +25,14 @@ const NAME_CHARS_MAX: usize = 40;
 pub enum ProjectFolder {
     /// In a folder for this cluster alone, which may not exist yet.
     Own(PathBuf),
-    /// In the default folder, because an earlier version may have written the project's records there.
+    /// In the default folder, because an earlier version may have written the project's records
+    /// there.
     Shared(PathBuf),
 }
 
 impl ProjectFolder {
-    /// The folder for the absolute path of a compose file. `service` names a cluster other than the file's first one.
+    /// The folder for the absolute path of a compose file. `service` names a cluster other than the
+    /// file's first one.
     ///
     /// # Errors
     /// If there is no home folder, or the default folder cannot be read.

@@ -1,6 +1,8 @@
-//! The broker settings that decide what is deleted, which a data folder remembers from one start to the next.
+//! The broker settings that decide what is deleted, which a data folder remembers from one start to
+//! the next.
 //!
-//! Invariant: a start that leaves a setting out gets the last value or the default, whichever deletes less.
+//! Invariant: a start that leaves a setting out gets the last value or the default, whichever
+//! deletes less.
 //!
 //! Not here: dynamic settings and those of topics, which are in the metadata log.
 
@@ -96,18 +98,21 @@ fn deletes_more(value: &str, other: &str) -> bool {
     ["delete", "compact", "true"].iter().any(|word| has(value, word) && !has(other, word))
 }
 
-/// What a data folder remembers, as a part of `cluster.json`. The default is that of an earlier version's folder.
+/// What a data folder remembers, as a part of `cluster.json`. The default is that of an earlier
+/// version's folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StoredRetention {
-    /// Whether the folder has recorded every start. Otherwise its records may be from any project, with any settings.
+    /// Whether the folder has recorded every start. Otherwise its records may be from any project,
+    /// with any settings.
     pub is_complete: bool,
     /// The values of the last start that keep more than their defaults.
     pub settings: BTreeMap<String, String>,
 }
 
 impl StoredRetention {
-    /// Adds the stored settings that the options leave out, with a notice each. Returns what to store for the next start.
+    /// Adds the stored settings that the options leave out, with a notice each. Returns what to
+    /// store for the next start.
     pub fn apply(&self, options: &mut ClusterOptions) -> StoredRetention {
         let mut settings = BTreeMap::new();
         for setting in &SETTINGS {
@@ -155,8 +160,9 @@ impl StoredRetention {
             .collect()
     }
 
-    /// For a folder that projects share: applies the settings of a file that could delete records of other projects
-    /// only to the topics that the file creates. Returns those settings. Those of `--set` stay.
+    /// For a folder that projects share: applies the settings of a file that could delete records
+    /// of other projects only to the topics that the file creates. Returns those settings. Those of
+    /// `--set` stay.
     pub(crate) fn protect_existing_topics(&self, options: &mut ClusterOptions) -> Vec<KeyValueArg> {
         let mut explicit = options.settings.clone();
         explicit.retain(|setting| !options.imported_keys.contains(&setting.key));

@@ -1,6 +1,7 @@
 //! Accepts connections on a broker's ports.
 //!
-//! Invariant: while a broker is suspended, only the kernel accepts connections, as for a stopped process.
+//! Invariant: while a broker is suspended, only the kernel accepts connections, as for a stopped
+//! process.
 //!
 //! Not here: connections (`connection.rs`).
 
@@ -28,14 +29,17 @@ pub(crate) struct BrokerSockets {
     pub others: Vec<(StdListener, ExtraListenerEndpoint)>,
 }
 
-/// A port that accepts connections. The order of the fields matters: when `_open` is dropped, the port can be bound again.
+/// A port that accepts connections. The order of the fields matters: when `_open` is dropped, the
+/// port can be bound again.
 struct ListeningSocket {
     listener: TcpListener,
-    /// Never sends. Its drop disconnects the receiver that [`SocketServer::wait_ports_closed`] waits on.
+    /// Never sends. Its drop disconnects the receiver that [`SocketServer::wait_ports_closed`]
+    /// waits on.
     _open: Sender<()>,
 }
 
-/// Accepts and serves until the socket server is shut down. `endpoint`: the listener that it is, if that is not the plain one. Call it inside the runtime.
+/// Accepts and serves until the socket server is shut down. `endpoint`: the listener that it is, if
+/// that is not the plain one. Call it inside the runtime.
 ///
 /// # Errors
 /// If the runtime cannot watch the socket.
@@ -75,7 +79,8 @@ async fn accept_loop(
             continue;
         };
 
-        // A connection above the quota of its address is never served: it is held for the delay, and then closed.
+        // A connection above the quota of its address is never served: it is held for the delay,
+        // and then closed.
         if let Some(delay) =
             service.connection_limiter.record_connection(service.host.clock.now(), peer.ip())
         {

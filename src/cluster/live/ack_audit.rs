@@ -23,7 +23,8 @@ pub(super) const AUDIT_TIMEOUT: Duration = Duration::from_secs(5);
 const BACKGROUND_TIMEOUT: Duration = Duration::from_millis(20);
 /// A broker that does not answer in this time is busy with something long.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
-/// This many fingerprints are kept, over all partitions, and as many again until the next clean-up: 48 MiB.
+/// This many fingerprints are kept, over all partitions, and as many again until the next clean-up:
+/// 48 MiB.
 const TRACKED_MAX: usize = 1 << 20;
 
 /// The audit that all brokers of a cluster add to.
@@ -107,7 +108,8 @@ impl Supervisor {
         audit.lock().report(&pass, &image)
     }
 
-    /// Asks a leader to check records. Returns the receiver of its response; `None` if the broker is down.
+    /// Asks a leader to check records. Returns the receiver of its response; `None` if the broker
+    /// is down.
     fn send_audit_request(
         &self,
         leader: BrokerId,

@@ -1,7 +1,8 @@
 //! Replaces the brokers' addresses in responses on further listeners.
 //!
-//! The cluster's metadata has one address for each broker, that of its first listener. As in Kafka, clients get the
-//! addresses of the listener that they are connected to, so that a container and its host can use the same brokers.
+//! The cluster's metadata has one address for each broker, that of its first listener. As in Kafka,
+//! clients get the addresses of the listener that they are connected to, so that a container and
+//! its host can use the same brokers.
 //!
 //! Invariant: every response with a broker's address is changed, and no other response is copied.
 

@@ -1,7 +1,7 @@
 //! The HTTP API's access to a live cluster.
 //!
-//! Invariants: a response shows the cluster after the request arrived. A report is its only request to the
-//! brokers, unless the caller writes or reads records.
+//! Invariants: a response shows the cluster after the request arrived. A report is its only request
+//! to the brokers, unless the caller writes or reads records.
 //!
 //! Not here: the data (`cluster_api`), and the format of events (`events.rs`).
 
@@ -51,7 +51,8 @@ impl LiveCluster {
         ClusterInventory::collect(&observer, supervisor.workload.inventory(), faults)
     }
 
-    /// Access for the control socket. Unlike [`LiveCluster::api_with_recording`], it starts no recording.
+    /// Access for the control socket. Unlike [`LiveCluster::api_with_recording`], it starts no
+    /// recording.
     pub fn control_socket_api(&self) -> Arc<dyn ClusterApi> {
         Arc::new(LiveClusterApi {
             cluster: self.clone(),
@@ -83,7 +84,8 @@ impl LiveClusterApi {
             .is_empty()
     }
 
-    /// Explains a timeout by the missing topic, if it is missing: clients wait for such a topic instead of failing.
+    /// Explains a timeout by the missing topic, if it is missing: clients wait for such a topic
+    /// instead of failing.
     fn name_missing_topic(&self, topic: &str, error: RecordAccessError) -> RecordAccessError {
         match error {
             RecordAccessError::TimedOut(_) if !self.has_topic(topic) => {
@@ -113,7 +115,8 @@ impl ClusterApi for LiveClusterApi {
         let mut report = if scope.has_bounded_cost() {
             supervisor.host.lock_observer().observer.cluster_report(scope)
         } else {
-            // A long report is built from a copy, so that no other thread waits for the observer's lock.
+            // A long report is built from a copy, so that no other thread waits for the observer's
+            // lock.
             let copy = supervisor.host.lock_observer().observer.clone_for_recording();
             copy.cluster_report(scope)
         };

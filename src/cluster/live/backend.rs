@@ -1,7 +1,8 @@
 //! [`LiveBackend`]: the console's access to a live cluster.
 //!
-//! Invariants: no call waits for a broker. A thread requests snapshots while the backend exists, commands run on threads of
-//! their own and reply through [`ConsoleBackend::take_replies`], and the runtime of the sockets reads records.
+//! Invariants: no call waits for a broker. A thread requests snapshots while the backend exists,
+//! commands run on threads of their own and reply through [`ConsoleBackend::take_replies`], and the
+//! runtime of the sockets reads records.
 //!
 //! Not here: the view (`observation`), and commands (`execute.rs`).
 
@@ -62,7 +63,8 @@ impl LiveBackend {
         Ok(LiveBackend {
             _observer: cluster.ensure_observer_thread()?,
             cluster: cluster.clone(),
-            // Commands that only a simulated cluster has, such as going back in time, are not offered.
+            // Commands that only a simulated cluster has, such as going back in time, are not
+            // offered.
             commands: command_docs()
                 .into_iter()
                 .filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str()))
@@ -166,7 +168,8 @@ impl ConsoleBackend for LiveBackend {
 
         view.lesson = self.lesson.as_ref().map(|lesson| lesson.take_view());
 
-        // Quitting the console ends the cluster, so its warning also names the other programs that use it.
+        // Quitting the console ends the cluster, so its warning also names the other programs that
+        // use it.
         let others = match self.cluster.inner.external_clients.load(Ordering::Relaxed) {
             0 => None,
             1 => Some("Another program is connected to the cluster.".to_owned()),

@@ -60,8 +60,8 @@ pub(crate) fn bind_extra_listeners(
         .collect()
 }
 
-/// Describes why a broker's port cannot be bound. If it is in use, the error suggests `port_count` consecutive free
-/// ports.
+/// Describes why a broker's port cannot be bound. If it is in use, the error suggests `port_count`
+/// consecutive free ports.
 pub(crate) fn bind_error(
     broker: BrokerId,
     address: SocketAddr,

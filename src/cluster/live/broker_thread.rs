@@ -1,9 +1,9 @@
-//! The thread of one broker: takes inputs from the mailbox, steps the state machine, and executes its effects. It uses
-//! no locks and no async code, and waits only for the mailbox.
+//! The thread of one broker: takes inputs from the mailbox, steps the state machine, and executes
+//! its effects. It uses no locks and no async code, and waits only for the mailbox.
 //!
-//! Invariants: effects are executed in order before the next input. After a long step, waiting messages are processed
-//! before timers expire. A snapshot or a stop waits for one step at most. A panic ends only this broker, and its
-//! message is reported.
+//! Invariants: effects are executed in order before the next input. After a long step, waiting
+//! messages are processed before timers expire. A snapshot or a stop waits for one step at most. A
+//! panic ends only this broker, and its message is reported.
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
@@ -78,7 +78,8 @@ impl StoreCapacity {
         }
     }
 
-    /// The total and the usable bytes; `None` if they are unknown. The disk's reserve is not usable.
+    /// The total and the usable bytes; `None` if they are unknown. The disk's reserve is not
+    /// usable.
     fn space(&self, store: &BrokerStore) -> Option<StoreSpace> {
         match self {
             StoreCapacity::Disk(directory) => {
@@ -102,7 +103,8 @@ impl StoreCapacity {
         }
     }
 
-    /// Adds the total and the usable bytes to a response (KIP-827), because the engine does not know them.
+    /// Adds the total and the usable bytes to a response (KIP-827), because the engine does not
+    /// know them.
     fn add_to(&self, response: &mut DescribeLogDirsResponse, store: &BrokerStore) {
         let Some(space) = self.space(store) else { return };
         for dir in &mut response.results {
@@ -228,7 +230,8 @@ pub(crate) fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> Brok
     thread.exit(exit)
 }
 
-/// Opens a broker's store, which reports its events to the mailbox. A panic over damaged files is an error.
+/// Opens a broker's store, which reports its events to the mailbox. A panic over damaged files is
+/// an error.
 fn open_store(
     location: StoreLocation,
     options: StoreOptions,
@@ -293,7 +296,8 @@ struct BrokerThread {
     unacked: AckAuditPendingBatches,
     /// What its clients write and read.
     client_counters: ClientTrafficCounters,
-    /// The sequence number of a write that was persisted at once, until the broker gets it as its next input.
+    /// The sequence number of a write that was persisted at once, until the broker gets it as its
+    /// next input.
     persisted: Option<u64>,
     /// Whether the last event reported a full disk.
     is_disk_full: bool,
@@ -358,8 +362,8 @@ impl BrokerThread {
             }
 
             if !self.host.clock.is_paused() && !self.status.is_suspended() && self.is_timer_due() {
-                // Waiting inputs come first, because one of them may be the message that the timer waits for. The timer
-                // is deferred only once: there may always be new inputs.
+                // Waiting inputs come first, because one of them may be the message that the timer
+                // waits for. The timer is deferred only once: there may always be new inputs.
                 is_timer_deferred = !is_timer_deferred && self.mailbox.has_items();
                 if !is_timer_deferred {
                     self.step(None, Input::Wake);
@@ -391,7 +395,8 @@ impl BrokerThread {
         self.broker.as_ref().expect("recovered before anything else")
     }
 
-    /// Handles the messages that bypass the queue. Returns the request to end the broker, if there is one.
+    /// Handles the messages that bypass the queue. Returns the request to end the broker, if there
+    /// is one.
     fn handle_control_messages(&mut self) -> Option<BrokerTerminationRequest> {
         for control in self.mailbox.take_control_messages() {
             match control {
@@ -522,8 +527,8 @@ impl BrokerThread {
         self.offer_to_interceptor(pending);
     }
 
-    /// The second stage of a request: the interceptor may answer, hold, discard or fail it, and so may an injected
-    /// error.
+    /// The second stage of a request: the interceptor may answer, hold, discard or fail it, and so
+    /// may an injected error.
     fn offer_to_interceptor(&mut self, mut pending: BrokerQueuedRequest) {
         let interceptor = self.host.interceptor.get();
         if let Some(response) =
@@ -561,8 +566,8 @@ impl BrokerThread {
         self.accept_request(pending);
     }
 
-    /// The third stage of a request: it is counted and in flight. A Produce request waits while the store has no
-    /// capacity.
+    /// The third stage of a request: it is counted and in flight. A Produce request waits while the
+    /// store has no capacity.
     fn accept_request(&mut self, mut pending: BrokerQueuedRequest) {
         let BrokerQueuedRequest { token, connection, header, request, .. } = &mut pending;
         // A token is checked with the identity provider's latest keys.
@@ -590,7 +595,8 @@ impl BrokerThread {
         };
         self.in_flight.insert(*token, InFlightRequest { connection: Arc::clone(connection), acks });
 
-        // A Produce request does not overtake blocked ones, which would reorder a producer's batches.
+        // A Produce request does not overtake blocked ones, which would reorder a producer's
+        // batches.
         let is_blocked = matches!(request, Request::Produce(_))
             && !(self.blocked_produces.is_empty() && self.has_store_capacity());
         if is_blocked {
@@ -636,7 +642,8 @@ impl BrokerThread {
         }
     }
 
-    /// Reports a failure of the store's thread as an event of this broker, and lets the loop end with a crash.
+    /// Reports a failure of the store's thread as an event of this broker, and lets the loop end
+    /// with a crash.
     fn on_storage_failed(&mut self, reason: String) {
         self.seqs.event += 1;
         let id = CausalEventId { broker: self.id, seq: self.seqs.event };
@@ -856,8 +863,8 @@ impl BrokerThread {
         }
     }
 
-    /// Closes the connections to clients and to other brokers. Reports the end, unless it was requested: then the
-    /// supervisor has reported it.
+    /// Closes the connections to clients and to other brokers. Reports the end, unless it was
+    /// requested: then the supervisor has reported it.
     fn close_connections(&self, exit: &BrokerLoopExit) {
         match exit {
             BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss) => {

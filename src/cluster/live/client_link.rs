@@ -1,13 +1,15 @@
-//! Faults on the connections between a broker and its clients: when requests arrive, and when responses are sent.
+//! Faults on the connections between a broker and its clients: when requests arrive, and when
+//! responses are sent.
 //!
-//! A client's connection is TCP, so a fault never removes data from it. On a cut or held link the data waits until the
-//! fault is removed; lost data is sent again and arrives late; a client with a shorter timeout gives up. The faults are
-//! those of the host's links, as between brokers.
+//! A client's connection is TCP, so a fault never removes data from it. On a cut or held link the
+//! data waits until the fault is removed; lost data is sent again and arrives late; a client with a
+//! shorter timeout gives up. The faults are those of the host's links, as between brokers.
 //!
-//! Invariants: without faults no state of the host is read. Requests and responses of a connection keep their order.
+//! Invariants: without faults no state of the host is read. Requests and responses of a connection
+//! keep their order.
 //!
-//! Not here: opening a connection, which the kernel does, so it works over a cut link too; and closing it: when a
-//! broker's process ends, its connections are reset.
+//! Not here: opening a connection, which the kernel does, so it works over a cut link too; and
+//! closing it: when a broker's process ends, its connections are reset.
 
 use crate::flow_control::SocketReadPause;
 use crate::host::LiveHostState;

@@ -1,10 +1,11 @@
 //! Finds the process on this machine that a client's connection belongs to.
 //!
-//! Linux lists the sockets of connections (`/proc/net/tcp`) and of processes (`/proc/PID/fd`). On other systems, and
-//! for processes of other users, the process is unknown.
+//! Linux lists the sockets of connections (`/proc/net/tcp`) and of processes (`/proc/PID/fd`). On
+//! other systems, and for processes of other users, the process is unknown.
 //!
-//! Invariants: the search runs once for all new connections, and uses a small part of the time at most. Earlier traffic
-//! of a connection is assigned afterwards. Only the process id and the program's name are used, never its arguments.
+//! Invariants: the search runs once for all new connections, and uses a small part of the time at
+//! most. Earlier traffic of a connection is assigned afterwards. Only the process id and the
+//! program's name are used, never its arguments.
 //!
 //! Not here: what follows from it (`pipelines`).
 
@@ -39,7 +40,8 @@ pub(crate) struct ClientProcessResolver {
 }
 
 impl ClientProcessResolver {
-    /// Adds connection reports. Returns those of connections whose process is known, or cannot be found.
+    /// Adds connection reports. Returns those of connections whose process is known, or cannot be
+    /// found.
     pub(crate) fn resolve_reports(
         &mut self,
         activity: Vec<ConnectionTrafficReport>,
@@ -61,8 +63,8 @@ impl ClientProcessResolver {
         resolved
     }
 
-    /// Searches the processes of the new connections with waiting reports. `addrs` has all open connections; closed
-    /// ones are forgotten.
+    /// Searches the processes of the new connections with waiting reports. `addrs` has all open
+    /// connections; closed ones are forgotten.
     fn scan_processes(&mut self, addrs: &BTreeMap<ConnectionId, ConnectionAddrs>) {
         let new_ids = self
             .waiting
@@ -107,7 +109,8 @@ fn socket_inodes<'a>(
     found.filter(|(addrs, _)| unresolved.contains(addrs)).collect()
 }
 
-/// The processes that have these sockets open. The youngest are checked first, until all sockets are found.
+/// The processes that have these sockets open. The youngest are checked first, until all sockets
+/// are found.
 fn find_socket_owners(mut unresolved: Vec<u64>) -> BTreeMap<u64, LocalProcess> {
     let mut found = BTreeMap::new();
     if unresolved.is_empty() {
@@ -162,7 +165,8 @@ const OPTIONS_WITH_VALUE: [&str; 14] = [
     "--import",
 ];
 
-/// The program that an interpreter runs, if it looks like the name of one. Other arguments may be secrets.
+/// The program that an interpreter runs, if it looks like the name of one. Other arguments may be
+/// secrets.
 fn interpreted_program(interpreter: &str, arguments: &[String]) -> Option<String> {
     let endings: &[&str] = match interpreter {
         "java" => &[".jar"],

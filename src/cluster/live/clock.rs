@@ -1,10 +1,12 @@
-//! The monotonic clock of all brokers, which can be paused and slowed down, and which leaves out the times when the
-//! machine was stalled.
+//! The monotonic clock of all brokers, which can be paused and slowed down, and which leaves out
+//! the times when the machine was stalled.
 //!
-//! Invariants: it never goes back. Between two ticks it advances by [`STALL_THRESHOLD`] at most, so no broker sees the jump after
-//! a laptop has slept; a late tick removes the rest permanently. The wall clock is never slowed down.
+//! Invariants: it never goes back. Between two ticks it advances by [`STALL_THRESHOLD`] at most, so
+//! no broker sees the jump after a laptop has slept; a late tick removes the rest permanently. The
+//! wall clock is never slowed down.
 //!
-//! Not here: the ticks (the supervisor), and timers (the brokers' threads use [`LiveClock::real_deadline`]).
+//! Not here: the ticks (the supervisor), and timers (the brokers' threads use
+//! [`LiveClock::real_deadline`]).
 
 use kafkarium_base::time::{Instant, WallTime};
 use std::sync::{PoisonError, RwLock};
@@ -46,7 +48,8 @@ impl LiveClockState {
         self.base + elapsed * self.speed_permille / NORMAL_SPEED
     }
 
-    /// Makes a real moment the new origin, so that a change of the speed or a pause affects only the time after it.
+    /// Makes a real moment the new origin, so that a change of the speed or a pause affects only
+    /// the time after it.
     fn rebase(&mut self, real: RealInstant) {
         self.base = self.time_at(real);
         self.since = real;
@@ -73,7 +76,8 @@ impl LiveClock {
         *self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes the state. `change` gets the real time, which is read under the lock so that it never goes back.
+    /// Changes the state. `change` gets the real time, which is read under the lock so that it
+    /// never goes back.
     fn update<R>(&self, change: impl FnOnce(&mut LiveClockState, RealInstant) -> R) -> R {
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
         let now = RealInstant::now();
@@ -90,7 +94,8 @@ impl LiveClock {
         WallTime(kafkarium_net::wall_ms().saturating_add(skew_ms))
     }
 
-    /// The real moment at which cluster time will be `at`, if its speed does not change; `None` while time is paused.
+    /// The real moment at which cluster time will be `at`, if its speed does not change; `None`
+    /// while time is paused.
     pub(crate) fn real_deadline(&self, at: Instant) -> Option<RealInstant> {
         let state = self.state();
         if state.is_paused {

@@ -1,10 +1,11 @@
-//! The connection of one client: its requests in flight, and their responses in the order of the requests.
+//! The connection of one client: its requests in flight, and their responses in the order of the
+//! requests.
 //!
 //! The broker's own thread writes small responses if the socket accepts them; otherwise a task does
 //! (`connection_tasks.rs`).
 //!
-//! Invariants: a connection has at most [`MAX_REQUESTS`] unanswered requests, and reads no more while the client does
-//! not take responses.
+//! Invariants: a connection has at most [`MAX_REQUESTS`] unanswered requests, and reads no more
+//! while the client does not take responses.
 //!
 //! Not here: the meaning of requests.
 
@@ -79,7 +80,8 @@ pub(crate) enum CloseMode {
     Graceful,
 }
 
-/// The responses of a connection. Each moves from `slots` to `out`, through `delayed` if the link has a fault.
+/// The responses of a connection. Each moves from `slots` to `out`, through `delayed` if the link
+/// has a fault.
 #[derive(Default)]
 pub(super) struct ResponseQueue {
     pub(super) slots: VecDeque<ResponseSlot>,
@@ -214,7 +216,8 @@ impl ClientConnection {
         self.login.is_pending().then_some("login")
     }
 
-    /// Its two ends, the client's first. `listen_addr` stands in for the broker's end if the socket does not report it.
+    /// Its two ends, the client's first. `listen_addr` stands in for the broker's end if the socket
+    /// does not report it.
     pub(crate) fn socket_addrs(&self, listen_addr: SocketAddr) -> (SocketAddr, SocketAddr) {
         (
             canonical_address(self.peer),
@@ -234,7 +237,8 @@ impl ClientConnection {
         state.slots[index].header.clone()
     }
 
-    /// Answers a request; `None`: it has no response. The connection closes if the version cannot express the response.
+    /// Answers a request; `None`: it has no response. The connection closes if the version cannot
+    /// express the response.
     pub(crate) fn respond(&self, token: RequestToken, response: Option<&Response>) {
         let rewritten = match (&self.endpoint, response) {
             (Some(endpoint), Some(response)) => {
@@ -290,7 +294,8 @@ impl ClientConnection {
         }
         self.link.on_response_queued();
 
-        // Writing here saves the switch to the writing task. Large responses are left to it, so that the broker goes on.
+        // Writing here saves the switch to the writing task. Large responses are left to it, so
+        // that the broker goes on.
         let mut needs_writer = !state.out.is_empty();
         if was_idle
             && needs_writer
@@ -309,7 +314,8 @@ impl ClientConnection {
         self.response_sent.notify_one();
     }
 
-    /// Adds a response to the output, or to the delayed ones. It never overtakes those, even after the fault has ended.
+    /// Adds a response to the output, or to the delayed ones. It never overtakes those, even after
+    /// the fault has ended.
     fn pass_to_link(&self, state: &mut ResponseQueue, frame: EncodedKafkaFrame) {
         if self.link.is_faulty() || !state.delayed.is_empty() {
             let previous_arrival =
@@ -361,8 +367,9 @@ impl ClientConnection {
         self.mute.mute_for(self.link.now(), milliseconds);
     }
 
-    /// Ends the connection after the last response. One that logs in is closed a moment later, as in Kafka
-    /// (`connection.failed.authentication.delay.ms`): a client that gets both at once may miss the reason.
+    /// Ends the connection after the last response. One that logs in is closed a moment later, as
+    /// in Kafka (`connection.failed.authentication.delay.ms`): a client that gets both at once may
+    /// miss the reason.
     pub(crate) fn close_after_response(&self) {
         if self.endpoint.is_none() {
             return self.close(CloseMode::Graceful);
@@ -401,8 +408,8 @@ impl ClientConnection {
         self.is_closed.load(Ordering::SeqCst)
     }
 
-    /// Whether responses have to be written before more requests are read. Otherwise memory fills up if a client does not read, or sends many large requests
-    /// behind a Fetch that waits.
+    /// Whether responses have to be written before more requests are read. Otherwise memory fills
+    /// up if a client does not read, or sends many large requests behind a Fetch that waits.
     pub(super) fn needs_backpressure(&self, is_fetch: bool) -> bool {
         let state = self.lock_response_queue();
         let has_too_many_requests = state.slots.len() + state.delayed.len() >= MAX_REQUESTS;

@@ -1,8 +1,9 @@
-//! The tasks that read the requests of a client's connection, and write the responses that the broker's thread could not.
+//! The tasks that read the requests of a client's connection, and write the responses that the
+//! broker's thread could not.
 //!
-//! Invariants: all connections of a broker together use at most the bytes of its budget. Invalid input closes only its own
-//! connection, and is reported with the peer and the reason. An idle connection has no buffer and no thread, and uses no CPU
-//! time until its idle timeout.
+//! Invariants: all connections of a broker together use at most the bytes of its budget. Invalid
+//! input closes only its own connection, and is reported with the peer and the reason. An idle
+//! connection has no buffer and no thread, and uses no CPU time until its idle timeout.
 
 use crate::connection::{ClientConnection, CloseMode, ResponseReadiness, ResponseSlot};
 use crate::history::HostHistoryEvent;
@@ -23,14 +24,15 @@ use tokio::sync::OwnedSemaphorePermit;
 /// A frame that claims more than this has to be within the budget before more of it is read.
 const LARGE_FRAME_BYTES: usize = 1024 * 1024;
 
-/// A frame up to this size is copied out of the buffer that it was read into: what is kept of it, in the tail of a log, would keep all of
-/// the buffer.
+/// A frame up to this size is copied out of the buffer that it was read into: what is kept of it,
+/// in the tail of a log, would keep all of the buffer.
 const COPY_BYTES: usize = 4 * 1024;
 
 /// How long a refused client has to read the reason.
 const CLOSE_DELAY: Duration = Duration::from_millis(100);
 
-/// A client that announces a frame of more than [`LARGE_FRAME_BYTES`] and sends nothing for this long is disconnected.
+/// A client that announces a frame of more than [`LARGE_FRAME_BYTES`] and sends nothing for this
+/// long is disconnected.
 const LARGE_FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Serves a connection until it ends.
@@ -86,7 +88,8 @@ pub(crate) async fn serve_connection(
     }
 }
 
-/// Reports a connection that has ended over invalid input, or over a response that cannot be encoded.
+/// Reports a connection that has ended over invalid input, or over a response that cannot be
+/// encoded.
 fn report_refusal(
     service: &SocketServer,
     connection: &ClientConnection,
@@ -113,7 +116,8 @@ fn report_refusal(
     service.host.emit(HostHistoryEvent::ClientRefused { peer: connection.peer, reason });
 }
 
-/// Ends when a connection has been idle for too long. It is not idle while its client waits for a response, and time does not count while the broker is paused.
+/// Ends when a connection has been idle for too long. It is not idle while its client waits for a
+/// response, and time does not count while the broker is paused.
 async fn wait_idle_timeout(service: &SocketServer, connection: &ClientConnection) {
     let Some(idle_max) = service.idle_max else { return std::future::pending().await };
     loop {
@@ -151,8 +155,8 @@ impl From<io::Error> for ClientDisconnectReason {
     }
 }
 
-/// Writes the responses that the broker's thread has left, and delayed ones when they are due, until the connection is
-/// closed.
+/// Writes the responses that the broker's thread has left, and delayed ones when they are due,
+/// until the connection is closed.
 async fn write_loop(connection: &ClientConnection) -> io::Result<()> {
     let link = &connection.link;
     loop {
@@ -174,7 +178,8 @@ async fn write_loop(connection: &ClientConnection) -> io::Result<()> {
                 continue;
             }
 
-            // Wait for the next delayed response. While time is paused it has no deadline, and resuming sends a notification.
+            // Wait for the next delayed response. While time is paused it has no deadline, and
+            // resuming sends a notification.
             let Some(moment) = next_arrival.and_then(|at| link.real_deadline(at)) else { break };
             tokio::select! {
                 () = tokio::time::sleep_until(moment.into()) => {}
@@ -193,7 +198,8 @@ async fn read_loop(
     connection: &Arc<ClientConnection>,
 ) -> Result<(), ClientDisconnectReason> {
     let mut buffer = BytesMut::new();
-    // The requests of one read go to the mailbox together. They have to be submitted before every wait.
+    // The requests of one read go to the mailbox together. They have to be submitted before every
+    // wait.
     let mut items = Vec::new();
     // The memory for a large frame that is not complete yet.
     let mut reservation = None;
@@ -265,8 +271,8 @@ fn is_request_of(api: ApiKey, frame: &[u8]) -> bool {
     frame.starts_with(&api.key().to_be_bytes())
 }
 
-/// Waits for a frame's share of the broker's memory budget; `None` if it needs none. `items` are the requests that were
-/// read and not submitted yet.
+/// Waits for a frame's share of the broker's memory budget; `None` if it needs none. `items` are
+/// the requests that were read and not submitted yet.
 async fn acquire_frame_memory(
     service: &SocketServer,
     frame: &[u8],
@@ -284,8 +290,8 @@ async fn acquire_frame_memory(
     service.budget.acquire(frame.len()).await
 }
 
-/// Waits for input and appends it to `buffer`, which first gets space for `read_size` bytes. Returns the number of new
-/// bytes, 0 if the client has ended.
+/// Waits for input and appends it to `buffer`, which first gets space for `read_size` bytes.
+/// Returns the number of new bytes, 0 if the client has ended.
 async fn read_more(
     service: &SocketServer,
     connection: &ClientConnection,
@@ -325,7 +331,8 @@ async fn submit_and_await_responses(
     Ok(())
 }
 
-/// Waits until the client has sent something. In a large frame there is a timeout, because memory is reserved for it.
+/// Waits until the client has sent something. In a large frame there is a timeout, because memory
+/// is reserved for it.
 async fn wait_readable(
     connection: &ClientConnection,
     is_in_large_frame: bool,
@@ -342,8 +349,8 @@ async fn wait_readable(
     }
 }
 
-/// Decodes a request, reserves the slot of its response, and adds it to `items`, or to the mailbox if the link delays
-/// it. `permit` is its share of the memory budget.
+/// Decodes a request, reserves the slot of its response, and adds it to `items`, or to the mailbox
+/// if the link delays it. `permit` is its share of the memory budget.
 fn handle_frame(
     service: &SocketServer,
     connection: &Arc<ClientConnection>,
@@ -361,7 +368,8 @@ fn handle_frame(
     let (header, request) = match connection.login.decode_request(frame) {
         Ok(decoded) => decoded,
         Err(error) => {
-            // ApiVersions in an unsupported version has a response, which needs no broker. Anything else ends the connection.
+            // ApiVersions in an unsupported version has a response, which needs no broker. Anything
+            // else ends the connection.
             let response = unsupported_version_response(&error)
                 .ok_or_else(|| ClientDisconnectReason::InvalidInput(error.to_string()))?;
             let reply = ResponseReadiness::Ready(Some(response));

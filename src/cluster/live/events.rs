@@ -4,8 +4,8 @@
 //! {"at_ms":412,"broker":1,"event":"leader_elected","id":"1:17","partition":"orders-0","leader":3,"leader_epoch":4}
 //! ```
 //!
-//! Invariants: `event` is the name in snake case, `at_ms` the broker's time. Names and fields keep their meanings; new
-//! ones can be added. Only events are written, no progress.
+//! Invariants: `event` is the name in snake case, `at_ms` the broker's time. Names and fields keep
+//! their meanings; new ones can be added. Only events are written, no progress.
 //!
 //! Not here: the source of events.
 
@@ -35,7 +35,8 @@ pub struct JsonEventEncoder {
 }
 
 impl JsonEventEncoder {
-    /// Passes each event and its JSON line (`None`: it has none) to `emit`, until that returns false.
+    /// Passes each event and its JSON line (`None`: it has none) to `emit`, until that returns
+    /// false.
     pub fn encode_each(
         &mut self,
         cluster: &LiveCluster,
@@ -55,7 +56,8 @@ impl JsonEventEncoder {
         // The brokers are asked once for all names that are missing: a topic may be gone.
         let fetched = OnceCell::new();
         for event in events {
-            // A deleted topic is forgotten by the second rotation, when the history has dropped its events.
+            // A deleted topic is forgotten by the second rotation, when the history has dropped its
+            // events.
             if event.number >= self.rotated_at + EVENTS_MAX as u64 {
                 self.previous_names =
                     std::mem::replace(&mut self.names, fetched.get_or_init(&fetch_names).clone());
@@ -92,7 +94,8 @@ impl JsonEventEncoder {
     }
 }
 
-/// The line of an event that has this id and cause, and when it was; `None` if it is only progress. `topic_name` knows the topics.
+/// The line of an event that has this id and cause, and when it was; `None` if it is only progress.
+/// `topic_name` knows the topics.
 fn broker_event_json<'n>(
     id: CausalEventId,
     cause: Option<CausalEventId>,
@@ -117,8 +120,8 @@ fn broker_event_json<'n>(
     Some(line)
 }
 
-/// The line of an event of the host itself. `event` is always `host`, and `fact` is the name. `what` has all in one string, for programs from before there were
-/// fields.
+/// The line of an event of the host itself. `event` is always `host`, and `fact` is the name.
+/// `what` has all in one string, for programs from before there were fields.
 pub fn host_event_json(
     id: CausalEventId,
     cause: Option<CausalEventId>,
@@ -139,7 +142,8 @@ pub fn host_event_json(
     line
 }
 
-/// A host event's name and fields; `subject` is the broker that it is about, as in the brokers' own events.
+/// A host event's name and fields; `subject` is the broker that it is about, as in the brokers' own
+/// events.
 fn host_event_name_and_fields(event: &HostHistoryEvent) -> (&'static str, Value) {
     let millis = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     match event {

@@ -1,9 +1,10 @@
 //! The live host's part of commands (`cluster/common/execute`).
 //!
-//! Invariants: a command that needs time is refused while the cluster is paused. A command can be undone only after it
-//! has succeeded.
+//! Invariants: a command that needs time is refused while the cluster is paused. A command can be
+//! undone only after it has succeeded.
 //!
-//! Not here: the commands and their replies (`cluster/common/execute`), and the brokers' processes (`supervisor.rs`).
+//! Not here: the commands and their replies (`cluster/common/execute`), and the brokers' processes
+//! (`supervisor.rs`).
 
 use crate::ack_audit::AUDIT_TIMEOUT;
 use crate::clock::NORMAL_SPEED;
@@ -155,7 +156,8 @@ impl LiveCluster {
         Reply::success(format!("Time runs at {}.", f64::from(permille) / 1_000.0))
     }
 
-    /// Checks the cluster until `check` is done, for `within` at most, and at least once. Returns the last value.
+    /// Checks the cluster until `check` is done, for `within` at most, and at least once. Returns
+    /// the last value.
     fn poll_until<T>(
         &self,
         within: Duration,

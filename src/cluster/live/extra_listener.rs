@@ -1,7 +1,7 @@
 //! A further listener of every broker: its address, its advertised address, and its security.
 //!
-//! Invariants: a broker keeps this port when it restarts. Clients get the addresses of the listener that they are
-//! connected to.
+//! Invariants: a broker keeps this port when it restarts. Clients get the addresses of the listener
+//! that they are connected to.
 //!
 //! Not here: connections (`connection.rs`), and the changed responses (`advertised.rs`).
 
@@ -160,8 +160,8 @@ impl ExtraListener {
         }
     }
 
-    /// The distance of a broker's port from the first one: the place of the last id in `port_order` that is not above
-    /// the broker's, and the difference of the two ids.
+    /// The distance of a broker's port from the first one: the place of the last id in `port_order`
+    /// that is not above the broker's, and the difference of the two ids.
     fn port_index(&self, broker: BrokerId) -> u16 {
         let nearest = (0_i32..).zip(&self.port_order).filter(|(_, id)| **id <= broker).last();
         let Some((index, id)) = nearest else { return 0 };

@@ -89,7 +89,8 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Adds a command's event to the history, and ends the events of the faults that the command has ended.
+    /// Adds a command's event to the history, and ends the events of the faults that the command
+    /// has ended.
     pub(super) fn report_fault_event(&self, event: FaultEvent) {
         self.emit(match event {
             FaultEvent::Began { category, text, brokers, ids } => {
@@ -112,7 +113,8 @@ impl Supervisor {
         self.host.with_faults(|faults| faults.set_observed(found, self.host.clock.now()));
     }
 
-    /// Resets the connections of the clients whose ids match a pattern, at one broker or at all. Returns their number.
+    /// Resets the connections of the clients whose ids match a pattern, at one broker or at all.
+    /// Returns their number.
     pub(super) fn disconnect_clients(&self, pattern: &str, broker: Option<BrokerId>) -> usize {
         let mut connections = Vec::new();
         for (_, slot) in
@@ -188,7 +190,8 @@ impl Supervisor {
             return Err("there are no files to damage in mode `memory`".to_owned());
         }
 
-        // A running broker has its files open, so its store has to damage them. `None`: the broker is down.
+        // A running broker has its files open, so its store has to damage them. `None`: the broker
+        // is down.
         let store = match self.lock_brokers().get(&id) {
             None => return Err(format!("there is no broker {id}")),
             Some(slot) if !is_broker_alive(slot) => None,
@@ -222,8 +225,8 @@ impl Supervisor {
         })
     }
 
-    /// Damages the batch with an offset, or the last one, in a partition, or in the largest. `None`: nothing is flushed
-    /// there, so the end of the journal is damaged.
+    /// Damages the batch with an offset, or the last one, in a partition, or in the largest.
+    /// `None`: nothing is flushed there, so the end of the journal is damaged.
     fn corrupt_running_broker(
         &self,
         id: BrokerId,
@@ -268,7 +271,8 @@ impl Supervisor {
         }))
     }
 
-    /// As [`Supervisor::corrupt_running_broker`]; where no partition is named, what is in the journal alone comes first.
+    /// As [`Supervisor::corrupt_running_broker`]; where no partition is named, what is in the
+    /// journal alone comes first.
     fn corrupt_stopped_broker(
         &self,
         id: BrokerId,

@@ -1,5 +1,5 @@
-//! The limit for connections, from the process's limit for open files. A store that cannot open its next file fails, so
-//! clients must not use the last ones.
+//! The limit for connections, from the process's limit for open files. A store that cannot open its
+//! next file fails, so clients must not use the last ones.
 //!
 //! Not here: open connections (`connection.rs`).
 
@@ -8,11 +8,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// This many files are reserved for stores, ports and the program itself, or half of the limit if that is less.
+/// This many files are reserved for stores, ports and the program itself, or half of the limit if
+/// that is less.
 const RESERVED_FILES: u64 = 256;
 /// What macOS allows if it reports no limit (`OPEN_MAX`).
 const OPEN_MAX: u64 = 10_240;
-/// Secured listeners leave this many connections to the plain one, or an eighth of all if that is less.
+/// Secured listeners leave this many connections to the plain one, or an eighth of all if that is
+/// less.
 const RESERVED_FOR_PLAINTEXT: usize = 64;
 /// The minimum time between two warnings about refused connections.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -42,7 +44,8 @@ impl ClusterConnectionLimit {
         (!is_secured || self.permits.available_permits() >= self.reserved).then_some(permit)
     }
 
-    /// Reserves up to `max` connections for others than clients, and a quarter of what is left at most. Returns how many.
+    /// Reserves up to `max` connections for others than clients, and a quarter of what is left at
+    /// most. Returns how many.
     pub(crate) fn reserve_for_api(&self, max: usize) -> usize {
         self.permits.forget_permits(max.min(self.permits.available_permits() / 4))
     }
@@ -63,11 +66,12 @@ impl ClusterConnectionLimit {
     }
 }
 
-/// Raises the process's limit for open files as far as possible, as the JVM does. Returns how many of them may be
-/// connections.
+/// Raises the process's limit for open files as far as possible, as the JVM does. Returns how many
+/// of them may be connections.
 pub(crate) fn raise_fd_limit() -> usize {
     let limit = getrlimit(Resource::Nofile);
-    // macOS refuses a limit above `OPEN_MAX` even if it reports none, so that is the second attempt.
+    // macOS refuses a limit above `OPEN_MAX` even if it reports none, so that is the second
+    // attempt.
     let capped = limit.maximum.map_or(OPEN_MAX, |maximum| maximum.min(OPEN_MAX));
     for current in [limit.maximum, Some(capped)] {
         if setrlimit(Resource::Nofile, Rlimit { current, ..limit }).is_ok() {

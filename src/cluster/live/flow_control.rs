@@ -9,8 +9,9 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 /// The bytes in a unit of the budget.
 pub(crate) const PERMIT_BYTES: usize = 1024;
 
-/// The bytes of requests that all connections of a broker may hold. Announced frames have a second budget of the same size, so a client that announces much and
-/// sends nothing does not delay others.
+/// The bytes of requests that all connections of a broker may hold. Announced frames have a second
+/// budget of the same size, so a client that announces much and sends nothing does not delay
+/// others.
 #[derive(Debug, Clone)]
 pub(crate) struct RequestMemoryPool {
     /// The budget of complete requests.

@@ -1,4 +1,5 @@
-//! Compares the cluster in a data folder with the options of a start, and names each difference with its remedy.
+//! Compares the cluster in a data folder with the options of a start, and names each difference
+//! with its remedy.
 //!
 //! Not here: topics (`initial_topics.rs`), and the folder's owners and retention (`config`).
 

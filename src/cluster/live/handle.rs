@@ -1,7 +1,8 @@
-//! [`LiveCluster`]: the handle of a live cluster for the command line, the control socket, the console and tests.
+//! [`LiveCluster`]: the handle of a live cluster for the command line, the control socket, the
+//! console and tests.
 //!
-//! Invariants: clones are cheap. The cluster stops cleanly when the last handle is dropped, or earlier with
-//! [`LiveCluster::shut_down`].
+//! Invariants: clones are cheap. The cluster stops cleanly when the last handle is dropped, or
+//! earlier with [`LiveCluster::shut_down`].
 //!
 //! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
 
@@ -26,7 +27,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// The topic of the schema registry has this many replicas, or one on each broker if there are fewer.
+/// The topic of the schema registry has this many replicas, or one on each broker if there are
+/// fewer.
 const SCHEMAS_REPLICATION_FACTOR: usize = 3;
 
 /// Why a cluster is not ready.
@@ -48,7 +50,8 @@ pub struct LiveCluster {
 }
 
 impl ClusterNotReadyError {
-    /// Whether there is a cluster all the same: a broker has ended, and the others serve. It can be given a new disk.
+    /// Whether there is a cluster all the same: a broker has ended, and the others serve. It can be
+    /// given a new disk.
     pub fn has_serving_brokers(&self) -> bool {
         self.is_final && self.any_serving
     }
@@ -118,14 +121,16 @@ impl LiveCluster {
     /// Where its options come from, and its listeners.
     pub fn start_notices(&self) -> Vec<String> {
         let options = &self.inner.options;
-        // The notice about controllers applies only if neither an option nor the data folder has chosen other voters.
+        // The notice about controllers applies only if neither an option nor the data folder has
+        // chosen other voters.
         let has_voters =
             self.inner.lock_manifest().initial_voters().keys().eq(&options.controller_ids);
         let controllers = options.controllers_notice.iter().filter(|_| has_voters);
         options.notices.iter().chain(controllers).cloned().chain(options.listener_lines()).collect()
     }
 
-    /// What differs from its options: first because of the data folder, then because of the settings.
+    /// What differs from its options: first because of the data folder, then because of the
+    /// settings.
     pub fn start_warnings(&self) -> Vec<String> {
         self.inner.options.start_warnings()
     }
@@ -140,7 +145,8 @@ impl LiveCluster {
         self.inner.internal_bootstrap_servers()
     }
 
-    /// Sets whether the cluster still gets its first users, topics and records. Meanwhile it reports that it is not ready.
+    /// Sets whether the cluster still gets its first users, topics and records. Meanwhile it
+    /// reports that it is not ready.
     pub fn set_initializing(&self, is_initializing: bool) {
         self.inner.is_initializing.store(is_initializing, Ordering::Release);
         if !is_initializing {
@@ -153,7 +159,8 @@ impl LiveCluster {
         self.inner.host.startup_gate.open();
     }
 
-    /// Serves the clients of a process while the cluster holds those of other programs, until the next call.
+    /// Serves the clients of a process while the cluster holds those of other programs, until the
+    /// next call.
     pub fn admit_process(&self, pid: u32) {
         self.inner.host.startup_gate.admit(pid);
     }
@@ -223,8 +230,9 @@ impl LiveCluster {
             .collect()
     }
 
-    /// Whether a start makes progress: a broker recovers its logs, or the metadata has changed since the event
-    /// `last_seen`, which is updated. New controllers are no progress: elections could continue for ever.
+    /// Whether a start makes progress: a broker recovers its logs, or the metadata has changed
+    /// since the event `last_seen`, which is updated. New controllers are no progress: elections
+    /// could continue for ever.
     pub fn poll_startup_progress(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
@@ -238,19 +246,20 @@ impl LiveCluster {
         is_recovering || events.iter().any(is_progress)
     }
 
-    /// Events after a number (0: all that are kept), oldest first, and whether some in between are no longer kept.
+    /// Events after a number (0: all that are kept), oldest first, and whether some in between are
+    /// no longer kept.
     pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
         self.inner.host.history.events_after(number)
     }
 
-    /// Waits for up to `limit` until something has changed since `last_seen` was returned. Returns the value for the
-    /// next call.
+    /// Waits for up to `limit` until something has changed since `last_seen` was returned. Returns
+    /// the value for the next call.
     pub fn wait_for_change(&self, last_seen: u64, limit: Duration) -> u64 {
         self.inner.host.history.wait_for_change(last_seen, limit)
     }
 
-    /// Starts the demo workload of a cluster that is ready, and returns its warning. A lesson that is recorded from then on
-    /// begins with it, and `undo` does not end it.
+    /// Starts the demo workload of a cluster that is ready, and returns its warning. A lesson that
+    /// is recorded from then on begins with it, and `undo` does not end it.
     pub fn start_demo_load(&self) -> Option<String> {
         let started = start_demo(&mut self.clone());
         if started.is_ok() {
@@ -268,7 +277,8 @@ impl LiveCluster {
         Some(warning)
     }
 
-    /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest broker's step.
+    /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest
+    /// broker's step.
     pub(crate) fn fetch_topic_names(&self) -> BTreeMap<TopicId, String> {
         let ids: Vec<BrokerId> = self.inner.lock_brokers().keys().copied().collect();
         let metadata_only = BrokerSnapshotScope {
@@ -288,8 +298,8 @@ impl LiveCluster {
         self.inner.host.clock.now().as_millis()
     }
 
-    /// Stops every broker, flushed and marked as clean. Blocks until it is done, well below a second. Does nothing the
-    /// second time.
+    /// Stops every broker, flushed and marked as clean. Blocks until it is done, well below a
+    /// second. Does nothing the second time.
     pub fn shut_down(&self) {
         self.inner.shut_down();
     }

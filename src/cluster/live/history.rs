@@ -1,7 +1,8 @@
 //! The events of all brokers and of the host in one order, each with its cause.
 //!
-//! Invariants: at most [`EVENTS_MAX`] events are kept. The oldest are dropped first, and counted. The id of an event does not
-//! change. Progress (appends, high watermarks) is in snapshots, not here.
+//! Invariants: at most [`EVENTS_MAX`] events are kept. The oldest are dropped first, and counted.
+//! The id of an event does not change. Progress (appends, high watermarks) is in snapshots, not
+//! here.
 //!
 //! Not here: the format of events.
 
@@ -79,7 +80,8 @@ pub enum HostHistoryEvent {
     Paused { is_paused: bool },
     /// Time has another speed.
     Speed { permille: u32 },
-    /// A client was disconnected: its request is invalid, or the requested version cannot express the response.
+    /// A client was disconnected: its request is invalid, or the requested version cannot express
+    /// the response.
     ClientRefused { peer: SocketAddr, reason: String },
     /// Something that the operator should know. `serve` also prints it to standard error.
     Warning { text: String },
@@ -136,8 +138,9 @@ impl LiveClusterEventHistory {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds an event of a broker, unless it is progress or a decision that is not committed yet. Returns whether an event was added:
-    /// then [`LiveClusterEventHistory::notify_waiters`] has to follow, once for many.
+    /// Adds an event of a broker, unless it is progress or a decision that is not committed yet.
+    /// Returns whether an event was added: then [`LiveClusterEventHistory::notify_waiters`] has to
+    /// follow, once for many.
     #[must_use]
     pub(crate) fn add_broker_event(&self, event: BrokerEvent) -> bool {
         // Every write reports these, so they take no lock.
@@ -201,7 +204,8 @@ impl LiveClusterEventHistory {
         self.lock().version
     }
 
-    /// Waits until something has changed since `last_version`, or for `limit`. Returns the new number.
+    /// Waits until something has changed since `last_version`, or for `limit`. Returns the new
+    /// number.
     pub(crate) fn wait_for_change(&self, last_version: u64, limit: Duration) -> u64 {
         let buffer = self.lock();
         let waited =

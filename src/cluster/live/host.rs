@@ -1,7 +1,9 @@
-//! The shared state of all brokers of a live cluster: the clock, the links, the history, and counters.
+//! The shared state of all brokers of a live cluster: the clock, the links, the history, and
+//! counters.
 //!
-//! Invariants: a message reaches the mailbox of a running broker, or is lost. The sender is notified if the receiver's
-//! process has ended, as with TCP. Without faults a message costs one lock, of the receiver's mailbox.
+//! Invariants: a message reaches the mailbox of a running broker, or is lost. The sender is
+//! notified if the receiver's process has ended, as with TCP. Without faults a message costs one
+//! lock, of the receiver's mailbox.
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
@@ -33,7 +35,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
-/// The state that all brokers of a live cluster share: the clock, the links, the event history and counters.
+/// The state that all brokers of a live cluster share: the clock, the links, the event history and
+/// counters.
 pub(crate) struct LiveHostState {
     /// Time.
     pub clock: LiveClock,
@@ -155,8 +158,8 @@ impl LiveHostState {
         peers.running.insert(broker, mailbox);
     }
 
-    /// Removes a broker that has ended; its messages in flight are lost. If its machine has power, that resets the
-    /// connections, so the other brokers notice at once.
+    /// Removes a broker that has ended; its messages in flight are lost. If its machine has power,
+    /// that resets the connections, so the other brokers notice at once.
     pub(crate) fn remove_broker(
         &self,
         broker: BrokerId,
@@ -240,7 +243,8 @@ impl LiveHostState {
         }
     }
 
-    /// Refuses a connection, because there is no process. The machine does so if it has power and the links let it.
+    /// Refuses a connection, because there is no process. The machine does so if it has power and
+    /// the links let it.
     fn refuse_peer_connection(&self, from: BrokerId, to: BrokerId) {
         let is_blocked = |link| self.lock_faults().links.faults(link).is_blocked();
         let has_faults = self.has_faults.load(Ordering::Acquire);
@@ -272,7 +276,8 @@ impl LiveHostState {
         self.peer_mailboxes().running.keys().copied().collect()
     }
 
-    /// Gives a link its active faults. What it held arrives if it holds no longer, and what a cut has lost is sent again.
+    /// Gives a link its active faults. What it held arrives if it holds no longer, and what a cut
+    /// has lost is sent again.
     pub(crate) fn apply_link_faults(&self, link: Link) {
         let (from, to) = link;
         let mut guard = self.lock_faults();
@@ -366,7 +371,8 @@ impl LiveHostState {
         self.client_errors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Messages and bytes that brokers sent each other so far and that were not lost, by sender and receiver.
+    /// Messages and bytes that brokers sent each other so far and that were not lost, by sender and
+    /// receiver.
     pub(crate) fn link_traffic(&self) -> BTreeMap<Link, (u64, u64)> {
         let peers = self.peer_mailboxes();
         let received: Vec<_> =
@@ -386,7 +392,8 @@ impl LiveHostState {
         inspect(&self.lock_faults().links)
     }
 
-    /// Lets every broker check the clock again, after time was paused, resumed or changed its speed.
+    /// Lets every broker check the clock again, after time was paused, resumed or changed its
+    /// speed.
     pub(crate) fn wake_all(&self) {
         for mailbox in self.peer_mailboxes().running.values() {
             mailbox.wake_up();

@@ -1,7 +1,8 @@
-//! Creates the topics that the options of a cluster name: those of `KAFKA_CREATE_TOPICS` and of a compose file.
+//! Creates the topics that the options of a cluster name: those of `KAFKA_CREATE_TOPICS` and of a
+//! compose file.
 //!
-//! Invariants: an existing topic is not changed, and each difference is named. As in the images, a topic that cannot be created does not
-//! end the start.
+//! Invariants: an existing topic is not changed, and each difference is named. As in the images, a
+//! topic that cannot be created does not end the start.
 
 use crate::handle::LiveCluster;
 use crate::history::HostHistoryEvent;
@@ -22,7 +23,8 @@ pub struct InitialTopicsReport {
 }
 
 impl LiveCluster {
-    /// Creates the missing topics of the options, and emits the warnings of its report. The cluster has to be ready.
+    /// Creates the missing topics of the options, and emits the warnings of its report. The cluster
+    /// has to be ready.
     ///
     /// # Errors
     /// If the operating system gives no thread.

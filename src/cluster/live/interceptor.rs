@@ -1,8 +1,8 @@
-//! Lets a program in this process see each request of a client, and decide what happens to it. `kafkarium check` and
-//! an incident for a class use it.
+//! Lets a program in this process see each request of a client, and decide what happens to it.
+//! `kafkarium check` and an incident for a class use it.
 //!
-//! Invariants: the calls come from a broker's thread, before the broker acts. The requests of a connection keep their
-//! order, also when one is held.
+//! Invariants: the calls come from a broker's thread, before the broker acts. The requests of a
+//! connection keep their order, also when one is held.
 
 use crate::LiveCluster;
 use crate::history::HostHistoryEvent;
@@ -45,7 +45,8 @@ pub trait RequestInterceptor: Send + Sync {
     fn own_response(&self, _request: &Request) -> Option<Response> {
         None
     }
-    /// Returns whether the client gets the response; otherwise its connection is closed. `None`: the request has no response.
+    /// Returns whether the client gets the response; otherwise its connection is closed. `None`:
+    /// the request has no response.
     fn on_response(&self, _at_ms: u64, _token: RequestToken, _response: Option<&Response>) -> bool {
         true
     }

@@ -1,8 +1,9 @@
-//! Fetches the keys of the identity provider again: every `sasl.oauthbearer.jwks.endpoint.refresh.ms`, and when a token
-//! fits none of the keys (Kafka's `RefreshingHttpsJwks`). That token is refused, and the client's next attempt succeeds.
+//! Fetches the keys of the identity provider again: every
+//! `sasl.oauthbearer.jwks.endpoint.refresh.ms`, and when a token fits none of the keys (Kafka's
+//! `RefreshingHttpsJwks`). That token is refused, and the client's next attempt succeeds.
 //!
-//! Invariants: no broker waits for the provider. Clients cause at most one fetch in [`MIN_INTERVAL`]. If a fetch fails,
-//! the previous keys stay.
+//! Invariants: no broker waits for the provider. Clients cause at most one fetch in
+//! [`MIN_INTERVAL`]. If a fetch fails, the previous keys stay.
 //!
 //! Not here: the request (`security/jwks.rs`), and the checks of a token (`engine/access/jwt.rs`).
 
@@ -36,7 +37,8 @@ impl JwksCache {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Requests a fetch if a new key could explain a refused login. A provider may keep the key id, or use none.
+    /// Requests a fetch if a new key could explain a refused login. A provider may keep the key id,
+    /// or use none.
     pub(crate) fn on_login_error(&self, error: LoginError) {
         if let (LoginError::UnknownKey | LoginError::WrongSignature, Some(refresh)) =
             (error, self.refresh.get())
@@ -87,7 +89,8 @@ pub(crate) fn start_refresh(
     let keys = Arc::downgrade(keys);
     let config = config.clone();
     let run = move || {
-        // An interval consists of this wait, which a refused login can end, and the backoff, which nothing shortens.
+        // An interval consists of this wait, which a refused login can end, and the backoff, which
+        // nothing shortens.
         while requests.recv_timeout(interval - backoff) != Err(RecvTimeoutError::Disconnected) {
             match (jwks::load_validator(&config), keys.upgrade()) {
                 (Ok(loaded), Some(keys)) => {

@@ -1,9 +1,9 @@
-//! Restores the preferred leaders after the whole cluster was stopped: if the brokers stopped one after the other, the
-//! last one leads all partitions. Kafka waits for its next check of imbalance, every five minutes
-//! (`leader.imbalance.check.interval.seconds`).
+//! Restores the preferred leaders after the whole cluster was stopped: if the brokers stopped one
+//! after the other, the last one leads all partitions. Kafka waits for its next check of imbalance,
+//! every five minutes (`leader.imbalance.check.interval.seconds`).
 //!
-//! Not here: a single broker that restarts. Then the leaders stay, as in Kafka, until `elect preferred` or the next
-//! check.
+//! Not here: a single broker that restarts. Then the leaders stay, as in Kafka, until
+//! `elect preferred` or the next check.
 
 use crate::handle::LiveCluster;
 use crate::history::{BrokerOrHostEvent, HostHistoryEvent};
@@ -29,18 +29,20 @@ const FAST_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const SETTLED_AFTER: Duration = Duration::from_millis(250);
 /// A broker that does not answer in this time is busy with something long.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
-/// The most partitions in one request: the controller decides it in one step, and also has to process heartbeats.
+/// The most partitions in one request: the controller decides it in one step, and also has to
+/// process heartbeats.
 const ELECTION_BATCH_SIZE: usize = 500;
 
 impl LiveCluster {
-    /// Waits until every partition has a leader, or no more of them get one. Where there are thousands that takes a moment longer than
-    /// [`LiveCluster::wait_ready`].
+    /// Waits until every partition has a leader, or no more of them get one. Where there are
+    /// thousands that takes a moment longer than [`LiveCluster::wait_ready`].
     pub fn wait_for_leaders(&self) {
         let count = || self.query_metadata(count_leaderless).unwrap_or(0);
         let mut leaderless = count();
         let mut last_progress = Instant::now();
         while leaderless > 0 && last_progress.elapsed() < SETTLED_AFTER {
-            // Each new leader is an event. Checking all partitions after each one would slow the brokers down.
+            // Each new leader is an event. Checking all partitions after each one would slow the
+            // brokers down.
             std::thread::sleep(FAST_POLL_INTERVAL);
             let current = count();
             if current < leaderless {
@@ -50,7 +52,8 @@ impl LiveCluster {
         }
     }
 
-    /// Reads the metadata of a broker that serves. `None`: it does not answer. This costs far less than asking all brokers for snapshots.
+    /// Reads the metadata of a broker that serves. `None`: it does not answer. This costs far less
+    /// than asking all brokers for snapshots.
     fn query_metadata<T: Send + 'static>(
         &self,
         query: impl FnOnce(&MetadataImage) -> T + Send + 'static,
@@ -76,8 +79,9 @@ impl LiveCluster {
         response.recv_timeout(RESPONSE_TIMEOUT).ok()
     }
 
-    /// Restores the preferred leaders of a cluster that has just started, as soon as every replica is in sync. It does nothing while time is paused, and gives
-    /// up once a broker has ended. Returns at once with the thread that does it, which keeps no handle of the cluster.
+    /// Restores the preferred leaders of a cluster that has just started, as soon as every replica
+    /// is in sync. It does nothing while time is paused, and gives up once a broker has ended.
+    /// Returns at once with the thread that does it, which keeps no handle of the cluster.
     pub fn spawn_preferred_leader_restore(&self) -> Option<JoinHandle<()>> {
         let inner = Arc::downgrade(&self.inner);
         let until = Instant::now() + RESTORE_TIMEOUT;
@@ -108,7 +112,8 @@ impl LiveCluster {
         })
     }
 
-    /// Asks the controller to elect the preferred leaders of partitions. Returns whether it was asked for all of them.
+    /// Asks the controller to elect the preferred leaders of partitions. Returns whether it was
+    /// asked for all of them.
     fn request_preferred_election(&self, partitions: &[PartitionArg]) -> bool {
         let elect = |partitions: &[PartitionArg]| {
             let command =
@@ -120,7 +125,8 @@ impl LiveCluster {
         partitions.chunks(ELECTION_BATCH_SIZE).all(elect)
     }
 
-    /// Requests the election if every replica is in sync and time runs. Returns whether it was requested.
+    /// Requests the election if every replica is in sync and time runs. Returns whether it was
+    /// requested.
     fn try_restore_preferred_leaders(&self) -> bool {
         let imbalanced = self
             .query_metadata(|image| is_fully_in_sync(image).then(|| imbalanced_partitions(image)))

@@ -1,10 +1,11 @@
 //! The live host: real brokers on real sockets in one process, with a thread for each broker.
 //!
-//! [`LiveCluster`] is the handle. `supervisor.rs` starts and ends brokers, `broker_thread.rs` runs one, `connection.rs` handles a client's connection,
-//! and `mailbox.rs` queues its requests for the broker.
+//! [`LiveCluster`] is the handle. `supervisor.rs` starts and ends brokers, `broker_thread.rs` runs
+//! one, `connection.rs` handles a client's connection, and `mailbox.rs` queues its requests for the
+//! broker.
 //!
-//! Invariants: a broker, client or console affects the others only through Kafka's protocol; no call of the handle waits for a broker longer than
-//! its documentation states.
+//! Invariants: a broker, client or console affects the others only through Kafka's protocol; no
+//! call of the handle waits for a broker longer than its documentation states.
 //!
 //! Not here: drawing and parsing.
 #![forbid(unsafe_code)]

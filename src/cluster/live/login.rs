@@ -1,6 +1,8 @@
-//! The host's part of a login: the limits until it is complete, and the frames after SaslHandshake version 0.
+//! The host's part of a login: the limits until it is complete, and the frames after SaslHandshake
+//! version 0.
 //!
-//! Invariant: a client that does not complete its TLS handshake and its login loses its connection after [`TIMEOUT`].
+//! Invariant: a client that does not complete its TLS handshake and its login loses its connection
+//! after [`TIMEOUT`].
 //!
 //! Not here: credentials and mechanisms (`engine/access`).
 
@@ -15,8 +17,8 @@ use ring::rand::{SystemRandom, generate};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// The time for the TLS handshake and the login together. Kafka's clients give up after the same time
-/// (`socket.connection.setup.timeout.ms`).
+/// The time for the TLS handshake and the login together. Kafka's clients give up after the same
+/// time (`socket.connection.setup.timeout.ms`).
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a connection checks its progress during that time.
 const CHECKS: u32 = 20;
@@ -92,7 +94,8 @@ impl BrokerConnectionSaslState {
     }
 }
 
-/// The response to a raw SASL message; `None` for a refusal, which the client sees only as a closed connection.
+/// The response to a raw SASL message; `None` for a refusal, which the client sees only as a closed
+/// connection.
 pub(crate) fn encode_raw_sasl_response(response: &Response) -> Option<EncodedKafkaFrame> {
     let Response::SaslAuthenticate(response) = response else { return None };
     if response.error_code != 0 {
@@ -104,8 +107,9 @@ pub(crate) fn encode_raw_sasl_response(response: &Response) -> Option<EncodedKaf
     Some(EncodedKafkaFrame { chunks: vec![frame.into()] })
 }
 
-/// Waits until a connection has used up `timeout`, and returns the step that it has not completed. It never returns once
-/// `pending_step` is `None`. Time does not count while the broker or its link `is_delayed`.
+/// Waits until a connection has used up `timeout`, and returns the step that it has not completed.
+/// It never returns once `pending_step` is `None`. Time does not count while the broker or its link
+/// `is_delayed`.
 pub(crate) async fn wait_login_timeout(
     timeout: Duration,
     pending_step: impl Fn() -> Option<&'static str>,

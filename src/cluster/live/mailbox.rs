@@ -1,9 +1,10 @@
 //! A broker's mailbox: a queue of all its inputs, which its thread empties in batches.
 //!
-//! Invariants: snapshots and stops use a channel of their own, which is checked between steps, also while the cluster
-//! is paused. Heartbeats and completed writes overtake other inputs, so a busy broker is not fenced, and does not fence
-//! others. Messages that a faulty link delays arrive in the order of their times. The thread is woken only if it
-//! sleeps. `connection.rs` limits the requests of clients, and the protocol limits the messages between brokers.
+//! Invariants: snapshots and stops use a channel of their own, which is checked between steps, also
+//! while the cluster is paused. Heartbeats and completed writes overtake other inputs, so a busy
+//! broker is not fenced, and does not fence others. Messages that a faulty link delays arrive in
+//! the order of their times. The thread is woken only if it sleeps. `connection.rs` limits the
+//! requests of clients, and the protocol limits the messages between brokers.
 //!
 //! Not here: the processing of inputs.
 
@@ -122,8 +123,8 @@ impl Ord for DelayedMailboxItem {
     }
 }
 
-/// Whether an input is processed before others: messages of the quorum, heartbeats, and completed writes. Links may reorder messages, so no broker depends on
-/// their order.
+/// Whether an input is processed before others: messages of the quorum, heartbeats, and completed
+/// writes. Links may reorder messages, so no broker depends on their order.
 fn is_urgent(item: &BrokerMailboxItem) -> bool {
     let message = match item {
         BrokerMailboxItem::Store(StorageThreadEvent::Persisted { .. }) => return true,
@@ -197,7 +198,8 @@ impl BrokerInputQueueState {
 pub(crate) struct BrokerMailbox {
     inner: Mutex<BrokerInputQueueState>,
     wake: Condvar,
-    /// Whether there are control messages. With this flag and the next, the check between two steps needs no lock.
+    /// Whether there are control messages. With this flag and the next, the check between two steps
+    /// needs no lock.
     has_control: AtomicBool,
     has_urgent: AtomicBool,
 }
@@ -311,7 +313,8 @@ impl BrokerMailbox {
         self.notify(inner);
     }
 
-    /// Removes the messages of a peer that are still in flight, and returns them in the order of their arrival.
+    /// Removes the messages of a peer that are still in flight, and returns them in the order of
+    /// their arrival.
     pub(crate) fn take_delayed_from(&self, peer: BrokerId) -> Vec<PeerMessage> {
         let mut inner = self.lock();
         let mut taken = Vec::new();
@@ -356,8 +359,8 @@ impl BrokerMailbox {
         !inner.items.is_empty() || !inner.urgent.is_empty()
     }
 
-    /// Waits for inputs, and moves them into `items`, which has to be empty. Returns without any when `wake_at` has come,
-    /// or there is a control message.
+    /// Waits for inputs, and moves them into `items`, which has to be empty. Returns without any
+    /// when `wake_at` has come, or there is a control message.
     pub(crate) fn receive(
         &self,
         items: &mut Vec<BrokerMailboxItem>,
@@ -370,7 +373,8 @@ impl BrokerMailbox {
                 return;
             }
 
-            // While the broker is suspended or time is paused, inputs stay in the queue and no timer expires.
+            // While the broker is suspended or time is paused, inputs stay in the queue and no
+            // timer expires.
             let mut deadline = None;
             if !inner.is_suspended && !clock.is_paused() {
                 let now = clock.now();

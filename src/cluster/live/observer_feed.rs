@@ -1,7 +1,7 @@
 //! Feeds the observer of a live cluster.
 //!
-//! Invariants: events reach the observer once, in the order of the history. The observer assigns the ids of host
-//! events, so it knows every cause that brokers pass on.
+//! Invariants: events reach the observer once, in the order of the history. The observer assigns
+//! the ids of host events, so it knows every cause that brokers pass on.
 //!
 //! Not here: the resulting view (`observation`).
 
@@ -92,7 +92,8 @@ impl LiveObserver {
         })
     }
 
-    /// Reports the time and all new broker events to the observer. `newest` is the newest known metadata: events about a topic without a name wait for it.
+    /// Reports the time and all new broker events to the observer. `newest` is the newest known
+    /// metadata: events about a topic without a name wait for it.
     pub(crate) fn observe_new_events(
         &mut self,
         clock: &LiveClock,
@@ -153,8 +154,8 @@ impl LiveObserver {
         !self.observer.metadata_image().topics.contains_key(&partition.topic)
     }
 
-    /// Passes the logs of dead brokers to the observer. The same logs are passed again only after new metadata, which may
-    /// have more partitions.
+    /// Passes the logs of dead brokers to the observer. The same logs are passed again only after
+    /// new metadata, which may have more partitions.
     fn report_dead_logs(&mut self, dead_logs: Vec<(BrokerId, Arc<[StoreLogSummary]>)>) {
         let metadata_end_offset = self.observer.metadata_image().end_offset;
         let previous = std::mem::take(&mut self.reported_dead_logs);
@@ -261,8 +262,8 @@ fn state_after_exit(reason: &BrokerExitReason) -> BrokerState {
 }
 
 impl Supervisor {
-    /// Passes snapshots of all brokers to the observer: in a large cluster of what is in view, and of the rest in turn. Takes as long as the slowest broker's
-    /// step, 200 ms at most.
+    /// Passes snapshots of all brokers to the observer: in a large cluster of what is in view, and
+    /// of the rest in turn. Takes as long as the slowest broker's step, 200 ms at most.
     pub(super) fn refresh_snapshots(&self) {
         self.refresh_snapshots_with(Observer::next_snapshot_scope);
     }
@@ -275,7 +276,8 @@ impl Supervisor {
         });
     }
 
-    /// Passes snapshots of all brokers to the observer, with everything that a report of this scope counts.
+    /// Passes snapshots of all brokers to the observer, with everything that a report of this scope
+    /// counts.
     pub(super) fn refresh_scoped_snapshots(&self, report_scope: &ClusterReportScope) {
         let scope = self.host.lock_observer().observer.snapshot_scope_for_report(report_scope);
         self.refresh_snapshots_with(|_, _| scope.clone());
@@ -287,7 +289,8 @@ impl Supervisor {
         }
     }
 
-    /// The replicas of a partition in detail. A copy of the observer gets them, so that a console keeps its own selection.
+    /// The replicas of a partition in detail. A copy of the observer gets them, so that a console
+    /// keeps its own selection.
     pub(super) fn read_partition_detail(
         &self,
         request: &PartitionDetailRequest,
@@ -344,7 +347,8 @@ impl Supervisor {
         let mut client_processes =
             self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
 
-        // The observer is not locked while the brokers answer, because their threads may need that lock.
+        // The observer is not locked while the brokers answer, because their threads may need that
+        // lock.
         let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
         let scopes = {
             let mut observed = self.host.lock_observer();
@@ -453,7 +457,8 @@ impl Supervisor {
         client_processes.resolve_reports(activity, &addrs)
     }
 
-    /// How many other programs are connected to brokers: processes of this machine, and other machines.
+    /// How many other programs are connected to brokers: processes of this machine, and other
+    /// machines.
     fn count_external_clients(&self, client_processes: &ClientProcessResolver) -> usize {
         let mut processes = BTreeSet::new();
         let mut machines = BTreeSet::new();

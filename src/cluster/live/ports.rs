@@ -12,12 +12,14 @@ const BACKLOG: i32 = 1024;
 /// A listener on this machine accepts a connection within this time.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// Binds a port, without blocking for connections; 0 takes a free one. A dead broker's port can be bound again after `SocketServer::wait_ports_closed`.
+/// Binds a port, without blocking for connections; 0 takes a free one. A dead broker's port can be
+/// bound again after `SocketServer::wait_ports_closed`.
 ///
 /// # Errors
 /// The error of the operating system, above all `AddrInUse`.
 pub fn bind(address: SocketAddr) -> io::Result<StdListener> {
-    // With SO_REUSEADDR, macOS binds 127.0.0.1:9092 while another program, such as Docker, listens on 0.0.0.0:9092.
+    // With SO_REUSEADDR, macOS binds 127.0.0.1:9092 while another program, such as Docker, listens
+    // on 0.0.0.0:9092.
     if !cfg!(target_os = "linux") && has_listener(address) {
         return Err(io::ErrorKind::AddrInUse.into());
     }
@@ -35,14 +37,16 @@ fn has_listener(address: SocketAddr) -> bool {
     address.port() != 0 && TcpStream::connect_timeout(&address, PROBE_TIMEOUT).is_ok()
 }
 
-/// A port that a broker keeps while it is down, so that a program that asks for a free port gets another one. Nothing listens there, so clients are refused.
+/// A port that a broker keeps while it is down, so that a program that asks for a free port gets
+/// another one. Nothing listens there, so clients are refused.
 #[derive(Debug)]
 pub(crate) struct ReservedPort {
     _socket: Socket,
     pub address: SocketAddr,
 }
 
-/// Keeps a port, 0 a free one, before a broker listens on it. `None` if the operating system would then refuse the broker.
+/// Keeps a port, 0 a free one, before a broker listens on it. `None` if the operating system would
+/// then refuse the broker.
 pub(crate) fn reserve_port(address: SocketAddr) -> Option<ReservedPort> {
     if !cfg!(target_os = "linux") {
         return None;

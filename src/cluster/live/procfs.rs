@@ -1,4 +1,5 @@
-//! The TCP sockets of this machine and their processes, from Linux's `/proc`. On other systems nothing is found.
+//! The TCP sockets of this machine and their processes, from Linux's `/proc`. On other systems
+//! nothing is found.
 //!
 //! The crate `procfs` is for Linux only, and this module needs four files of `/proc`.
 
@@ -7,7 +8,8 @@ use std::net::{IpAddr, SocketAddr};
 
 /// `TCP_LISTEN` in the column `st`.
 const LISTENING: &str = "0A";
-/// The columns between `st` and `inode`: the queues, the timer, retransmissions, the user and the timeout.
+/// The columns between `st` and `inode`: the queues, the timer, retransmissions, the user and the
+/// timeout.
 const COLUMNS_BEFORE_INODE: usize = 5;
 /// The hexadecimal digits of a word of four bytes.
 const WORD_DIGITS: usize = 8;

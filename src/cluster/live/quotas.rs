@@ -1,5 +1,5 @@
-//! Applies quotas on sockets: a broker stops reading from a client above its quota for a while, and delays connections
-//! above the connection quota before it closes them.
+//! Applies quotas on sockets: a broker stops reading from a client above its quota for a while, and
+//! delays connections above the connection quota before it closes them.
 //!
 //! Invariant: without quotas a request or a connection costs one read of an atomic.
 //!
@@ -79,7 +79,8 @@ impl ConnectionRateLimiter {
             .store(quotas.has_quota_of_type(QuotaType::ConnectionCreationRate), Ordering::Relaxed);
     }
 
-    /// An address has opened a connection. How long it is held before it is closed; `None`: it is served.
+    /// An address has opened a connection. How long it is held before it is closed; `None`: it is
+    /// served.
     pub(crate) fn record_connection(&self, now: Instant, address: IpAddr) -> Option<Duration> {
         if !self.is_limited.load(Ordering::Relaxed) {
             return None;

@@ -1,8 +1,8 @@
-//! Counts the requests of a broker's clients by API, and measures the response times. A request costs two additions and
-//! two reads of the clock.
+//! Counts the requests of a broker's clients by API, and measures the response times. A request
+//! costs two additions and two reads of the clock.
 //!
-//! Invariants: the memory depends on the number of requested APIs. Quantiles cover the last five to ten minutes, so a
-//! slow start does not count for long.
+//! Invariants: the memory depends on the number of requested APIs. Quantiles cover the last five to
+//! ten minutes, so a slow start does not count for long.
 //!
 //! Not here: the metrics (`http/metrics`).
 
@@ -42,7 +42,8 @@ impl LatencyHistogram {
         })
     }
 
-    /// Empties windows before the previous one. Times that are counted at this very moment may be lost.
+    /// Empties windows before the previous one. Times that are counted at this very moment may be
+    /// lost.
     fn rotate(&self, window: u64) {
         let newest = self.newest.fetch_max(window, Ordering::Relaxed);
         for started in (newest + 1..=window).rev().take(2) {
@@ -82,7 +83,8 @@ impl LatencyHistogram {
 const QUANTILES: [(&str, u64); 6] =
     [("0.50", 500), ("0.75", 750), ("0.95", 950), ("0.98", 980), ("0.99", 990), ("0.999", 999)];
 
-/// The upper bound of the bucket that has a quantile, in milliseconds; `None` if nothing is counted.
+/// The upper bound of the bucket that has a quantile, in milliseconds; `None` if nothing is
+/// counted.
 fn quantile_ms(counts: &[u64], permille: u64) -> Option<f64> {
     let total: u64 = counts.iter().sum();
     let rank = (total * permille).div_ceil(1_000).max(1);
@@ -97,7 +99,8 @@ fn quantile_ms(counts: &[u64], permille: u64) -> Option<f64> {
     None
 }
 
-/// The bucket of a time: its power of two of microseconds, and which part of the range up to the next power it is in.
+/// The bucket of a time: its power of two of microseconds, and which part of the range up to the
+/// next power it is in.
 fn bucket_index(latency: Duration) -> usize {
     let us = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX).clamp(1, u64::from(u32::MAX));
     let power = us.ilog2() as usize;

@@ -1,8 +1,10 @@
-//! The members of a cluster: its id, its brokers with their ports and directory ids, and its first voters. The file
-//! `cluster.json` in the data folder keeps them, so that the same cluster starts again.
+//! The members of a cluster: its id, its brokers with their ports and directory ids, and its first
+//! voters. The file `cluster.json` in the data folder keeps them, so that the same cluster starts
+//! again.
 //!
-//! Invariants: a broker keeps its directory id until a wipe. The number of log directories never falls. The roles and the first voters
-//! never change; later changes are in the metadata log. The file exists twice, with a checksum (`storage/durable_file.rs`).
+//! Invariants: a broker keeps its directory id until a wipe. The number of log directories never
+//! falls. The roles and the first voters never change; later changes are in the metadata log. The
+//! file exists twice, with a checksum (`storage/durable_file.rs`).
 //!
 //! Not here: the brokers' data.
 
@@ -70,7 +72,8 @@ struct StoredClusterRoster {
 }
 
 impl StoredClusterRoster {
-    /// Adds the brokers that the options ask for, and takes over their racks, log directories and ports.
+    /// Adds the brokers that the options ask for, and takes over their racks, log directories and
+    /// ports.
     ///
     /// # Errors
     /// If the options have fewer log directories.
@@ -137,8 +140,8 @@ pub(crate) struct ClusterMembershipFile {
 }
 
 impl ClusterMembershipFile {
-    /// Reads the manifest of a folder, or creates one from the options. Ports are the options' if they name
-    /// some. [`ClusterMembershipFile::record_start`] stores the result.
+    /// Reads the manifest of a folder, or creates one from the options. Ports are the options' if
+    /// they name some. [`ClusterMembershipFile::record_start`] stores the result.
     ///
     /// # Errors
     /// If the file cannot be read, or an interrupted wipe cannot be completed.
@@ -192,7 +195,8 @@ impl ClusterMembershipFile {
         &self.contents.controllers
     }
 
-    /// The brokers in the order of their ports on further listeners. Any other id counts on from the one before it.
+    /// The brokers in the order of their ports on further listeners. Any other id counts on from
+    /// the one before it.
     pub(crate) fn port_order(&self) -> Vec<BrokerId> {
         let ids = self.contents.brokers.iter().map(|member| member.id);
         if self.contents.has_imported_ids { ids.collect() } else { vec![BrokerId(1)] }
@@ -235,7 +239,8 @@ impl ClusterMembershipFile {
         if must_save {
             self.save()?;
         } else if has_other_owners {
-            // A cluster has to start on a full disk, so that records can be deleted. A later start records the owner.
+            // A cluster has to start on a full disk, so that records can be deleted. A later start
+            // records the owner.
             let _ = self.save();
         }
         Ok(())
@@ -259,8 +264,9 @@ impl ClusterMembershipFile {
         self.save()
     }
 
-    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted, the next [`ClusterMembershipFile::open`] completes it: an
-    /// empty log under the old id would pass for a voter's.
+    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted,
+    /// the next [`ClusterMembershipFile::open`] completes it: an empty log under the old id would
+    /// pass for a voter's.
     ///
     /// # Errors
     /// If the files cannot be removed, or the manifest cannot be written.
@@ -334,7 +340,8 @@ fn default_ids(options: &ClusterOptions) -> Vec<BrokerId> {
     (1..=i32::from(options.brokers)).map(BrokerId).collect()
 }
 
-/// The brokers to add, so that a cluster has as many as the options ask for. Only the number counts: a user may have removed a broker.
+/// The brokers to add, so that a cluster has as many as the options ask for. Only the number
+/// counts: a user may have removed a broker.
 fn missing_brokers(contents: &StoredClusterRoster, options: &ClusterOptions) -> Vec<BrokerId> {
     let is_missing = |id: &BrokerId| {
         contents.brokers.iter().chain(&contents.controllers).all(|member| member.id != *id)

@@ -32,8 +32,8 @@ pub struct HttpsConfig {
 }
 
 impl Supervisor {
-    /// `HOST:PORT,…` of the listener that the settings are for: the first with the cluster's CA, and with a login if there are users.
-    /// `None`: there is none.
+    /// `HOST:PORT,…` of the listener that the settings are for: the first with the cluster's CA,
+    /// and with a login if there are users. `None`: there is none.
     pub(crate) fn secure_bootstrap_servers(&self) -> Option<String> {
         let has_users =
             self.security.as_ref().is_some_and(|security| !security.passwords.is_empty());
@@ -79,12 +79,14 @@ impl Supervisor {
 }
 
 impl LiveCluster {
-    /// Where secured clients connect, and the folder with their settings; `None`: nothing is secured.
+    /// Where secured clients connect, and the folder with their settings; `None`: nothing is
+    /// secured.
     pub fn secure_bootstrap_and_config_dir(&self) -> Option<(String, PathBuf)> {
         Some((self.inner.secure_bootstrap_servers()?, self.inner.security.as_ref()?.folder.clone()))
     }
 
-    /// Loads and readers that start from now on log in as a user, like the applications of a secured cluster.
+    /// Loads and readers that start from now on log in as a user, like the applications of a
+    /// secured cluster.
     ///
     /// # Errors
     /// If the cluster has no such user.
@@ -105,7 +107,8 @@ impl LiveCluster {
         Ok(())
     }
 
-    /// What HTTP servers beside the cluster need to speak TLS: a certificate of its CA. `None`: the cluster has no CA.
+    /// What HTTP servers beside the cluster need to speak TLS: a certificate of its CA. `None`: the
+    /// cluster has no CA.
     pub fn https_config(&self) -> Option<HttpsConfig> {
         let authority = Arc::clone(self.inner.security.as_ref()?.authority());
         let trusted = authority.certificate().clone();
@@ -177,7 +180,8 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Gives a user the credentials of its active fault, or else the password that its clients have.
+    /// Gives a user the credentials of its active fault, or else the password that its clients
+    /// have.
     ///
     /// # Errors
     /// If there is no such user, or the brokers refuse.

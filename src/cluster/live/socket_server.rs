@@ -125,7 +125,8 @@ impl SocketServer {
         }
     }
 
-    /// Adds a task that accepts on a port, to be ended with the rest. `closed` is disconnected when the port is closed.
+    /// Adds a task that accepts on a port, to be ended with the rest. `closed` is disconnected when
+    /// the port is closed.
     pub(crate) fn add_acceptor(&self, task: AbortHandle, closed: Receiver<()>) {
         self.lock_acceptors().push(AcceptorTask { task, closed });
     }
@@ -134,7 +135,8 @@ impl SocketServer {
         self.acceptors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until the ports of a service that was shut are closed: the runtime does that in its own time.
+    /// Waits until the ports of a service that was shut are closed: the runtime does that in its
+    /// own time.
     pub(crate) fn wait_ports_closed(&self) {
         for AcceptorTask { task, closed } in std::mem::take(&mut *self.lock_acceptors()) {
             // A thread that has panicked has not closed its ports.

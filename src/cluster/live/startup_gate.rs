@@ -1,7 +1,7 @@
 //! Holds the connections of other programs until a cluster has its first users, topics and records.
 //!
-//! The cluster's own clients and the commands of `--init` use the same ports. So a connection is recognised by the process
-//! that has its other end.
+//! The cluster's own clients and the commands of `--init` use the same ports. So a connection is
+//! recognised by the process that has its other end.
 //!
 //! Invariant: where the operating system does not show that process, no connection waits.
 
@@ -11,14 +11,16 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-/// The pauses after which a connection that waits is checked again. A table of sockets that changes while it is read can lack a row.
+/// The pauses after which a connection that waits is checked again. A table of sockets that changes
+/// while it is read can lack a row.
 const RECHECK_DELAYS: [Duration; 3] =
     [Duration::from_millis(20), Duration::from_millis(200), Duration::from_secs(2)];
 
 /// Decides whether a broker reads the requests of a new connection. It is open by default.
 #[derive(Debug, Default)]
 pub(crate) struct StartupGate {
-    /// The processes whose connections pass: this one, and the one of [`StartupGate::admit`]. `None`: all.
+    /// The processes whose connections pass: this one, and the one of [`StartupGate::admit`].
+    /// `None`: all.
     admitted: watch::Sender<Option<[u32; 2]>>,
 }
 
@@ -26,7 +28,8 @@ impl StartupGate {
     /// Admits only this process. The brokers' ports have to be bound.
     pub(crate) fn close(&self) {
         let own: Vec<u64> = procfs::sockets_of_process(std::process::id()).collect();
-        // If the process cannot even find its own ports, it could not recognise its own clients either.
+        // If the process cannot even find its own ports, it could not recognise its own clients
+        // either.
         let can_identify_sockets =
             procfs::tcp_sockets().iter().any(|socket| own.contains(&socket.inode));
         if can_identify_sockets {

@@ -1,6 +1,7 @@
 //! The state of a broker, for readers that do not wait for its thread.
 //!
-//! Invariants: the broker's thread and the code that suspends it write the state. Reading it never blocks.
+//! Invariants: the broker's thread and the code that suspends it write the state. Reading it never
+//! blocks.
 //!
 //! Not here: the broker's data, which is in its snapshot.
 

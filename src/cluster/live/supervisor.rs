@@ -1,10 +1,12 @@
-//! Owns the brokers of a live cluster: starts, stops, kills, suspends and resumes them, and drives the clock.
+//! Owns the brokers of a live cluster: starts, stops, kills, suspends and resumes them, and drives
+//! the clock.
 //!
-//! Invariants: a broker runs once at a time. It keeps its id, port, log directory and event ids when it restarts; only
-//! a wipe replaces the directory. A command returns after its change is complete.
+//! Invariants: a broker runs once at a time. It keeps its id, port, log directory and event ids
+//! when it restarts; only a wipe replaces the directory. A command returns after its change is
+//! complete.
 //!
-//! Not here: the command language (`execute.rs`), faults of links, disks and clocks (`fault_injection.rs`), views
-//! (`observer_feed.rs`).
+//! Not here: the command language (`execute.rs`), faults of links, disks and clocks
+//! (`fault_injection.rs`), views (`observer_feed.rs`).
 
 use crate::acceptor::{self, BrokerSockets};
 use crate::backend::ObserverThread;
@@ -129,8 +131,8 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
-    /// Starts all brokers of a data folder, or those of the options in an empty one. Returns once all have been
-    /// started.
+    /// Starts all brokers of a data folder, or those of the options in an empty one. Returns once
+    /// all have been started.
     ///
     /// # Errors
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
@@ -167,7 +169,8 @@ impl Supervisor {
         let extra_listeners =
             ExtraListener::from_options(&options, &manifest.port_order(), authority);
         let (sockets, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
-        // Only now: a start that is refused must not add a broker, or change what the next one deletes.
+        // Only now: a start that is refused must not add a broker, or change what the next one
+        // deletes.
         manifest.record_start(retention, owners)?;
 
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -418,7 +421,8 @@ impl Supervisor {
         servers.join(",")
     }
 
-    /// A broker's address for clients without a login. An internal listener is shown only if there is no other plain one.
+    /// A broker's address for clients without a login. An internal listener is shown only if there
+    /// is no other plain one.
     pub(super) fn client_address(&self, slot: &BrokerHandle) -> Option<(String, u16)> {
         let own = slot.address?;
 
@@ -521,7 +525,8 @@ impl Supervisor {
             }
         }
 
-        // A client that connects after the command is refused. Without power, the port stays open and silent.
+        // A client that connects after the command is refused. Without power, the port stays open
+        // and silent.
         let has_power = !matches!(
             slot.status.phase(),
             BrokerThreadLifecycleState::Ended(BrokerExitReason::PowerLost)
@@ -557,7 +562,8 @@ impl Supervisor {
         };
         let cause = self.host.emit(HostHistoryEvent::BrokerEnded { broker: id, reason });
 
-        // Clients and other brokers are cut off from here, because the broker's thread may be in a long step.
+        // Clients and other brokers are cut off from here, because the broker's thread may be in a
+        // long step.
         if let Some(service) = &slot.service {
             match mode {
                 BrokerTerminationRequest::Kill => service.shut_down(CloseMode::Reset),
@@ -591,7 +597,8 @@ impl Supervisor {
             return self.end_broker(id, BrokerTerminationRequest::Close, BrokerExitReason::Stopped);
         }
 
-        // The broker may have restarted meanwhile. Waiting for its new thread here would block its end.
+        // The broker may have restarted meanwhile. Waiting for its new thread here would block its
+        // end.
         if let Some(slot) =
             self.lock_brokers().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status))
         {
@@ -736,7 +743,8 @@ impl Supervisor {
         Ok(id)
     }
 
-    /// Binds the port of a new broker: the next one if the brokers' ports are consecutive and it is free, or else any.
+    /// Binds the port of a new broker: the next one if the brokers' ports are consecutive and it is
+    /// free, or else any.
     fn bind_port_after(&self, last_port: u16) -> io::Result<TcpListener> {
         let any_port = SocketAddr::new(self.options.listen, 0);
         let has_consecutive_ports = self.options.first_port != 0 && self.options.ports.is_empty();
@@ -769,7 +777,8 @@ impl Supervisor {
         }
 
         slots.remove(&id);
-        // Replacing the disk deletes the files, in a way that the next start completes if it is interrupted.
+        // Replacing the disk deletes the files, in a way that the next start completes if it is
+        // interrupted.
         let directory = self.random_directory_id();
         self.lock_manifest().replace_disk(id, directory)?;
         drop(slots);
@@ -824,7 +833,8 @@ impl Supervisor {
         self.wake_all();
     }
 
-    /// The snapshots of all running brokers, requested at once. Brokers that are busy for long are left out.
+    /// The snapshots of all running brokers, requested at once. Brokers that are busy for long are
+    /// left out.
     pub(super) fn fetch_snapshots(
         &self,
         scopes: &BTreeMap<BrokerId, BrokerSnapshotScope>,
@@ -850,7 +860,8 @@ impl Supervisor {
             .collect()
     }
 
-    /// Waits until a condition holds, and checks it after every change. Returns whether it holds in time.
+    /// Waits until a condition holds, and checks it after every change. Returns whether it holds in
+    /// time.
     pub fn wait_until(&self, limit: Duration, is_true: impl Fn() -> bool) -> bool {
         let until = std::time::Instant::now() + limit;
         let mut version = self.host.history.change_count();

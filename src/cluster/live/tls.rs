@@ -1,7 +1,7 @@
 //! TLS on a client's connection: decrypts and encrypts on the thread that reads or writes.
 //!
-//! Invariants: it uses the socket only on request, so a suspended broker or a cut link delays the handshake too.
-//! Invalid input is answered with a TLS alert, and reported as text.
+//! Invariants: it uses the socket only on request, so a suspended broker or a cut link delays the
+//! handshake too. Invalid input is answered with a TLS alert, and reported as text.
 //!
 //! Not here: certificates (`security/cert_resolver.rs`).
 
@@ -56,10 +56,12 @@ impl TlsSession {
         self.session.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Decrypts input into a buffer. `Ok(0)`: the client has ended; `WouldBlock`: no data for the broker has arrived yet.
+    /// Decrypts input into a buffer. `Ok(0)`: the client has ended; `WouldBlock`: no data for the
+    /// broker has arrived yet.
     ///
     /// # Errors
-    /// Of the socket; `InvalidData` with a description if the client breaks TLS' rules or does not accept ours.
+    /// Of the socket; `InvalidData` with a description if the client breaks TLS' rules or does not
+    /// accept ours.
     pub(crate) fn try_read(&self, stream: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
         READ_BUFFER.with_borrow_mut(|input| {
             input.resize(READ_BYTES, 0);
@@ -72,7 +74,8 @@ impl TlsSession {
                 drop(flush_tls(&mut session, stream));
             }
 
-            // Input that has only a part of a record, or of the handshake, must not look like the end of the stream.
+            // Input that has only a part of a record, or of the handshake, must not look like the
+            // end of the stream.
             let Decrypted { bytes, is_closed } = decrypted?;
             if bytes == 0 && !is_closed && read > 0 {
                 return Err(io::ErrorKind::WouldBlock.into());
@@ -81,7 +84,8 @@ impl TlsSession {
         })
     }
 
-    /// Encrypts as much as its buffer holds, and writes what the socket takes. Returns how much was encrypted.
+    /// Encrypts as much as its buffer holds, and writes what the socket takes. Returns how much was
+    /// encrypted.
     ///
     /// # Errors
     /// Of the socket; `WouldBlock` if the buffer is full.

@@ -1,13 +1,13 @@
-//! Records the messages of a live cluster while the Wire screen is open: each broker writes them to a bounded queue,
-//! and the reader empties all queues into one ring buffer.
+//! Records the messages of a live cluster while the Wire screen is open: each broker writes them to
+//! a bounded queue, and the reader empties all queues into one ring buffer.
 //!
-//! Invariants: while the screen is closed, a message costs one relaxed load of an atomic, without locks and
-//! allocations. While it is open, no broker waits for it: a full queue drops its oldest message, a queue that is being
-//! emptied accepts none, and both are counted. Messages with many records are stored without them, so that they do not
-//! use memory.
+//! Invariants: while the screen is closed, a message costs one relaxed load of an atomic, without
+//! locks and allocations. While it is open, no broker waits for it: a full queue drops its oldest
+//! message, a queue that is being emptied accepts none, and both are counted. Messages with many
+//! records are stored without them, so that they do not use memory.
 //!
-//! Not here: the display of messages (`observer::messages`), and the time when a client sent a request, which is
-//! unknown.
+//! Not here: the display of messages (`observer::messages`), and the time when a client sent a
+//! request, which is unknown.
 
 use kafkarium_base::time::Instant;
 use kafkarium_faults::estimated_size;
@@ -54,8 +54,8 @@ struct WireCaptureQueue {
 }
 
 impl WireCaptureQueue {
-    /// Adds an event without ever waiting. It is lost if the reader has the lock, and the oldest is if the queue is
-    /// full.
+    /// Adds an event without ever waiting. It is lost if the reader has the lock, and the oldest is
+    /// if the queue is full.
     fn push(&self, event: WireCaptureEvent) {
         let mut events = match self.events.try_lock() {
             Ok(events) => events,
@@ -229,7 +229,8 @@ impl WireRecorder {
         self.push(broker, WireCaptureEvent { at, key, kind: delivery_kind(is_lost) });
     }
 
-    /// The captured messages that a reader requests. `running` are the brokers that can still receive some.
+    /// The captured messages that a reader requests. `running` are the brokers that can still
+    /// receive some.
     pub(crate) fn view(
         &self,
         request: &NetworkMessagesRequest,
@@ -262,8 +263,8 @@ fn drain_queue(queue: &WireCaptureQueue) -> VecDeque<WireCaptureEvent> {
 }
 
 impl CapturedMessages {
-    /// Empties the queues into the ring. The queues are not emptied at the same moment, so an event can come before its
-    /// message. Such an event gets one more attempt in the next call.
+    /// Empties the queues into the ring. The queues are not emptied at the same moment, so an event
+    /// can come before its message. Such an event gets one more attempt in the next call.
     fn apply_queued_events(&mut self, queues: &[Arc<WireCaptureQueue>]) {
         let mut events = std::mem::take(&mut self.unmatched);
         let retry_count = events.len();

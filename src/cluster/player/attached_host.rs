@@ -1,7 +1,8 @@
 //! Plays a lesson on an attached cluster, such as Apache Kafka, to show it
 //! there or to check that it holds.
 //!
-//! Not here: the sequence of a lesson (`player`), what it may change and the clean-up after it (`kafkarium_attached`).
+//! Not here: the sequence of a lesson (`player`), what it may change and the clean-up after it
+//! (`kafkarium_attached`).
 
 use crate::{LessonHost, is_same_output};
 use kafkarium_attached::{AttachedCluster, LessonRefusal, NodeCommand, unsupported_reason};
@@ -16,7 +17,8 @@ use kafkarium_command::{
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction, LessonScriptLine};
 use std::time::{Duration, Instant};
 
-/// How long a lesson waits for anything: sessions of brokers last 9 s with Kafka's own settings, and its processes start slowly.
+/// How long a lesson waits for anything: sessions of brokers last 9 s with Kafka's own settings,
+/// and its processes start slowly.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Kafka's default of `group.min.session.timeout.ms`.
@@ -117,10 +119,12 @@ pub struct AttachedLessonHost {
 }
 
 impl AttachedLessonHost {
-    /// Plays on a cluster that may be changed, and that has a node command if the lesson needs one ([`unplayable_reason`]).
+    /// Plays on a cluster that may be changed, and that has a node command if the lesson needs one
+    /// ([`unplayable_reason`]).
     ///
     /// # Errors
-    /// If the lesson cannot hold on that cluster, or its text shows that it would change something that the user has not allowed.
+    /// If the lesson cannot hold on that cluster, or its text shows that it would change something
+    /// that the user has not allowed.
     pub fn new(
         cluster: AttachedCluster,
         lesson: &Lesson,
@@ -149,8 +153,9 @@ impl AttachedLessonHost {
         })
     }
 
-    /// A condition that can be observed in place of one on a follower's high watermark, which only that follower knows. It cannot
-    /// be ahead of the leader's, so that one has to have reached the value. `None`: the condition can be observed as it is.
+    /// A condition that can be observed in place of one on a follower's high watermark, which only
+    /// that follower knows. It cannot be ahead of the leader's, so that one has to have reached the
+    /// value. `None`: the condition can be observed as it is.
     fn observable_predicate(&self, predicate: &ClusterPredicate) -> Option<ClusterPredicate> {
         let ClusterPredicate::PartitionMetric {
             metric: metric @ PartitionMetric::HighWatermark,
@@ -208,7 +213,8 @@ fn with_attached_timeouts(mut command: Command) -> Command {
     command
 }
 
-/// Whether a condition expects a certain number of partitions with a problem, which other topics would change.
+/// Whether a condition expects a certain number of partitions with a problem, which other topics
+/// would change.
 fn is_exact_partition_count(predicate: &ClusterPredicate) -> bool {
     matches!(
         predicate,
@@ -242,7 +248,8 @@ fn with_any_record_count(predicate: &ClusterPredicate) -> ClusterPredicate {
     predicate
 }
 
-/// Whether two outputs differ in numbers only, and in the blanks that follow from how long those are.
+/// Whether two outputs differ in numbers only, and in the blanks that follow from how long those
+/// are.
 fn equals_ignoring_numbers(output: &str, expected: &str) -> bool {
     let without = |text: &str| -> Vec<String> {
         let token = |token: &str| {
@@ -256,7 +263,8 @@ fn equals_ignoring_numbers(output: &str, expected: &str) -> bool {
     without(output) == without(expected)
 }
 
-/// Whether a table has the expected rows, among those of the cluster's other users, which also widen its columns.
+/// Whether a table has the expected rows, among those of the cluster's other users, which also
+/// widen its columns.
 fn has_rows(output: &str, expected: &str, ignores_numbers: bool) -> bool {
     let is_same = |row: &str, wanted: &str| {
         let has_name = row.split_whitespace().next() == wanted.split_whitespace().next();
@@ -266,7 +274,8 @@ fn has_rows(output: &str, expected: &str, ignores_numbers: bool) -> bool {
     expected.lines().all(|wanted| output.lines().any(|row| is_same(row, wanted)))
 }
 
-/// An output with in-sync replicas by id: Kafka 4.3 takes them from a hash set (`Partition.prepareIsrExpand`), older ones keep them as they joined.
+/// An output with in-sync replicas by id: Kafka 4.3 takes them from a hash set
+/// (`Partition.prepareIsrExpand`), older ones keep them as they joined.
 fn with_sorted_isr(output: &str) -> String {
     let part = |part: &str| {
         let Some(ids) = part.strip_prefix("isr ") else { return part.to_owned() };
@@ -292,7 +301,8 @@ impl LessonHost for AttachedLessonHost {
             self.has_load |= produce.records.rate.is_some();
         }
 
-        // In the lesson, a broker that is cut off from all others also loses the controller. This cluster may have dedicated ones.
+        // In the lesson, a broker that is cut off from all others also loses the controller. This
+        // cluster may have dedicated ones.
         if let Command::Link(LinkFaultCommand::Cut { link } | LinkFaultCommand::Heal { link }) =
             &mut command
             && link.from.len() == 1

@@ -1,9 +1,10 @@
-//! An incident on real brokers for a class: the brokers publish it, each student's attached console shows its page, and the
-//! teacher's console checks the repair.
+//! An incident on real brokers for a class: the brokers publish it, each student's attached console
+//! shows its page, and the teacher's console checks the repair.
 //!
 //! Invariant: no view waits for a broker. Each thread ends soon after its handle is dropped.
 //!
-//! Not here: the format on the wire (`kafkarium_cluster::published_incident`), and the pages (`incident_progress`).
+//! Not here: the format on the wire (`kafkarium_cluster::published_incident`), and the pages
+//! (`incident_progress`).
 
 use super::incident::{IncidentBaseline, IncidentPlayer};
 use super::incident_progress::{IncidentProgress, IncidentRole};
@@ -21,7 +22,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
 use std::time::Duration;
 
-/// How often the measurements are taken, and how often a student asks whether the incident is solved.
+/// How often the measurements are taken, and how often a student asks whether the incident is
+/// solved.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a console checks whether its cluster runs an incident. That sends no request.
 const DETECTION_INTERVAL: Duration = Duration::from_millis(100);
@@ -92,7 +94,8 @@ pub struct ClassIncident {
 }
 
 impl ClassIncident {
-    /// Publishes an incident that has started on a cluster. The measurements are renewed until the handle is dropped.
+    /// Publishes an incident that has started on a cluster. The measurements are renewed until the
+    /// handle is dropped.
     ///
     /// # Errors
     /// If the operating system gives no thread.
@@ -128,7 +131,8 @@ impl ClassIncident {
         Ok(ClassIncident { page, checker: Some(checker) })
     }
 
-    /// Follows the incident of an attached cluster. On any other cluster it has no view, and sends no request.
+    /// Follows the incident of an attached cluster. On any other cluster it has no view, and sends
+    /// no request.
     ///
     /// # Errors
     /// If the operating system gives no thread.

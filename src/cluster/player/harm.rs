@@ -1,6 +1,8 @@
-//! The standard checks of an incident: they compare the cluster after a repair with the one that the learner got.
+//! The standard checks of an incident: they compare the cluster after a repair with the one that
+//! the learner got.
 //!
-//! Invariant: no check depends on the name of a client, or on whether the incident's fault has ended.
+//! Invariant: no check depends on the name of a client, or on whether the incident's fault has
+//! ended.
 //!
 //! Not here: the checks in an incident's file, and the order of all checks (`incident`).
 
@@ -17,7 +19,8 @@ use std::time::Duration;
 const WINDOW: Duration = Duration::from_secs(4);
 /// How often it is measured: after a repair, clients may have to reconnect or rebalance first.
 const WINDOWS_MAX: usize = 5;
-/// The least share of the expected throughput. Consumers commit once a second, so a window can miss a quarter.
+/// The least share of the expected throughput. Consumers commit once a second, so a window can miss
+/// a quarter.
 const THROUGHPUT_SHARE: f64 = 0.7;
 
 /// Acknowledged records that a repair has harmed.
@@ -175,7 +178,8 @@ pub(super) fn missing_applications(
     missing_producers(before, now).or_else(|| missing_consumers(before, now))
 }
 
-/// Lets time pass until the applications have their earlier throughput. Returns the one that has not, in a clause.
+/// Lets time pass until the applications have their earlier throughput. Returns the one that has
+/// not, in a clause.
 pub(super) fn missing_throughput(
     before: &ClusterInventory,
     host: &mut dyn LessonHost,
@@ -198,7 +202,8 @@ fn lasting_producers(
     state.workload.producers.iter().filter(|(producer, _)| producer.records.count.is_none())
 }
 
-/// The records a second that producers send to the topic of `like`, with its `acks` or stronger ones.
+/// The records a second that producers send to the topic of `like`, with its `acks` or stronger
+/// ones.
 fn offered_per_s(state: &ClusterInventory, like: &ProduceRecordsCommandArgs) -> f64 {
     let producers = lasting_producers(state).map(|(producer, _)| producer);
     let similar = producers.filter(|one| {

@@ -1,5 +1,5 @@
-//! The clusters that lessons run on: simulated ones with exact output, and live ones where a claim only has to become
-//! true in time.
+//! The clusters that lessons run on: simulated ones with exact output, and live ones where a claim
+//! only has to become true in time.
 //!
 //! Not here: the sequence of a lesson (`play`).
 
@@ -33,7 +33,8 @@ pub trait LessonHost {
     fn is_deterministic(&self) -> bool {
         false
     }
-    /// Whether the user has ended the lesson from another thread, so that its next steps mean nothing.
+    /// Whether the user has ended the lesson from another thread, so that its next steps mean
+    /// nothing.
     fn is_stopped(&self) -> bool {
         false
     }
@@ -49,7 +50,8 @@ pub trait LessonHost {
     fn violation(&self) -> Option<&TimedViolation> {
         None
     }
-    /// The state that a repair may harm. The first call starts the audit of records. Empty if the host cannot know it.
+    /// The state that a repair may harm. The first call starts the audit of records. Empty if the
+    /// host cannot know it.
     fn inventory(&mut self) -> ClusterInventory {
         ClusterInventory::default()
     }
@@ -146,7 +148,8 @@ impl LessonHost for SimTimeline {
 
 /// Whether two outputs are equal apart from trailing whitespace.
 pub fn is_same_output(output: &str, expected: &str) -> bool {
-    // A user's lesson may have a group's table from a version that wrote a slash before the partition.
+    // A user's lesson may have a group's table from a version that wrote a slash before the
+    // partition.
     let is_table = output.lines().any(|line| line.starts_with("PARTITION "));
     let lines = |text: &str| {
         Vec::from_iter(

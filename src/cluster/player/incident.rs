@@ -1,7 +1,7 @@
 //! An incident on any host: starts it, checks a repair, and tests the incident itself.
 //!
-//! Invariant: on a simulated cluster, checks run on a copy, so they change nothing for the learner. On real brokers their
-//! faults and clients are ended afterwards.
+//! Invariant: on a simulated cluster, checks run on a copy, so they change nothing for the learner.
+//! On real brokers their faults and clients are ended afterwards.
 //!
 //! Not here: the standard checks (`harm`), and the learner's progress (`incident_progress`).
 
@@ -21,12 +21,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long the test of an incident lets a simulated cluster run before a repair, as a learner does who looks around.
+/// How long the test of an incident lets a simulated cluster run before a repair, as a learner does
+/// who looks around.
 const INVESTIGATION_TIME: Duration = Duration::from_secs(20);
 /// How long it runs after the solution, and after each line of a shortcut.
 const REACTION_TIME: Duration = Duration::from_secs(2);
 
-/// Why a learner must not run a command before the incident is solved; `None`: an operator has such a command.
+/// Why a learner must not run a command before the incident is solved; `None`: an operator has such
+/// a command.
 pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
     match command {
         Command::Heal | Command::Undo { .. } => {
@@ -244,8 +246,9 @@ impl IncidentPlayer {
         Err(UnmetRepairRequirement::of_block(check, observed, false))
     }
 
-    /// Tests the incident: its symptom shows, and its solution passes. On a simulated cluster the other solutions pass too,
-    /// and doing nothing, each wrong repair and each destructive shortcut fail. Returns the names of those shortcuts.
+    /// Tests the incident: its symptom shows, and its solution passes. On a simulated cluster the
+    /// other solutions pass too, and doing nothing, each wrong repair and each destructive shortcut
+    /// fail. Returns the names of those shortcuts.
     ///
     /// # Errors
     /// The first of these that is not so.
@@ -296,7 +299,8 @@ impl IncidentPlayer {
         self.try_shortcuts(&baseline, host)
     }
 
-    /// Takes each shortcut on a copy of the repaired cluster, where only a check for harm can refuse it.
+    /// Takes each shortcut on a copy of the repaired cluster, where only a check for harm can
+    /// refuse it.
     fn try_shortcuts(
         &self,
         baseline: &IncidentBaseline,

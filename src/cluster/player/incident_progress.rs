@@ -1,5 +1,5 @@
-//! A learner's way through an incident on any host: the evidence, the cause, the repair, and the result. It builds the page
-//! of each phase.
+//! A learner's way through an incident on any host: the evidence, the cause, the repair, and the
+//! result. It builds the page of each phase.
 //!
 //! Invariant: the possible causes appear only after the evidence was found or skipped.
 //!

@@ -88,7 +88,8 @@ pub trait ClusterLesson: Send {
     fn handle_action(&self, action: &LessonReaderAction);
 }
 
-/// A console backend that forwards to the open lesson's simulated cluster, or else to the user's cluster.
+/// A console backend that forwards to the open lesson's simulated cluster, or else to the user's
+/// cluster.
 pub struct LessonBackend<P, L> {
     base: P,
     /// The simulated cluster of the open lesson.
@@ -193,7 +194,8 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
         }
     }
 
-    /// Opens a lesson on a cluster of its own; `allows_changes`: its reader may change that cluster from the beginning.
+    /// Opens a lesson on a cluster of its own; `allows_changes`: its reader may change that cluster
+    /// from the beginning.
     ///
     /// # Errors
     /// If the operating system gives no thread.

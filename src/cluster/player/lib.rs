@@ -1,7 +1,7 @@
 //! Plays lessons, on a simulated, live or attached cluster.
 //!
-//! Invariants: a lesson is played in the same way on every host (`play`), with the command language only. A condition in a code span has to be
-//! true when the reader gets there.
+//! Invariants: a lesson is played in the same way on every host (`play`), with the command language
+//! only. A condition in a code span has to be true when the reader gets there.
 //!
 //! Not here: the lessons themselves (`kafkarium_lessons`), and how they are shown (`cli`, `tui`).
 #![forbid(unsafe_code)]

@@ -1,8 +1,10 @@
-//! A lesson on a live or an attached cluster: it pauses as every lesson does, and the cluster continues meanwhile.
+//! A lesson on a live or an attached cluster: it pauses as every lesson does, and the cluster
+//! continues meanwhile.
 //!
 //! Invariants: one thread plays it, a step at a time. No view waits for a broker.
 //!
-//! Not here: going back, which is impossible with real sockets, and simulated clusters (`sim_lesson`).
+//! Not here: going back, which is impossible with real sockets, and simulated clusters
+//! (`sim_lesson`).
 
 use crate::{ClusterLesson, LessonHost, LessonSession};
 use kafkarium_command::predicate::PredicateResult;

@@ -10,7 +10,8 @@ use std::sync::Arc;
 const FINAL_EXPECTATIONS: [&str; 5] =
     ["no-leader = 0", "under-replicated = 0", "lost = 0", "duplicated = 0", "reordered = 0"];
 
-/// The lesson with the output of its simulated cluster, and with claims that are true at its end: it passes its check.
+/// The lesson with the output of its simulated cluster, and with claims that are true at its end:
+/// it passes its check.
 ///
 /// # Errors
 /// If it cannot be read, or a command of it is refused when it is played.

@@ -1,8 +1,9 @@
 //! Plays a lesson on a cluster, one part at a time: a heading, a paragraph, a command, a question.
 //!
-//! Invariants: a part that the cluster contradicts is a [`LessonMismatch`], and ends the lesson. On a simulated cluster the
-//! output has to match exactly, elsewhere within the host's [timeout](LessonHost::output_match_timeout). Hidden commands change
-//! nothing: they run on a copy of the cluster, or, where no copy is possible, only if they only read.
+//! Invariants: a part that the cluster contradicts is a [`LessonMismatch`], and ends the lesson. On
+//! a simulated cluster the output has to match exactly, elsewhere within the host's
+//! [timeout](LessonHost::output_match_timeout). Hidden commands change nothing: they run on a copy
+//! of the cluster, or, where no copy is possible, only if they only read.
 //!
 //! Not here: the display, and the reader's speed.
 
@@ -124,7 +125,8 @@ impl LessonPlayer {
         }
     }
 
-    /// A player that records the cluster's outputs for [`LessonPlayer::updated_source`] instead of comparing them.
+    /// A player that records the cluster's outputs for [`LessonPlayer::updated_source`] instead of
+    /// comparing them.
     pub fn for_output_capture(lesson: Arc<Lesson>) -> LessonPlayer {
         LessonPlayer { records_outputs: true, ..LessonPlayer::new(lesson) }
     }
@@ -181,7 +183,8 @@ impl LessonPlayer {
         }
     }
 
-    /// Marks the next line as played: the caller has let its time pass. `None` if the next step is no line.
+    /// Marks the next line as played: the caller has let its time pass. `None` if the next step is
+    /// no line.
     ///
     /// # Errors
     /// If a rule was broken meanwhile.

@@ -1,7 +1,7 @@
 //! The reader's progress in a lesson: the text so far, questions and answers.
 //!
-//! Invariants: the text appears up to the next pause: before a command, at a question, and before a new scene. A
-//! question counts once for the score, when its answer is shown.
+//! Invariants: the text appears up to the next pause: before a command, at a question, and before a
+//! new scene. A question counts once for the score, when its answer is shown.
 //!
 //! Not here: how time passes during a command (`sim_lesson`, `live_lesson.rs`).
 
@@ -112,7 +112,8 @@ impl LessonSession {
         self.record_step(step);
     }
 
-    /// Shows text up to the next stop. True if there is nothing to read: the lesson continues with the next line.
+    /// Shows text up to the next stop. True if there is nothing to read: the lesson continues with
+    /// the next line.
     pub(crate) fn show_text_until_stop(&mut self, host: &mut dyn LessonHost) -> bool {
         loop {
             match self.player.next_step_kind() {
@@ -182,7 +183,8 @@ impl LessonSession {
     }
 }
 
-/// The focus at the beginning: the first that the lesson sets, else the scene of its first topic, else the first partition that it names.
+/// The focus at the beginning: the first that the lesson sets, else the scene of its first topic,
+/// else the first partition that it names.
 fn initial_focus(lesson: &Lesson) -> LessonFocus {
     let explicit = lesson.command_lines().find_map(|line| match &line.action {
         LessonScriptAction::LessonFocus(focus) => Some(focus.clone()),

@@ -13,7 +13,8 @@ use kafkarium_sim::world::NodeCounts;
 use kafkarium_view::{LessonReaderAction, LessonState};
 use std::sync::Arc;
 
-/// The most events in one call of [`RunLinkReplay::advance`], so that a front end can show the progress.
+/// The most events in one call of [`RunLinkReplay::advance`], so that a front end can show the
+/// progress.
 const ROUND_EVENTS_MAX: u32 = 20_000;
 
 /// A simulation on its way to the moment of a link.

@@ -1,4 +1,5 @@
-//! Destructive ways to make a symptom disappear. The test of an incident requires that its checks refuse each of them.
+//! Destructive ways to make a symptom disappear. The test of an incident requires that its checks
+//! refuse each of them.
 //!
 //! Not here: the checks (`harm`).
 

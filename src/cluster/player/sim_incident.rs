@@ -1,9 +1,11 @@
-//! An incident on a simulated cluster: the learner names the cause, repairs it, and then sees a replay.
+//! An incident on a simulated cluster: the learner names the cause, repairs it, and then sees a
+//! replay.
 //!
-//! Invariants: until it is solved, time runs as in any simulated cluster and the cause is concealed. It is solved only
-//! if the cause is named and every check passes.
+//! Invariants: until it is solved, time runs as in any simulated cluster and the cause is
+//! concealed. It is solved only if the cause is named and every check passes.
 //!
-//! Not here: the blocks and checks of an incident (`incident`), and its questions and pages (`incident_progress`).
+//! Not here: the blocks and checks of an incident (`incident`), and its questions and pages
+//! (`incident_progress`).
 
 use super::incident::{IncidentBaseline, IncidentPlayer, refusal_in_incident};
 use super::incident_progress::{IncidentProgress, IncidentRole};
@@ -18,7 +20,8 @@ use std::time::Duration;
 const REPLAY_LEAD: Duration = Duration::from_secs(1);
 /// The longest real time that the replay takes, in milliseconds.
 const REPLAY_MAX_MS: u128 = 8_000;
-/// A check blocks the console for up to seconds. It starts after this real time, so that a frame announces it.
+/// A check blocks the console for up to seconds. It starts after this real time, so that a frame
+/// announces it.
 const CHECK_DELAY: Duration = Duration::from_millis(250);
 /// For this real time after a check, `↵` does nothing: it was pressed during the check.
 const KEY_DELAY: Duration = Duration::from_millis(700);

@@ -1,7 +1,9 @@
-//! A lesson on a simulated cluster: it pauses before each step and at each question, and the reader can go back.
+//! A lesson on a simulated cluster: it pauses before each step and at each question, and the reader
+//! can go back.
 //!
-//! Invariants: no time passes while it waits. The states are exactly those of `play --check`, at any speed and after
-//! any faults of the reader. Going back restores the cluster, its view and the text.
+//! Invariants: no time passes while it waits. The states are exactly those of `play --check`, at
+//! any speed and after any faults of the reader. Going back restores the cluster, its view and the
+//! text.
 //!
 //! Not here: live clusters, which cannot go back (`live_lesson.rs`).
 
@@ -20,7 +22,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A line runs at its own speed for this much virtual time, in milliseconds; after that, ever faster.
+/// A line runs at its own speed for this much virtual time, in milliseconds; after that, ever
+/// faster.
 const SPEEDUP_AFTER_MS: u64 = 2_500;
 /// The fastest that a line passes, in thousandths of real time.
 const SPEED_MAX_PERMILLE: u64 = 64_000;
@@ -80,7 +83,8 @@ pub struct SimLesson {
     keeps_checkpoints: bool,
     /// Whether a line `screenshot` runs until the caller continues.
     awaits_screenshots: bool,
-    /// The cluster as the lesson left it, while its reader is at another time or tries something out.
+    /// The cluster as the lesson left it, while its reader is at another time or tries something
+    /// out.
     saved_timeline: Option<Box<SimTimeline>>,
     /// Whether its reader may change the cluster at a stop.
     allows_changes: bool,
@@ -96,8 +100,8 @@ pub fn build_interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
     })
 }
 
-/// Creates an interactive simulation that plays a lesson, not an incident, and cannot return to earlier stops.
-/// A line `screenshot` runs until the caller continues.
+/// Creates an interactive simulation that plays a lesson, not an incident, and cannot return to
+/// earlier stops. A line `screenshot` runs until the caller continues.
 pub fn build_forward_only_sim(lesson: Arc<Lesson>) -> InteractiveSim {
     InteractiveSim::with_lesson(initial_sim_run(&lesson), lesson.seed, |timeline| {
         Box::new(
@@ -184,7 +188,8 @@ impl SimLesson {
         real * self.progress.pace_permille() / 1_000
     }
 
-    /// Executes the line that was begun. If that takes long enough to be watched, it returns to the start of the line, and returns the playback.
+    /// Executes the line that was begun. If that takes long enough to be watched, it returns to the
+    /// start of the line, and returns the playback.
     fn play_line_at_pace(&mut self, timeline: &mut SimTimeline) -> Option<CommandPlayback> {
         let started_at = timeline.now();
         let interval = self.virtual_time_in(PLAYBACK_INTERVAL);
@@ -204,7 +209,8 @@ impl SimLesson {
         Some(CommandPlayback { states, progress })
     }
 
-    /// Executes the next lines and shows the text after them, up to the next stop or until time has to pass.
+    /// Executes the next lines and shows the text after them, up to the next stop or until time has
+    /// to pass.
     fn play_until_stop(&mut self, timeline: &mut SimTimeline) {
         loop {
             if !self.run_lines(timeline) || !self.progress.show_text_until_stop(timeline) {
@@ -213,7 +219,8 @@ impl SimLesson {
         }
     }
 
-    /// Executes the lines before the next text. False if time has to pass for one, or the cluster contradicts it.
+    /// Executes the lines before the next text. False if time has to pass for one, or the cluster
+    /// contradicts it.
     fn run_lines(&mut self, timeline: &mut SimTimeline) -> bool {
         while let Some(line) = self.progress.begin_line() {
             self.pending = match &line.action {

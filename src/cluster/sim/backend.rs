@@ -1,7 +1,9 @@
-//! [`SimConsoleBackend`]: the console's access to a simulated cluster, and the thread that advances its time.
+//! [`SimConsoleBackend`]: the console's access to a simulated cluster, and the thread that advances
+//! its time.
 //!
-//! Invariants: one thread advances time and executes commands, in their order. A view waits for one of its rounds at
-//! most. A run that panics stops, and [`SimConsoleBackend::panic_handle`] returns the reason.
+//! Invariants: one thread advances time and executes commands, in their order. A view waits for one
+//! of its rounds at most. A run that panics stops, and [`SimConsoleBackend::panic_handle`] returns
+//! the reason.
 //!
 //! Not here: how much virtual time passes, and the view (`interactive`).
 

@@ -1,5 +1,5 @@
-//! The simulated host: the brokers' own state machines with a simulated clock, network and disk. The same seed gives exactly the same run, and every
-//! rule is checked after every event.
+//! The simulated host: the brokers' own state machines with a simulated clock, network and disk.
+//! The same seed gives exactly the same run, and every rule is checked after every event.
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

@@ -1,7 +1,9 @@
-//! What a user tries next while a broker is down, as requests that any Kafka cluster answers. A rule of the simulator expects them
-//! to succeed (`check/user_actions_succeed.rs`), and a test compares their results with those of Apache Kafka.
+//! What a user tries next while a broker is down, as requests that any Kafka cluster answers. A
+//! rule of the simulator expects them to succeed (`check/user_actions_succeed.rs`), and a test
+//! compares their results with those of Apache Kafka.
 //!
-//! The state machines of `client/` are not used here, because they hide the error codes that are compared.
+//! The state machines of `client/` are not used here, because they hide the error codes that are
+//! compared.
 
 use bytes::Bytes;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
@@ -292,7 +294,8 @@ impl User<'_> {
         self.with_retries(|user| {
             let coordinator = user.find_coordinator(GROUP_KEY, &group)?;
             let joined = send!(user, coordinator, JoinGroup, join.clone())?;
-            // The first response only has the id for the next attempt (KIP-394). A coordinator that has forgotten the id returns none.
+            // The first response only has the id for the next attempt (KIP-394). A coordinator that
+            // has forgotten the id returns none.
             match ErrorCode::from_code(joined.error_code) {
                 ErrorCode::MemberIdRequired => join.member_id = joined.member_id.clone(),
                 ErrorCode::UnknownMemberId => join.member_id = "".into(),

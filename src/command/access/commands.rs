@@ -93,7 +93,8 @@ pub enum QuotaCommand {
     Set {
         #[command(flatten)]
         whose: QuotaTarget,
-        /// producer_byte_rate, consumer_byte_rate (bytes per second), request_percentage, controller_mutation_rate or connection_creation_rate
+        /// producer_byte_rate, consumer_byte_rate (bytes per second), request_percentage,
+        /// controller_mutation_rate or connection_creation_rate
         #[arg(required = true, value_name = "KEY=NUMBER", value_parser = parse_quota, value_delimiter = ',')]
         quotas: Vec<KeyValueArg>,
     },
@@ -107,7 +108,8 @@ pub enum QuotaCommand {
     },
 }
 
-/// Whom a quota is for: a user, a client by its `client.id`, or both; or an address. An empty name stands for all that have none of their own.
+/// Whom a quota is for: a user, a client by its `client.id`, or both; or an address. An empty name
+/// stands for all that have none of their own.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Args)]
 #[group(required = true, multiple = true)]
 pub struct QuotaTarget {

@@ -1,6 +1,7 @@
 //! The commands for ACLs, SCRAM users and quotas.
 //!
-//! Not here: the requests (`admin::acls`, `admin::quotas`, `net::scram_users`), and the rules of access (`base::acl`).
+//! Not here: the requests (`admin::acls`, `admin::quotas`, `net::scram_users`), and the rules of
+//! access (`base::acl`).
 
 mod commands;
 mod help;
@@ -74,7 +75,8 @@ impl fmt::Display for AclResource {
     }
 }
 
-/// Which resources a list of ACLs is about. Without a kind all of them, without a name all of a kind.
+/// Which resources a list of ACLs is about. Without a kind all of them, without a name all of a
+/// kind.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AclResourceFilter {
     pub kind: Option<ResourceType>,
@@ -123,12 +125,14 @@ impl fmt::Display for AclOperations {
     }
 }
 
-/// Reads a principal. `app` is short for `User:app`, the only type that Kafka's own authorizer knows.
+/// Reads a principal. `app` is short for `User:app`, the only type that Kafka's own authorizer
+/// knows.
 pub fn parse_principal(text: &str) -> Result<String, String> {
     match text.split_once(':') {
         None if text.is_empty() => Err("name a user, such as User:app".to_owned()),
         Some((_, "")) => Err(format!("`{text}` has no name: write User:app")),
-        // Kafka's own authorizer knows `User`, others may know more. A distinguished name may have a colon of its own.
+        // Kafka's own authorizer knows `User`, others may know more. A distinguished name may have
+        // a colon of its own.
         Some((kind, _))
             if kind.starts_with(|letter: char| letter.is_ascii_uppercase())
                 && !kind.contains('=') =>

@@ -1,7 +1,9 @@
-//! Balances replicas: how many each broker has of each topic, and the next step towards an even distribution.
+//! Balances replicas: how many each broker has of each topic, and the next step towards an even
+//! distribution.
 //!
-//! Invariants: each step moves a replica from a broker to one that has at least two fewer, so the steps end. No step
-//! puts a replica into a rack that already has one of the partition, unless it comes from such a rack.
+//! Invariants: each step moves a replica from a broker to one that has at least two fewer, so the
+//! steps end. No step puts a replica into a rack that already has one of the partition, unless it
+//! comes from such a rack.
 
 use super::{ClusterReplicaPlacement, CurrentPartitionPlacement};
 use kafkarium_protocol::ids::BrokerId;
@@ -47,7 +49,8 @@ impl ReplicaCountsPerBroker {
     }
 }
 
-/// The replica assignment of partitions while it is balanced, with the replica and leader counts of each broker.
+/// The replica assignment of partitions while it is balanced, with the replica and leader counts of
+/// each broker.
 pub(super) struct ReplicaBalancer<'a> {
     layout: &'a ClusterReplicaPlacement,
     /// The brokers that may get replicas.
@@ -151,7 +154,8 @@ impl<'a> ReplicaBalancer<'a> {
         }
     }
 
-    /// Removes replicas until there are `count`: first those not in sync, then those that share a rack, then those on the fullest broker.
+    /// Removes replicas until there are `count`: first those not in sync, then those that share a
+    /// rack, then those on the fullest broker.
     pub(super) fn remove_replicas(
         &mut self,
         index: usize,
@@ -186,8 +190,9 @@ impl<'a> ReplicaBalancer<'a> {
         self.recount();
     }
 
-    /// The new replicas of a partition on drained brokers: remaining ones first, beginning with one that can lead at once. With too few other
-    /// brokers, or if only leaders move, the drained replicas stay.
+    /// The new replicas of a partition on drained brokers: remaining ones first, beginning with one
+    /// that can lead at once. With too few other brokers, or if only leaders move, the drained
+    /// replicas stay.
     pub(super) fn replicas_after_drain(
         &mut self,
         index: usize,
@@ -274,7 +279,8 @@ impl<'a> ReplicaBalancer<'a> {
         }
     }
 
-    /// Pairs of brokers with a difference of at least two, the largest first, or only that pair: it is almost always enough.
+    /// Pairs of brokers with a difference of at least two, the largest first, or only that pair: it
+    /// is almost always enough.
     fn unbalanced_pairs(
         &self,
         load: impl Fn(BrokerId) -> (usize, usize),
@@ -315,7 +321,8 @@ impl<'a> ReplicaBalancer<'a> {
         })
     }
 
-    /// Steps between two unequal brokers that keep the balance of every topic. Whether one was possible.
+    /// Steps between two unequal brokers that keep the balance of every topic. Whether one was
+    /// possible.
     fn balance_totals(&mut self, target: ReplicasOrLeaders) -> bool {
         [true, false].into_iter().any(|only_first| {
             let pairs = self.unbalanced_pairs(
@@ -345,7 +352,8 @@ impl<'a> ReplicaBalancer<'a> {
         has_stepped
     }
 
-    /// Moves a replica or a leader of a topic between two brokers, if possible. Followers move before leaders.
+    /// Moves a replica or a leader of a topic between two brokers, if possible. Followers move
+    /// before leaders.
     fn move_replica_or_leader(
         &mut self,
         target: ReplicasOrLeaders,
@@ -390,7 +398,8 @@ impl<'a> ReplicaBalancer<'a> {
 }
 
 impl ReplicaBalancer<'_> {
-    /// The shortest chain of new leaders by which `from` leads one partition less and `to` one more, and all others as many as before.
+    /// The shortest chain of new leaders by which `from` leads one partition less and `to` one
+    /// more, and all others as many as before.
     fn find_leader_handovers(
         &self,
         topic: usize,

@@ -1,7 +1,9 @@
-//! Decides which broker gets which replica: pure functions of the present assignment, for commands that move partitions and for their previews.
+//! Decides which broker gets which replica: pure functions of the present assignment, for commands
+//! that move partitions and for their previews.
 //!
-//! Invariants: as few replicas as possible move; if the assignment is already as requested, none does. A partition keeps its replication factor
-//! unless another one is requested. No two replicas of a partition are placed in one rack while there is a rack without any.
+//! Invariants: as few replicas as possible move; if the assignment is already as requested, none
+//! does. A partition keeps its replication factor unless another one is requested. No two replicas
+//! of a partition are placed in one rack while there is a rack without any.
 //!
 //! Not here: requests to a cluster (`admin::reassignment`).
 
@@ -69,7 +71,8 @@ pub enum ReassignmentGoal<'a> {
 }
 
 impl ReassignmentGoal<'_> {
-    /// The assignment that a command wants; `None` if it moves nothing, or does not name the brokers yet.
+    /// The assignment that a command wants; `None` if it moves nothing, or does not name the
+    /// brokers yet.
     pub fn from_command(command: &Command) -> Option<(ReassignmentGoal<'_>, &ReassignOptions)> {
         let ids_of = |to: &[BrokerSelector]| {
             Some(to.iter().map(BrokerSelector::ids).collect::<Option<Vec<_>>>()?.concat())
@@ -182,7 +185,8 @@ impl ClusterReplicaPlacement {
         Ok(current.into_iter().zip(balancer.assignments).collect())
     }
 
-    /// In-sync replicas take over from drained leaders before data is copied: remaining replicas come first.
+    /// In-sync replicas take over from drained leaders before data is copied: remaining replicas
+    /// come first.
     fn plan_drain(
         &self,
         brokers: &[BrokerId],

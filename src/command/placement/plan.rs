@@ -1,5 +1,5 @@
-//! The cost of a plan: the bytes to copy, the time with a throttle, and the partitions with fewer in-sync replicas
-//! meanwhile. Every interface shows the same sentences.
+//! The cost of a plan: the bytes to copy, the time with a throttle, and the partitions with fewer
+//! in-sync replicas meanwhile. Every interface shows the same sentences.
 //!
 //! Not here: the plan itself (`placement`), and its execution (`admin::reassignment`).
 
@@ -12,7 +12,8 @@ use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// The rate of an estimate without a throttle, in bytes per second: half the rate of a hard disk, or of a network with one gigabit per second.
+/// The rate of an estimate without a throttle, in bytes per second: half the rate of a hard disk,
+/// or of a network with one gigabit per second.
 const DEFAULT_RATE: u64 = 50_000_000;
 /// The most partitions that a sentence names.
 const NAMES_MAX: usize = 3;
@@ -73,7 +74,8 @@ impl ReassignmentPlan {
         }
     }
 
-    /// The same plan with its obstacles: new replicas on brokers that are down, and partitions without a leader.
+    /// The same plan with its obstacles: new replicas on brokers that are down, and partitions
+    /// without a leader.
     pub fn with_detected_obstacles(self, layout: &ClusterReplicaPlacement) -> ReassignmentPlan {
         let mut absent = BTreeMap::<BrokerId, usize>::new();
         for broker in self
@@ -125,7 +127,8 @@ impl ReassignmentPlan {
         self.moves.iter().map(of_one).sum()
     }
 
-    /// The duration if no broker sends or receives more than `rate` bytes per second, in milliseconds. `None` if a size is unknown.
+    /// The duration if no broker sends or receives more than `rate` bytes per second, in
+    /// milliseconds. `None` if a size is unknown.
     pub(crate) fn estimated_duration_ms(&self, rate: u64) -> Option<u64> {
         self.bytes_to_copy()?;
         let batch = self.batch_size.clamp(1, self.moves.len().max(1));
@@ -148,7 +151,8 @@ impl ReassignmentPlan {
         Some(total.saturating_mul(1_000) / rate.max(1))
     }
 
-    /// Partitions with too few in-sync replicas until the new ones have caught up: the present number, and the wanted one.
+    /// Partitions with too few in-sync replicas until the new ones have caught up: the present
+    /// number, and the wanted one.
     pub(crate) fn under_replicated_partitions(&self) -> Vec<(&PartitionArg, usize, usize)> {
         let shortage = |planned: &PartitionMove| {
             let wanted = planned.to.len();
@@ -215,7 +219,8 @@ impl ReassignmentPlan {
         })
     }
 
-    /// The effects of the moves, a sentence each: size, duration, and partitions with fewer in-sync replicas.
+    /// The effects of the moves, a sentence each: size, duration, and partitions with fewer in-sync
+    /// replicas.
     pub fn summary(&self) -> Vec<String> {
         if self.moves.is_empty() {
             return vec!["Nothing has to move.".to_owned()];

@@ -1,7 +1,8 @@
 //! CONDITION, for `wait` and `expect`.
 //!
-//! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation ([`ClusterPredicate::evaluate_on`]) of a few
-//! values ([`ClusterPredicateValueSource`]). A condition on an unknown value is false, also with `!=`.
+//! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation
+//! ([`ClusterPredicate::evaluate_on`]) of a few values ([`ClusterPredicateValueSource`]). A
+//! condition on an unknown value is false, also with `!=`.
 //!
 //! Not here: waiting, and the source of the values.
 
@@ -82,13 +83,15 @@ pub enum ClusterMetric {
     Readable,
     /// Acknowledged records of any producer that can no longer be read.
     Lost,
-    /// Records of our own producers with this `acks` that are lost. With `acks=0`: sent, and not found in a log so far.
+    /// Records of our own producers with this `acks` that are lost. With `acks=0`: sent, and not
+    /// found in a log so far.
     LostWithAcks(Acks),
     /// Records that can be read more than once.
     Duplicated,
     /// Records read in another order than they were sent in, within one partition.
     Reordered,
-    /// Partitions with fewer in-sync replicas than they are to have; those that a move adds do not count.
+    /// Partitions with fewer in-sync replicas than they are to have; those that a move adds do not
+    /// count.
     UnderReplicated,
     /// Partitions without a leader.
     Leaderless,
@@ -162,11 +165,13 @@ impl PartitionMetric {
 /// A number of a consumer group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GroupMetric {
-    /// `lag orders-app`: records between its committed offsets and the high watermarks, over all partitions that it has committed.
+    /// `lag orders-app`: records between its committed offsets and the high watermarks, over all
+    /// partitions that it has committed.
     Lag,
     /// `expired orders-app`: records that were deleted before it has committed them.
     Expired,
-    /// `reprocessed orders-app`: how often our own consumers of the group have processed a record again.
+    /// `reprocessed orders-app`: how often our own consumers of the group have processed a record
+    /// again.
     Reprocessed,
     /// `members orders-app`.
     Members,
@@ -408,7 +413,8 @@ pub enum ClusterPredicate {
     },
     /// `requests billing Produce > 5`.
     Requests(RequestCountCondition),
-    /// `leader orders-0 != replica 1 of orders-0`: a condition whose brokers are selected at each evaluation.
+    /// `leader orders-0 != replica 1 of orders-0`: a condition whose brokers are selected at each
+    /// evaluation.
     WithSelector {
         /// The condition with `none`, or without `on`.
         inner: Box<ClusterPredicate>,
@@ -418,8 +424,8 @@ pub enum ClusterPredicate {
     ClusterMetric { count: ClusterMetric, comparison: ComparisonOp, value: u64 },
 }
 
-/// The values of a cluster that predicates are evaluated on. `None` from a method means that the value is unknown (no
-/// such partition, no ledger).
+/// The values of a cluster that predicates are evaluated on. `None` from a method means that the
+/// value is unknown (no such partition, no ledger).
 pub trait ClusterPredicateValueSource {
     /// The leader of a partition; `Some(None)` if it has none.
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>>;
@@ -443,7 +449,8 @@ pub trait ClusterPredicateValueSource {
     fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
         self.leader(partition).flatten()
     }
-    /// The topic and number of each partition that a metric counts; empty if it counts something else.
+    /// The topic and number of each partition that a metric counts; empty if it counts something
+    /// else.
     fn counted_partitions(&self, _metric: ClusterMetric) -> Vec<(&str, i32)> {
         Vec::new()
     }
@@ -459,7 +466,8 @@ pub trait ClusterPredicateValueSource {
     fn group_metrics(&self, _group: &str) -> Option<GroupPredicateValues> {
         None
     }
-    /// See [`GroupMetric::Reprocessed`]; `None` if no consumer of ours has processed a record in that group.
+    /// See [`GroupMetric::Reprocessed`]; `None` if no consumer of ours has processed a record in
+    /// that group.
     fn reprocessed_records(&self, _group: &str) -> Option<u64> {
         None
     }
@@ -521,7 +529,8 @@ impl ClusterPredicate {
         }
     }
 
-    /// Why it can never hold, so that nobody waits for it; `None` if it can. `select` finds the brokers of a selector.
+    /// Why it can never hold, so that nobody waits for it; `None` if it can. `select` finds the
+    /// brokers of a selector.
     pub fn never_holds_reason(
         &self,
         select: impl FnOnce(&BrokerSelector) -> Result<Vec<BrokerId>, String>,
@@ -731,7 +740,8 @@ impl ClusterPredicate {
 }
 
 impl ClusterPredicate {
-    /// Like [`ClusterPredicate::evaluate_on`], but a false condition on a number of partitions also names them.
+    /// Like [`ClusterPredicate::evaluate_on`], but a false condition on a number of partitions also
+    /// names them.
     pub fn explain_on(&self, source: &dyn ClusterPredicateValueSource) -> PredicateResult {
         let mut result = self.evaluate_on(source);
         if !result.holds

@@ -5,9 +5,10 @@
 //! test      = place operator operand  operator = "=" "!=" "<" "<=" ">" ">=" "~" (contains) "!~"
 //! place     = "key" | "value" | "header" "." NAME | "partition" | "offset" | "time", the first two with a JSON path: value.items[0].sku
 //! ```
-//! Invariants: a condition is pure, because a relative time such as `time > -10m` becomes a fixed one when the condition is parsed. A test of a field
-//! that the record does not have is false, and its negation is true: `not value.x = 1` matches records without `x`. Numbers are compared as numbers,
-//! with all their digits, and everything else as text.
+//! Invariants: a condition is pure, because a relative time such as `time > -10m` becomes a fixed
+//! one when the condition is parsed. A test of a field that the record does not have is false, and
+//! its negation is true: `not value.x = 1` matches records without `x`. Numbers are compared as
+//! numbers, with all their digits, and everything else as text.
 //!
 //! Not here: reading records.
 

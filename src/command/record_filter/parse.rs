@@ -69,8 +69,8 @@ fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
     Ok(found)
 }
 
-/// Reads a condition. Relative times are counted back from `now_ms`, and times without a zone are in `zone`. Empty text is true of
-/// every record.
+/// Reads a condition. Relative times are counted back from `now_ms`, and times without a zone are
+/// in `zone`. Empty text is true of every record.
 ///
 /// # Errors
 /// A message that names the invalid text.
@@ -194,7 +194,8 @@ fn parse_json_path(path: &str) -> Result<Vec<JsonPathStep>, String> {
     Ok(steps)
 }
 
-/// Parses a time, which may have several words: `10m ago`, `01-31 12:00`. Returns it with the tokens after it.
+/// Parses a time, which may have several words: `10m ago`, `01-31 12:00`. Returns it with the
+/// tokens after it.
 fn parse_time_operand<'t>(
     tokens: &'t [FilterToken],
     now_ms: i64,

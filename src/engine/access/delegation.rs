@@ -1,8 +1,10 @@
-//! Delegation tokens (KIP-48): a user gives a program a token instead of its password. The program logs in with the
-//! token's id, and its HMAC as the password. It acts as the token's owner, and cannot create further tokens.
+//! Delegation tokens (KIP-48): a user gives a program a token instead of its password. The program
+//! logs in with the token's id, and its HMAC as the password. It acts as the token's owner, and
+//! cannot create further tokens.
 //!
 //! Invariants: the metadata does not contain the HMAC, because every broker computes it with
-//! `delegation.token.secret.key`. That key is in no log, recording or message. `Debug` shows neither.
+//! `delegation.token.secret.key`. That key is in no log, recording or message. `Debug` shows
+//! neither.
 //!
 //! Not here: creating, renewing and expiring tokens (`controller/access/tokens.rs`).
 
@@ -21,7 +23,8 @@ pub(crate) const USER_TYPE: &str = "User";
 /// The size of the salt for a token's password, in bytes.
 const SALT_BYTES: usize = 16;
 
-/// A token without its HMAC (`DelegationTokenRecord`). Principals are written as in ACLs: `User:app`. Times are in milliseconds of wall time.
+/// A token without its HMAC (`DelegationTokenRecord`). Principals are written as in ACLs:
+/// `User:app`. Times are in milliseconds of wall time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DelegationToken {
     pub id: String,

@@ -1,5 +1,5 @@
-//! Reports refused clients with the principal and the missing right. A client that repeats its request is reported once
-//! in a while.
+//! Reports refused clients with the principal and the missing right. A client that repeats its
+//! request is reported once in a while.
 
 use crate::access::login::ClientPrincipalAndHost;
 use crate::observe::EventKind;

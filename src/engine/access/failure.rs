@@ -1,6 +1,8 @@
-//! Why a login fails, for the event that reports it. The client gets only Kafka's message, which reveals less.
+//! Why a login fails, for the event that reports it. The client gets only Kafka's message, which
+//! reveals less.
 //!
-//! Invariant: a reason contains nothing that the client has sent, so it contains no password and no token.
+//! Invariant: a reason contains nothing that the client has sent, so it contains no password and no
+//! token.
 
 /// The reason of a failed login.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -73,7 +75,8 @@ pub type JwtClaimName = &'static str;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct RejectedClientLogin {
     pub error: LoginError,
-    /// The user, if the cluster or a verified token knows it. An unknown name may be a password in the wrong field.
+    /// The user, if the cluster or a verified token knows it. An unknown name may be a password in
+    /// the wrong field.
     pub user: Option<String>,
 }
 

@@ -1,5 +1,5 @@
-//! The metadata about access: ACLs, credentials of users, and delegation tokens. In a cluster without access control it
-//! is empty, and not part of snapshots.
+//! The metadata about access: ACLs, credentials of users, and delegation tokens. In a cluster
+//! without access control it is empty, and not part of snapshots.
 
 use crate::access::delegation::DelegationTokens;
 use crate::access::scram::ScramUsers;

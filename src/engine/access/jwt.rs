@@ -1,13 +1,16 @@
-//! Signed tokens of OAUTHBEARER: a JWT whose signature is checked with the public keys of the identity provider
-//! (`BrokerJwtValidator`; RFC 7515, 7517 and 7518).
+//! Signed tokens of OAUTHBEARER: a JWT whose signature is checked with the public keys of the
+//! identity provider (`BrokerJwtValidator`; RFC 7515, 7517 and 7518).
 //!
-//! Invariant: a token without a signature, or with an algorithm that does not match its key, is refused.
+//! Invariant: a token without a signature, or with an algorithm that does not match its key, is
+//! refused.
 //!
-//! Deviation: a key's `alg` always has to match (RFC 8725, 3.1). Kafka compares it only to choose among several keys.
+//! Deviation: a key's `alg` always has to match (RFC 8725, 3.1). Kafka compares it only to choose
+//! among several keys.
 //!
 //! Not here: the source of the keys, which the host reads.
 //!
-//! The cryptography is ring's. No JWT crate is used, because they read the clock, which the engine must not.
+//! The cryptography is ring's. No JWT crate is used, because they read the clock, which the engine
+//! must not.
 
 use crate::access::failure::{JwtClaimName, LoginError, RejectedClientLogin};
 use base64::Engine as _;
@@ -86,7 +89,8 @@ pub(super) fn decode_url_base64(text: &str) -> Option<Vec<u8>> {
 pub struct ExpectedJwtClaims {
     /// `sasl.oauthbearer.expected.issuer`; `None`: any.
     pub issuer: Option<String>,
-    /// `sasl.oauthbearer.expected.audience`: one of these; empty: the token must not have an audience.
+    /// `sasl.oauthbearer.expected.audience`: one of these; empty: the token must not have an
+    /// audience.
     pub audiences: Vec<String>,
     /// `sasl.oauthbearer.sub.claim.name`: the claim with the user's name; `None`: `sub`.
     pub subject: Option<String>,
@@ -189,7 +193,8 @@ impl JwtVerificationKey {
         })
     }
 
-    /// Whether a token's signature is this key's; `None` if the algorithm needs another type of key.
+    /// Whether a token's signature is this key's; `None` if the algorithm needs another type of
+    /// key.
     fn verify(&self, algorithm: JwtAlgorithm, jwt: &Jwt) -> Option<bool> {
         let text = jwt.signed_text.as_bytes();
         let (verifier, key): (&'static dyn VerificationAlgorithm, _) =
@@ -278,7 +283,8 @@ impl JwtValidator {
         }
     }
 
-    /// Returns the expiry, in milliseconds of wall time. As in Kafka, `iat` is required and may be in the future.
+    /// Returns the expiry, in milliseconds of wall time. As in Kafka, `iat` is required and may be
+    /// in the future.
     fn validated_expiry_ms(&self, jwt: &Jwt, now_ms: i64) -> Result<i64, LoginError> {
         let expires_ms = jwt.required_time_claim_ms("exp")?;
         let issued_ms = jwt.required_time_claim_ms("iat")?;

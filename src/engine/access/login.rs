@@ -1,5 +1,5 @@
-//! The login state of a connection: the requests that a client may send before its login, and when the login expires
-//! (Kafka's `SaslServerAuthenticator`).
+//! The login state of a connection: the requests that a client may send before its login, and when
+//! the login expires (Kafka's `SaslServerAuthenticator`).
 //!
 //! | state | allowed requests | otherwise |
 //! |---|---|---|
@@ -7,11 +7,14 @@
 //! | during an exchange | SaslAuthenticate | the connection is closed |
 //! | logged in | all; SaslHandshake starts the next login (KIP-368) | |
 //!
-//! Invariants: a client that has to log in gets no other response before its login. Each failed login has one event.
+//! Invariants: a client that has to log in gets no other response before its login. Each failed
+//! login has one event.
 //!
-//! Deviation: for an invalid request during an exchange the connection is closed without a response.
+//! Deviation: for an invalid request during an exchange the connection is closed without a
+//! response.
 //!
-//! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
+//! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them
+//! as SaslAuthenticate.
 
 use crate::access::failure::{LoginError, RejectedClientLogin};
 use crate::access::sasl_exchange::{
@@ -36,7 +39,8 @@ pub(crate) const ANONYMOUS: &str = "User:ANONYMOUS";
 
 /// The minimum time between two logins, in milliseconds (`MIN_REAUTH_INTERVAL_ONE_SECOND_NANOS`).
 const MIN_REAUTH_INTERVAL_MS: u64 = 1_000;
-/// The longest session, a hundred years in milliseconds. A client chooses `exp`, and monotonic time ends after 584 years.
+/// The longest session, a hundred years in milliseconds. A client chooses `exp`, and monotonic time
+/// ends after 584 years.
 const LIFETIME_MAX_MS: u64 = 100 * 365 * 86_400_000;
 
 /// A client, as ACLs and quotas identify it.
@@ -51,7 +55,8 @@ pub struct ClientPrincipalAndHost {
 }
 
 impl ClientPrincipalAndHost {
-    /// A client of a listener without a login. If the host does not know its address, that is empty.
+    /// A client of a listener without a login. If the host does not know its address, that is
+    /// empty.
     pub fn anonymous(host: Option<IpAddr>) -> ClientPrincipalAndHost {
         let host = host.map(format_address).unwrap_or_default();
         ClientPrincipalAndHost {
@@ -348,7 +353,8 @@ impl AuthSession {
                 until_ms,
                 credential_kind,
             }) => (user, final_message, until_ms, credential_kind),
-            // The client gets a challenge first (RFC 7628, 3.2.2), and may close the connection at once.
+            // The client gets a challenge first (RFC 7628, 3.2.2), and may close the connection at
+            // once.
             Err(failure) if mechanism == SaslMechanism::OauthBearer => {
                 self.record_failure(Some(mechanism), failure);
                 self.state = ConnectionAuthenticationState::Rejected;

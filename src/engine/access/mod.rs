@@ -1,7 +1,8 @@
 //! Authentication and authorization of clients.
 //!
-//! The host announces a connection to a secured listener with [`Input::ConnectionOpened`](crate::io::Input::ConnectionOpened). Every other
-//! connection is from the plain listener: its principal is `User:ANONYMOUS`, and it needs no login.
+//! The host announces a connection to a secured listener with
+//! [`Input::ConnectionOpened`](crate::io::Input::ConnectionOpened). Every other connection is from
+//! the plain listener: its principal is `User:ANONYMOUS`, and it needs no login.
 //!
 //! | file | contents |
 //! |---|---|
@@ -13,10 +14,11 @@
 //!
 //! Without an authorizer and a secured listener, a broker checks nothing.
 //!
-//! Messages between brokers are not checked. The broker that gets a client's request checks it before it forwards it to the controller.
+//! Messages between brokers are not checked. The broker that gets a client's request checks it
+//! before it forwards it to the controller.
 //!
-//! Not here: the decision of ACLs and the principal of a certificate (`base`), and TLS, sockets and files. The host ends TLS and
-//! reads the certificate's name.
+//! Not here: the decision of ACLs and the principal of a certificate (`base`), and TLS, sockets and
+//! files. The host ends TLS and reads the certificate's name.
 
 pub mod delegation;
 pub(crate) mod denials;
@@ -59,8 +61,8 @@ pub enum LoginCredentialKind {
     Delegated,
 }
 
-/// The authentication and authorization state of a broker: the sessions of its connections, and the requests whose
-/// responses have to be filtered.
+/// The authentication and authorization state of a broker: the sessions of its connections, and the
+/// requests whose responses have to be filtered.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct BrokerAccessControl {
     /// Connections to secured listeners.
@@ -70,7 +72,8 @@ pub(crate) struct BrokerAccessControl {
     denials: DenialEventLimiter,
 }
 
-/// What is needed to filter the response of an authorized request, and to add the errors of its denied parts.
+/// What is needed to filter the response of an authorized request, and to add the errors of its
+/// denied parts.
 #[derive(Debug, Clone)]
 struct ResponseAuthzContext {
     connection: ConnectionId,
@@ -109,7 +112,8 @@ impl BrokerAccessControl {
         self.response_filters.retain(|_, pending| pending.connection != connection);
     }
 
-    /// Checks a request before it is handled, and returns it if it is allowed. `None`: it was answered, or its connection will be closed.
+    /// Checks a request before it is handled, and returns it if it is allowed. `None`: it was
+    /// answered, or its connection will be closed.
     pub(crate) fn authorize_request(
         &mut self,
         cx: &mut Ctx,
@@ -244,7 +248,8 @@ impl BrokerAccessControl {
     }
 }
 
-/// A topic that a fetch may not read. Only the response shows it, as requests omit a session's partitions.
+/// A topic that a fetch may not read. Only the response shows it, as requests omit a session's
+/// partitions.
 fn find_fetch_denial(response: &Response, rights: &Authorizer) -> Option<AclDenial> {
     let error = ErrorCode::TopicAuthorizationFailed;
     let (name, id) = match response {
@@ -288,7 +293,8 @@ fn find_fetch_denial(response: &Response, rights: &Authorizer) -> Option<AclDeni
     })
 }
 
-/// Refuses a request. With acks=0, the client only notices that its connection is closed (`KafkaApis.handleProduceRequest`).
+/// Refuses a request. With acks=0, the client only notices that its connection is closed
+/// (`KafkaApis.handleProduceRequest`).
 fn reject_request(
     cx: &mut Ctx,
     &RequestContext { token, connection, .. }: &RequestContext,

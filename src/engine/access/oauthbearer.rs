@@ -1,7 +1,7 @@
-//! The broker's side of OAUTHBEARER (RFC 7628). Tokens are signed if the broker has the keys of an identity provider
-//! (`jwt.rs`). Otherwise they are unsecured, as in Kafka's default configuration (KIP-255,
-//! `OAuthBearerUnsecuredValidatorCallbackHandler`): a JWT without a signature, which names a user and proves nothing.
-//! They are for tests.
+//! The broker's side of OAUTHBEARER (RFC 7628). Tokens are signed if the broker has the keys of an
+//! identity provider (`jwt.rs`). Otherwise they are unsecured, as in Kafka's default configuration
+//! (KIP-255, `OAuthBearerUnsecuredValidatorCallbackHandler`): a JWT without a signature, which
+//! names a user and proves nothing. They are for tests.
 
 use crate::access::failure::{LoginError, RejectedClientLogin};
 use crate::access::jwt::{Jwt, JwtValidator, OauthIdentity};
@@ -9,8 +9,8 @@ use crate::access::jwt::{Jwt, JwtValidator, OauthIdentity};
 /// The first response to an invalid token, and the message of the refusal that follows.
 pub(super) const INVALID_TOKEN_RESPONSE: &str = r#"{"status":"invalid_token"}"#;
 
-/// Reads a client's first message: `n,[a=IDENTITY],` and fields between control characters, with one for the token:
-/// `auth=Bearer TOKEN`.
+/// Reads a client's first message: `n,[a=IDENTITY],` and fields between control characters, with
+/// one for the token: `auth=Bearer TOKEN`.
 ///
 /// # Errors
 /// If the message is malformed, or the token is not valid now.

@@ -119,7 +119,8 @@ impl SaslServerState {
         }
     }
 
-    /// Handles a client's message. `nonce` has to be unpredictable, printable, without commas, and new each time.
+    /// Handles a client's message. `nonce` has to be unpredictable, printable, without commas, and
+    /// new each time.
     ///
     /// # Errors
     /// If the client is refused.
@@ -222,7 +223,8 @@ fn authenticate_plain(
     let credentials = users.get(user).ok_or(LoginError::UnknownUser)?.iter();
     let mut hashes = credentials
         .filter_map(|(mechanism, credential)| Some((mechanism.scram_hash()?, credential)));
-    // One matching credential is enough: their passwords may differ, and each is valid for its own mechanism.
+    // One matching credential is enough: their passwords may differ, and each is valid for its own
+    // mechanism.
     if !hashes.any(|(hash, credential)| credential.matches_password(hash, password)) {
         return Err(LoginError::WrongPassword.into_user_failure(user));
     }
@@ -282,7 +284,8 @@ impl ScramProofVerifier {
         let text = std::str::from_utf8(message).map_err(|_| invalid())?;
         let (without_proof, credential_kind) = text.rsplit_once(",p=").ok_or_else(invalid)?;
         let credential_kind = BASE64_STANDARD.decode(credential_kind).map_err(|_| invalid())?;
-        // Only the end is compared, as in Kafka: librdkafka before 2.6.1 repeats its own nonce before both.
+        // Only the end is compared, as in Kafka: librdkafka before 2.6.1 repeats its own nonce
+        // before both.
         if !scram_field(without_proof.as_bytes(), "r")
             .is_some_and(|nonce| nonce.ends_with(&self.nonce))
         {

@@ -1,7 +1,7 @@
 //! The SCRAM credentials of users (RFC 5802): enough to check a login, but not to log in elsewhere.
 //!
-//! Invariants: keys are never shown, neither by `Debug` nor in a recording. A user has one credential for each
-//! mechanism.
+//! Invariants: keys are never shown, neither by `Debug` nor in a recording. A user has one
+//! credential for each mechanism.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -39,8 +39,8 @@ impl fmt::Debug for ScramCredential {
     }
 }
 
-/// Bytes that are serialized as base 64 in human-readable formats. They are empty in recordings, which must not
-/// contain credentials.
+/// Bytes that are serialized as base 64 in human-readable formats. They are empty in recordings,
+/// which must not contain credentials.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretBytes(pub Vec<u8>);
 
@@ -87,7 +87,8 @@ impl ScramCredential {
         constant_time_eq(&tried.stored_key.0, &self.stored_key.0)
     }
 
-    /// Whether a client's proof is valid: it is the client's key, hidden by a signature of the exchanged messages.
+    /// Whether a client's proof is valid: it is the client's key, hidden by a signature of the
+    /// exchanged messages.
     pub(crate) fn verify_proof(&self, hash: ScramHash, messages: &str, proof: &[u8]) -> bool {
         let signature = hash.hmac(&self.stored_key.0, messages.as_bytes());
         let client_key: Vec<u8> =

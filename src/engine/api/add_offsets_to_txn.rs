@@ -1,8 +1,9 @@
-//! AddOffsetsToTxn (key 25, versions 0 to 4): adds the offsets of a group to a transaction, which means the group's
-//! partition of `__consumer_offsets`.
+//! AddOffsetsToTxn (key 25, versions 0 to 4): adds the offsets of a group to a transaction, which
+//! means the group's partition of `__consumer_offsets`.
 //!
-//! That partition follows from the number of partitions, so it can be added before the topic exists (as in Kafka's
-//! `KafkaApis.handleAddOffsetsToTxnRequest`): clients can look for the group's coordinator afterwards.
+//! That partition follows from the number of partitions, so it can be added before the topic exists
+//! (as in Kafka's `KafkaApis.handleAddOffsetsToTxnRequest`): clients can look for the group's
+//! coordinator afterwards.
 
 use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;

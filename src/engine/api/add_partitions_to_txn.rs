@@ -1,6 +1,6 @@
-//! AddPartitionsToTxn (key 24, versions 0 to 5): adds partitions to a transaction, before their first record. Up to
-//! version 3 a client names the partitions of one transaction. From version 4 on a broker names those of several, or
-//! asks whether they were added (KIP-890).
+//! AddPartitionsToTxn (key 24, versions 0 to 5): adds partitions to a transaction, before their
+//! first record. Up to version 3 a client names the partitions of one transaction. From version 4
+//! on a broker names those of several, or asks whether they were added (KIP-890).
 
 use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::broker::Broker;
@@ -131,7 +131,8 @@ fn add_or_verify_partitions(
     }
 }
 
-/// Records missing partitions, and those of internal topics, which clients may not add: then none of the transaction's are added.
+/// Records missing partitions, and those of internal topics, which clients may not add: then none
+/// of the transaction's are added.
 fn reject_invalid_partitions(
     image: &MetadataImage,
     requested: &WireRequest,

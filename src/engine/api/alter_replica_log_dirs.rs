@@ -1,8 +1,8 @@
-//! AlterReplicaLogDirs (key 34, versions 1 and 2): moves replicas between the log directories of a broker (KIP-113,
-//! `ReplicaManager.alterReplicaLogDirs`).
+//! AlterReplicaLogDirs (key 34, versions 1 and 2): moves replicas between the log directories of a
+//! broker (KIP-113, `ReplicaManager.alterReplicaLogDirs`).
 //!
-//! The response does not wait for the move; DescribeLogDirs shows its progress. A directory for a replica that the broker
-//! does not have yet is remembered, with the error `REPLICA_NOT_AVAILABLE`.
+//! The response does not wait for the move; DescribeLogDirs shows its progress. A directory for a
+//! replica that the broker does not have yet is remembered, with the error `REPLICA_NOT_AVAILABLE`.
 
 use crate::api::describe_log_dirs::find_log_dir;
 use crate::api::{ReplicaManagerRequest, RequestContext};

@@ -1,5 +1,5 @@
-//! ApiVersions (key 18), v0 to v4: the supported APIs, and the finalized features. A version that is too high is
-//! answered with a v0 body and error 35 (KIP-511).
+//! ApiVersions (key 18), v0 to v4: the supported APIs, and the finalized features. A version that
+//! is too high is answered with a v0 body and error 35 (KIP-511).
 
 use crate::api::{BrokerMetadataContext, BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
@@ -20,8 +20,8 @@ impl BrokerWideRequestHandler for ApiVersionsRequest {
     }
 }
 
-/// Whether a client's software name or version is valid: letters and digits, with dots and dashes between them
-/// (`ApiVersionsRequest.SOFTWARE_NAME_VERSION_PATTERN`).
+/// Whether a client's software name or version is valid: letters and digits, with dots and dashes
+/// between them (`ApiVersionsRequest.SOFTWARE_NAME_VERSION_PATTERN`).
 fn is_valid_software_name(name: &str) -> bool {
     let is_plain = |byte: &u8| byte.is_ascii_alphanumeric();
     let ends = [name.as_bytes().first(), name.as_bytes().last()];

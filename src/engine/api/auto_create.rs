@@ -1,7 +1,8 @@
-//! Creates topics automatically when a Metadata request names an unknown topic and allows it (a flag from version 4 on,
-//! before that always), and `auto.create.topics.enable` is on (Kafka's `AutoTopicCreationManager`). The response has
-//! the present metadata, and the client repeats the request. `__consumer_offsets`, `__transaction_state` and
-//! `__share_group_state` are created in the same way when a client looks for a coordinator, whatever the setting is.
+//! Creates topics automatically when a Metadata request names an unknown topic and allows it (a
+//! flag from version 4 on, before that always), and `auto.create.topics.enable` is on (Kafka's
+//! `AutoTopicCreationManager`). The response has the present metadata, and the client repeats the
+//! request. `__consumer_offsets`, `__transaction_state` and `__share_group_state` are created in
+//! the same way when a client looks for a coordinator, whatever the setting is.
 
 use crate::active_controller::ControllerRequestOrigin;
 use crate::broker::Broker;
@@ -24,7 +25,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How long to wait before a topic's creation is requested again, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
 
-/// How long the reason of a failed creation is kept, in milliseconds: two of the longest heartbeat intervals.
+/// How long the reason of a failed creation is kept, in milliseconds: two of the longest heartbeat
+/// intervals.
 const ERROR_RETENTION_MS: u64 = 30_000;
 
 /// A topic whose creation this broker has requested.
@@ -43,7 +45,8 @@ impl AutoTopicCreation {
     }
 }
 
-/// Notes that topics are requested now, and drops expired attempts: a refused topic changes no metadata, which would drop them too.
+/// Notes that topics are requested now, and drops expired attempts: a refused topic changes no
+/// metadata, which would drop them too.
 fn record_attempts(
     creations: &mut BTreeMap<String, AutoTopicCreation>,
     topics: &[CreatableTopic],
@@ -130,7 +133,8 @@ impl Broker {
             .collect()
     }
 
-    /// Whether a topic does not exist, and its creation was not just requested. After the pause an attempt counts as failed.
+    /// Whether a topic does not exist, and its creation was not just requested. After the pause an
+    /// attempt counts as failed.
     fn should_create_topic(&self, cx: &Ctx, name: &str) -> bool {
         let is_in_flight =
             self.auto_creating.get(name).is_some_and(|creation| creation.retry_at > cx.now);
@@ -170,8 +174,8 @@ impl Broker {
     }
 }
 
-/// A topic for automatic creation: with the brokers' defaults, or with `offsets.topic.*`, `transaction.state.log.*` or
-/// `share.coordinator.state.topic.*`.
+/// A topic for automatic creation: with the brokers' defaults, or with `offsets.topic.*`,
+/// `transaction.state.log.*` or `share.coordinator.state.topic.*`.
 fn build_creatable_topic(config: &ClusterConfig, name: &str) -> CreatableTopic {
     let topic =
         CreatableTopic::default().with_name(TopicName(StrBytes::from_string(name.to_owned())));

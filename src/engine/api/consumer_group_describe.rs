@@ -1,5 +1,5 @@
-//! ConsumerGroupDescribe (key 69, versions 0 and 1, KIP-848): the committed state, epochs and members of a consumer
-//! group. Classic groups are not found.
+//! ConsumerGroupDescribe (key 69, versions 0 and 1, KIP-848): the committed state, epochs and
+//! members of a consumer group. Classic groups are not found.
 
 use crate::api::{GroupRequestHandler, RequestContext, visible};
 use crate::controller::image::MetadataImage;
@@ -33,7 +33,8 @@ impl GroupRequestHandler for ConsumerGroupDescribeRequest {
         &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        // Returns each group once, because a response may be thousands of times as large as the request.
+        // Returns each group once, because a response may be thousands of times as large as the
+        // request.
         let mut unique = BTreeSet::new();
         let described =
             request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {

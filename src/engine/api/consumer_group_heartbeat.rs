@@ -1,6 +1,6 @@
-//! ConsumerGroupHeartbeat (key 68, versions 0 and 1, KIP-848): a member of a consumer group joins, sends heartbeats,
-//! gets its assignment, and leaves. From version 1 on clients choose their member ids, and can subscribe with a regular
-//! expression.
+//! ConsumerGroupHeartbeat (key 68, versions 0 and 1, KIP-848): a member of a consumer group joins,
+//! sends heartbeats, gets its assignment, and leaves. From version 1 on clients choose their member
+//! ids, and can subscribe with a regular expression.
 
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::controller::features::GROUP_VERSION;

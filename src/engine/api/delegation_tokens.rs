@@ -1,12 +1,13 @@
-//! Delegation tokens (KIP-48): DescribeDelegationToken (key 41, versions 1 to 3), and the checks of a broker before it
-//! forwards CreateDelegationToken (38, 1 to 3), RenewDelegationToken (39, 1 and 2) and ExpireDelegationToken (40, 1 and
-//! 2) to the controller (`controller/access/tokens.rs`).
+//! Delegation tokens (KIP-48): DescribeDelegationToken (key 41, versions 1 to 3), and the checks of
+//! a broker before it forwards CreateDelegationToken (38, 1 to 3), RenewDelegationToken (39, 1
+//! and 2) and ExpireDelegationToken (40, 1 and 2) to the controller
+//! (`controller/access/tokens.rs`).
 //!
-//! Invariant: a client without a login, or with a login by token, cannot create, change or list tokens
-//! (`KafkaApis.allowTokenRequests`).
+//! Invariant: a client without a login, or with a login by token, cannot create, change or list
+//! tokens (`KafkaApis.allowTokenRequests`).
 //!
-//! Deviation: without `delegation.token.secret.key` every listener returns that reason. On a listener without a login,
-//! Kafka returns that the request is not allowed there.
+//! Deviation: without `delegation.token.secret.key` every listener returns that reason. On a
+//! listener without a login, Kafka returns that the request is not allowed there.
 
 use crate::access::LoginCredentialKind;
 use crate::access::delegation::{DelegationToken, split_principal};

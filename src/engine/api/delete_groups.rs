@@ -1,5 +1,5 @@
-//! DeleteGroups (key 42, versions 0 to 2, KIP-229): deletes groups without members, with their offsets. The response is
-//! sent when all deletions are committed.
+//! DeleteGroups (key 42, versions 0 to 2, KIP-229): deletes groups without members, with their
+//! offsets. The response is sent when all deletions are committed.
 
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;

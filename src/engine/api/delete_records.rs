@@ -1,7 +1,8 @@
 //! DeleteRecords (key 21, versions 0 to 2): raises the log start offset of a partition.
 //!
-//! Invariant: no record at or above the high watermark is deleted. The response is sent when the log start offset of
-//! every in-sync replica has reached the requested one (KIP-107). Internal topics keep their records.
+//! Invariant: no record at or above the high watermark is deleted. The response is sent when the
+//! log start offset of every in-sync replica has reached the requested one (KIP-107). Internal
+//! topics keep their records.
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
@@ -88,7 +89,8 @@ impl ReplicaManagerRequest for DeleteRecordsRequest {
     }
 }
 
-/// Raises the leader's log start offset (`Partition.deleteRecordsOnLeader`), and returns it for the followers.
+/// Raises the leader's log start offset (`Partition.deleteRecordsOnLeader`), and returns it for the
+/// followers.
 fn advance_log_start_offset(
     replicas: &mut ReplicaManager,
     cx: &mut Ctx,

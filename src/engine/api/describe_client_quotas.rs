@@ -1,4 +1,5 @@
-//! DescribeClientQuotas (key 48, versions 0 and 1, KIP-546): the quotas of the entities that a filter matches (`ClientQuotasImage.describe`).
+//! DescribeClientQuotas (key 48, versions 0 and 1, KIP-546): the quotas of the entities that a
+//! filter matches (`ClientQuotasImage.describe`).
 
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use crate::quota::limit::{QuotaEntity, QuotaLimit, QuotaType};

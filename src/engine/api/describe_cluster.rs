@@ -1,7 +1,7 @@
 //! DescribeCluster (key 60).
 //!
-//! Controllers have no listener of their own, so a request for the endpoints of controllers gets the error that this is
-//! a broker (KIP-919).
+//! Controllers have no listener of their own, so a request for the endpoints of controllers gets
+//! the error that this is a broker (KIP-919).
 
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler, visible};
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;

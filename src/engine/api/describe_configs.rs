@@ -1,8 +1,8 @@
-//! DescribeConfigs (key 32): the configurations of topics, groups, this broker, the dynamic defaults of all brokers,
-//! and subscriptions of client metrics.
+//! DescribeConfigs (key 32): the configurations of topics, groups, this broker, the dynamic
+//! defaults of all brokers, and subscriptions of client metrics.
 //!
-//! As in Kafka, a broker describes only itself, and clients send the request to that broker. There are no loggers, so
-//! their list is empty.
+//! As in Kafka, a broker describes only itself, and clients send the request to that broker. There
+//! are no loggers, so their list is empty.
 
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use crate::controller::config_entries::{self, ConfigEntry};

@@ -1,5 +1,6 @@
-//! DescribeGroups (key 15, versions 0 to 6): the state and members of a group. Subscriptions are returned only for
-//! a stable group. A member keeps its assignment during a rebalance (`ClassicGroupMember.describeNoMetadata`).
+//! DescribeGroups (key 15, versions 0 to 6): the state and members of a group. Subscriptions are
+//! returned only for a stable group. A member keeps its assignment during a rebalance
+//! (`ClassicGroupMember.describeNoMetadata`).
 
 use crate::api::{GroupRequestHandler, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;

@@ -1,6 +1,6 @@
-//! DescribeLogDirs (key 35, versions 1 to 5): the sizes of this broker's logs, by log directory, with those that move
-//! (KIP-113, KIP-827). The names of the directories are constants, because the engine uses no files. The live host
-//! adds the sizes of the disk.
+//! DescribeLogDirs (key 35, versions 1 to 5): the sizes of this broker's logs, by log directory,
+//! with those that move (KIP-113, KIP-827). The names of the directories are constants, because the
+//! engine uses no files. The live host adds the sizes of the disk.
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
@@ -38,7 +38,8 @@ fn requested_partitions(topic: &DescribableLogDirTopic) -> impl Iterator<Item = 
     topic.partitions.iter().map(|number| (topic.topic.as_str(), *number))
 }
 
-/// A replica's current log and its future one, each with its directory (`ReplicaManager.describeLogDirs`).
+/// A replica's current log and its future one, each with its directory
+/// (`ReplicaManager.describeLogDirs`).
 fn describe_logs(
     replicas: &ReplicaManager,
     id: PartitionId,

@@ -1,5 +1,5 @@
-//! DescribeQuorum (key 55), answered by the active controller: the epoch, the high watermark, and the log end offset of
-//! each voter and observer (KIP-595, KIP-836, KIP-853).
+//! DescribeQuorum (key 55), answered by the active controller: the epoch, the high watermark, and
+//! the log end offset of each voter and observer (KIP-595, KIP-836, KIP-853).
 
 use crate::api::QuorumAdminRequestHandler;
 use crate::controller::image::MetadataImage;

@@ -1,7 +1,7 @@
 //! DescribeTopicPartitions (key 75, KIP-966): topics with ISR and ELR, in pages.
 //!
-//! Invariant: pages have no gaps and no repetitions as long as topics do not change. Topics are ordered by name,
-//! partitions by number, and the cursor is the first partition of the next page.
+//! Invariant: pages have no gaps and no repetitions as long as topics do not change. Topics are
+//! ordered by name, partitions by number, and the cursor is the first partition of the next page.
 
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler, visible};
 use crate::controller::configs;

@@ -1,5 +1,5 @@
-//! DescribeUserScramCredentials (key 50, version 0, KIP-554): the users with a SCRAM password, and the number of
-//! iterations.
+//! DescribeUserScramCredentials (key 50, version 0, KIP-554): the users with a SCRAM password, and
+//! the number of iterations.
 
 use crate::access::scram::ScramCredential;
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};

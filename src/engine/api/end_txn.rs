@@ -1,5 +1,6 @@
-//! EndTxn (key 26, versions 0 to 5): commits or aborts a transaction. The response is sent when the decision is
-//! committed; the markers follow. From version 5 on the producer continues with a new epoch (KIP-890).
+//! EndTxn (key 26, versions 0 to 5): commits or aborts a transaction. The response is sent when the
+//! decision is committed; the markers follow. From version 5 on the producer continues with a new
+//! epoch (KIP-890).
 
 use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;

@@ -1,11 +1,13 @@
-//! Fetch (key 1, versions 4 to 18): returns records to consumers. Followers use a message of their own
-//! (`replica/follower_sessions.rs`).
+//! Fetch (key 1, versions 4 to 18): returns records to consumers. Followers use a message of their
+//! own (`replica/follower_sessions.rs`).
 //!
-//! Invariants: a consumer gets only records below the high watermark (with read_committed below the last stable
-//! offset). The first partition with records returns at least one whole batch. Batches are returned by reference.
+//! Invariants: a consumer gets only records below the high watermark (with read_committed below the
+//! last stable offset). The first partition with records returns at least one whole batch. Batches
+//! are returned by reference.
 //!
-//! Deviations from Kafka: a batch is never cut. The only `replica.selector.class` is the `RackAwareReplicaSelector`.
-//! `replica_id` is ignored, because every client of this API is a consumer.
+//! Deviations from Kafka: a batch is never cut. The only `replica.selector.class` is the
+//! `RackAwareReplicaSelector`. `replica_id` is ignored, because every client of this API is a
+//! consumer.
 
 use crate::access::rules::Authorizer;
 use crate::api::list_offsets::is_valid_isolation_level;
@@ -30,7 +32,8 @@ use kafkarium_protocol::fetch::{
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::BTreeMap;
 
-/// From this version on, clients support preferred read replicas, so they may read from followers (`FetchParams.fetchOnlyLeader`).
+/// From this version on, clients support preferred read replicas, so they may read from followers
+/// (`FetchParams.fetchOnlyLeader`).
 const FOLLOWER_FETCH_VERSION: i16 = 11;
 /// The first version whose responses name the current leader.
 const CURRENT_LEADER_VERSION: i16 = 12;
@@ -87,7 +90,8 @@ impl ReplicaManagerRequest for FetchRequest {
     }
 }
 
-/// A response with the same error for the request and for each partition, because old versions only have the latter.
+/// A response with the same error for the request and for each partition, because old versions only
+/// have the latter.
 fn error_response(request: &FetchRequest, error: ErrorCode) -> ClientFetchResponse {
     let topics = request.topics.iter().map(|topic| FetchReplyTopic {
         name: topic.topic.to_string(),
@@ -126,8 +130,8 @@ struct FetchReadResults {
 }
 
 impl FetchReadResults {
-    /// Counts the records of a partition against the limits. Drops them if they do not fit into `bytes_left`, unless they
-    /// are the first of the response, and returns whether it did.
+    /// Counts the records of a partition against the limits. Drops them if they do not fit into
+    /// `bytes_left`, unless they are the first of the response, and returns whether it did.
     fn count_or_drop_records(
         &mut self,
         params: &FetchParams,
@@ -162,7 +166,8 @@ impl ReplicaManager {
         mut fetch: ParkedClientFetch,
         is_expired: bool,
     ) {
-        // The partitions are taken out while the manager is borrowed for the reads, and put back afterwards.
+        // The partitions are taken out while the manager is borrowed for the reads, and put back
+        // afterwards.
         let (session_id, is_full, mut set) = match &mut fetch.source {
             FetchContext::Request(set) => (NO_SESSION_ID, true, std::mem::take(set)),
             FetchContext::Session { id, is_full } => match self.client_session_mut(*id) {
@@ -202,8 +207,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Reads the partitions of a fetch in turn, up to its limit of bytes: all of them for a full fetch, else the marked
-    /// ones.
+    /// Reads the partitions of a fetch in turn, up to its limit of bytes: all of them for a full
+    /// fetch, else the marked ones.
     fn read_partitions(
         &mut self,
         cx: &mut Ctx,
@@ -214,7 +219,8 @@ impl ReplicaManager {
         is_full: bool,
     ) -> FetchReadResults {
         let mut results = FetchReadResults::default();
-        // An injected error also reaches partitions without changes, and those beyond the limit of bytes.
+        // An injected error also reaches partitions without changes, and those beyond the limit of
+        // bytes.
         let reads_all = is_full || params.injected.is_some();
         let indexes = if reads_all { set.slot_indexes() } else { set.dirty_slot_indexes() };
 
@@ -243,7 +249,8 @@ impl ReplicaManager {
             }
             results.must_respond_now |= must_respond_now(&result);
 
-            // A partition with news stays marked, because the fetch may go on waiting and read it again.
+            // A partition with news stays marked, because the fetch may go on waiting and read it
+            // again.
             let has_more = budget.is_spent() || was_dropped;
             if !has_more && !has_changes_to_report(slot, &result) {
                 set.dirty.remove(&index);
@@ -253,7 +260,8 @@ impl ReplicaManager {
         results
     }
 
-    /// Records the replica that a slot was read from. In a session, changes of that replica mark the slot from now on.
+    /// Records the replica that a slot was read from. In a session, changes of that replica mark
+    /// the slot from now on.
     fn watch_replica(
         &mut self,
         session_id: i32,
@@ -263,7 +271,8 @@ impl ReplicaManager {
     ) {
         let reader = PartitionChangeSubscriber::Session(session_id, index);
 
-        // Only `watched` finds the reader again. One that stays behind would mark a slot that no longer exists.
+        // Only `watched` finds the reader again. One that stays behind would mark a slot that no
+        // longer exists.
         let unwatched =
             std::mem::replace(&mut slot.watched, watched).filter(|before| Some(*before) != watched);
         if let Some(replica) = unwatched.and_then(|id| self.replica_mut(id)) {
@@ -288,7 +297,8 @@ impl ReplicaManager {
     ) -> (FetchReplyPartition, Option<PartitionId>) {
         let failed = |error| FetchReplyPartition::from_error(slot.partition, error);
 
-        // Before the topic is looked up: a client without the right must not learn whether it exists.
+        // Before the topic is looked up: a client without the right must not learn whether it
+        // exists.
         let rights = Authorizer::for_client(env.image, env.config, params.client.as_deref());
         let is_denied =
             rights.is_some_and(|rights| !rights.allows_topic_read(&slot.topic_name, slot.topic_id));
@@ -351,7 +361,8 @@ impl FetchByteBudget {
     }
 }
 
-/// Reads a slot's partition from a replica that may serve it: records, or the reason why there are none.
+/// Reads a slot's partition from a replica that may serve it: records, or the reason why there are
+/// none.
 fn read_from_replica(
     cx: &mut Ctx,
     env: &ReplicaManagerContext,
@@ -432,8 +443,8 @@ fn read_from_replica(
     result
 }
 
-/// An in-sync replica in the client's rack that has the offset, if the leader is in another rack. Of several, the one
-/// with the highest log end offset (KIP-392).
+/// An in-sync replica in the client's rack that has the offset, if the leader is in another rack.
+/// Of several, the one with the highest log end offset (KIP-392).
 fn preferred_read_replica(
     env: &ReplicaManagerContext,
     replica: &Replica,
@@ -503,8 +514,8 @@ fn build_response(
         slot.sent_log_start = result.log_start_offset;
         let key = (slot.topic_name.to_string(), TopicId(slot.topic_id));
 
-        // After records, the client's next request has a new position. Without records, there is nothing to read until
-        // the partition changes.
+        // After records, the client's next request has a new position. Without records, there is
+        // nothing to read until the partition changes.
         if !has_more && !must_respond_now(&result) && result.records.is_empty() {
             set.dirty.remove(&index);
         } else if !result.error.is_none() {

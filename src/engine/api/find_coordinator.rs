@@ -1,8 +1,9 @@
-//! FindCoordinator (key 10, versions 0 to 6): the coordinators of groups or transactional ids, one key or, from version
-//! 4 on, several.
+//! FindCoordinator (key 10, versions 0 to 6): the coordinators of groups or transactional ids, one
+//! key or, from version 4 on, several.
 //!
-//! The internal topic is created at the first request. Until then there is no coordinator, and clients repeat the
-//! request. The key of a share partition is `group:topic id:partition` (from version 6 on, KIP-932).
+//! The internal topic is created at the first request. Until then there is no coordinator, and
+//! clients repeat the request. The key of a share partition is `group:topic id:partition` (from
+//! version 6 on, KIP-932).
 
 use crate::api::{BrokerWideRequestHandler, RequestContext, visible};
 use crate::broker::Broker;

@@ -1,6 +1,6 @@
-//! Requests for the active controller: handled here if it is on this broker, otherwise forwarded to it, or held for a
-//! while if there is none (Kafka's `ForwardingManager`). After the timeout the response is REQUEST_TIMED_OUT, which
-//! clients retry.
+//! Requests for the active controller: handled here if it is on this broker, otherwise forwarded to
+//! it, or held for a while if there is none (Kafka's `ForwardingManager`). After the timeout the
+//! response is REQUEST_TIMED_OUT, which clients retry.
 
 use crate::active_controller::ControllerRequestOrigin;
 use crate::api::forward_queue::ForwardedRequest;
@@ -14,8 +14,8 @@ use kafkarium_protocol::codec::{AdminRequest, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
 
-/// How long an admin request may wait for a controller, in milliseconds. Kafka retries for 60 s (`retryTimeoutMs` in
-/// `BrokerServer`), and its last attempt can take 30 s more.
+/// How long an admin request may wait for a controller, in milliseconds. Kafka retries for 60 s
+/// (`retryTimeoutMs` in `BrokerServer`), and its last attempt can take 30 s more.
 const FORWARD_TIMEOUT_MS: u64 = 90_000;
 
 impl Broker {
@@ -122,7 +122,8 @@ impl Broker {
                     cx.respond(token, response);
                 }
             }
-            // The request may have succeeded without a response: then the retry gets TOPIC_ALREADY_EXISTS or similar, as in Kafka.
+            // The request may have succeeded without a response: then the retry gets
+            // TOPIC_ALREADY_EXISTS or similar, as in Kafka.
             _ => self.forwards.schedule_retry(cx.now, token),
         }
     }

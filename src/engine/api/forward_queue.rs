@@ -1,12 +1,13 @@
-//! The admin requests that wait for the active controller, with their retries and timeouts. `forward.rs` sends them.
+//! The admin requests that wait for the active controller, with their retries and timeouts.
+//! `forward.rs` sends them.
 
 use crate::io::RequestToken;
 use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::peer::ForwardRequest;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The pause after a failed attempt, in milliseconds: a former controller refuses at once, and would otherwise get the
-/// request again immediately.
+/// The pause after a failed attempt, in milliseconds: a former controller refuses at once, and
+/// would otherwise get the request again immediately.
 const RETRY_BACKOFF_MS: u64 = 20;
 
 /// A request in progress.

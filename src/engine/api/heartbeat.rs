@@ -1,7 +1,8 @@
 //! Heartbeat (key 12, versions 0 to 4): the response tells a member whether it has to join again.
 //!
-//! It waits until the coordinator's earlier records are committed, because Kafka runs it as a write (`CoordinatorRuntime`). So
-//! a coordinator that is cut off from its followers returns COORDINATOR_NOT_AVAILABLE, and its members look for another one.
+//! It waits until the coordinator's earlier records are committed, because Kafka runs it as a write
+//! (`CoordinatorRuntime`). So a coordinator that is cut off from its followers returns
+//! COORDINATOR_NOT_AVAILABLE, and its members look for another one.
 
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
@@ -23,8 +24,8 @@ impl GroupRequestHandler for HeartbeatRequest {
     ) {
         let error = match handle_heartbeat(groups, cx, context, token, request) {
             Ok(()) => return,
-            // The member's session restarts when the coordinator has loaded. Some clients would take the error for the
-            // session's end (`GroupCoordinatorService.heartbeat`).
+            // The member's session restarts when the coordinator has loaded. Some clients would
+            // take the error for the session's end (`GroupCoordinatorService.heartbeat`).
             Err(ErrorCode::CoordinatorLoadInProgress) => ErrorCode::None,
             Err(error) => error,
         };

@@ -1,8 +1,9 @@
-//! InitProducerId (key 22, versions 0 to 5): returns an id for an idempotent producer from this broker's block, or the
-//! producer id and epoch of a transactional id from its coordinator (KIP-98, KIP-360).
+//! InitProducerId (key 22, versions 0 to 5): returns an id for an idempotent producer from this
+//! broker's block, or the producer id and epoch of a transactional id from its coordinator (KIP-98,
+//! KIP-360).
 //!
-//! Deviation: keeping a prepared transaction (KIP-939) is refused with UNSUPPORTED_VERSION, as in Kafka until it
-//! supports this.
+//! Deviation: keeping a prepared transaction (KIP-939) is refused with UNSUPPORTED_VERSION, as in
+//! Kafka until it supports this.
 
 use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;

@@ -35,7 +35,8 @@ impl GroupRequestHandler for JoinGroupRequest {
     }
 }
 
-/// The maximum length of a name. A new member's id adds a dash and a UUID, and has to fit into the group's records.
+/// The maximum length of a name. A new member's id adds a dash and a UUID, and has to fit into the
+/// group's records.
 const MAX_ID_PREFIX_BYTES: usize = i16::MAX as usize - 37;
 
 /// The first part of a new member's id.

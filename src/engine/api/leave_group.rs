@@ -1,4 +1,5 @@
-//! LeaveGroup (key 13, versions 0 to 5): removes one member, or from version 3 on several, also by `group.instance.id`.
+//! LeaveGroup (key 13, versions 0 to 5): removes one member, or from version 3 on several, also by
+//! `group.instance.id`.
 
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;

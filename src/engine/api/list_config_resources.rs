@@ -1,5 +1,5 @@
-//! ListConfigResources (key 74, KIP-1142): the resources with a configuration. Version 0 returns the subscriptions of
-//! client metrics.
+//! ListConfigResources (key 74, KIP-1142): the resources with a configuration. Version 0 returns
+//! the subscriptions of client metrics.
 
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use crate::controller::record::ConfigResource as ImageResource;

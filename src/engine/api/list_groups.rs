@@ -1,4 +1,5 @@
-//! ListGroups (key 16, versions 0 to 5): the groups that this broker coordinates. Clients ask every broker.
+//! ListGroups (key 16, versions 0 to 5): the groups that this broker coordinates. Clients ask every
+//! broker.
 
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;

@@ -1,8 +1,9 @@
-//! ListOffsets (key 2, versions 1 to 11): offsets by timestamp, and special ones (−1 latest, −2 earliest, −3 with the
-//! largest timestamp, −4 earliest local, −5 latest tiered, −6 earliest pending upload).
+//! ListOffsets (key 2, versions 1 to 11): offsets by timestamp, and special ones (−1 latest, −2
+//! earliest, −3 with the largest timestamp, −4 earliest local, −5 latest tiered, −6 earliest
+//! pending upload).
 //!
-//! Invariant: a new leader returns an error until its high watermark has reached its epoch, so that offsets never
-//! decrease (KIP-207). There is no tiered storage: all records are local.
+//! Invariant: a new leader returns an error until its high watermark has reached its epoch, so that
+//! offsets never decrease (KIP-207). There is no tiered storage: all records are local.
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
@@ -26,7 +27,8 @@ const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
-/// The `replica_id` of tools that read from any replica (`ListOffsetsRequest.DEBUGGING_REPLICA_ID`).
+/// The `replica_id` of tools that read from any replica
+/// (`ListOffsetsRequest.DEBUGGING_REPLICA_ID`).
 const DEBUGGING_REPLICA: i32 = -2;
 
 /// An offset with its timestamp and leader epoch.
@@ -106,7 +108,8 @@ fn partition_response(
         .with_leader_epoch(if version >= 4 { found.leader_epoch } else { -1 })
 }
 
-/// Whether there is such an isolation level: read uncommitted or committed (`IsolationLevel.forId`).
+/// Whether there is such an isolation level: read uncommitted or committed
+/// (`IsolationLevel.forId`).
 pub(crate) fn is_valid_isolation_level(level: i8) -> bool {
     matches!(level, 0 | 1)
 }

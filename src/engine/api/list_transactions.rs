@@ -1,5 +1,6 @@
-//! ListTransactions (key 66, versions 0 to 2): the transactional ids that a broker coordinates, filtered by state,
-//! producer, duration (KIP-994) and a regular expression for their names (KIP-1152).
+//! ListTransactions (key 66, versions 0 to 2): the transactional ids that a broker coordinates,
+//! filtered by state, producer, duration (KIP-994) and a regular expression for their names
+//! (KIP-1152).
 
 use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;
@@ -54,7 +55,8 @@ fn list_transactions(
         let producer = ProducerId(state.producer_id);
         let of_producer = request.producer_id_filters.is_empty()
             || request.producer_id_filters.contains(&producer);
-        // Since its start, open or not: the state has its own filter (`TransactionStateManager.listTransactionStates`).
+        // Since its start, open or not: the state has its own filter
+        // (`TransactionStateManager.listTransactionStates`).
         let of_duration = request.duration_filter < 0
             || now_ms.saturating_sub(state.started_at_ms) > request.duration_filter;
         of_state

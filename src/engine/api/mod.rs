@@ -1,8 +1,9 @@
 //! The handlers of clients' requests, one file for each API or small family of APIs.
 //!
-//! The table in `protocol/api.rs` assigns each API to a part of the broker: metadata, replicas, groups, transactions, share partitions or the
-//! controller.
-//! `Broker::on_request` is generated from it. Each part has a trait that its handlers implement, and a function in `dispatch`.
+//! The table in `protocol/api.rs` assigns each API to a part of the broker: metadata, replicas,
+//! groups, transactions, share partitions or the controller.
+//! `Broker::on_request` is generated from it. Each part has a trait that its handlers implement,
+//! and a function in `dispatch`.
 
 pub(crate) mod add_offsets_to_txn;
 pub(crate) mod add_partitions_to_txn;
@@ -162,8 +163,8 @@ pub(crate) trait BrokerWideRequestHandler {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self);
 }
 
-/// Builds the error response of an admin request. The controller's broker handles such a request, whichever broker
-/// gets it.
+/// Builds the error response of an admin request. The controller's broker handles such a request,
+/// whichever broker gets it.
 pub(crate) trait ToErrorResponse {
     /// The response with an error in every part, for a version.
     fn error_response(&self, version: i16, error: ErrorCode) -> Response;
@@ -316,7 +317,8 @@ for_each_api!(define_routes);
 impl Broker {
     /// What this broker knows about the cluster.
     pub(crate) fn metadata_context(&self) -> BrokerMetadataContext<'_> {
-        // Clients send admin requests there, so Kafka names a broker also if the controller is dedicated, or there is none.
+        // Clients send admin requests there, so Kafka names a broker also if the controller is
+        // dedicated, or there is none.
         let mut candidates = self
             .controller_id()
             .into_iter()

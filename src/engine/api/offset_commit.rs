@@ -1,5 +1,5 @@
-//! OffsetCommit (key 8, versions 2 to 10): commits the offsets of a group. The response is sent when every in-sync
-//! replica has them. From version 10 on topics are identified by id.
+//! OffsetCommit (key 8, versions 2 to 10): commits the offsets of a group. The response is sent
+//! when every in-sync replica has them. From version 10 on topics are identified by id.
 
 use crate::api::visible::resolve_offsets_topic;
 use crate::api::{GroupRequestHandler, RequestContext};
@@ -159,7 +159,8 @@ fn to_committed_offset(
     }
 }
 
-/// Each partition has the error, but those that do not exist have their own: no other coordinator or generation would help.
+/// Each partition has the error, but those that do not exist have their own: no other coordinator
+/// or generation would help.
 fn error_response(
     image: &MetadataImage,
     version: i16,

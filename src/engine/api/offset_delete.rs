@@ -1,5 +1,5 @@
-//! OffsetDelete (key 47, version 0, KIP-496): deletes the committed offsets of topics that no member of the group
-//! subscribes to.
+//! OffsetDelete (key 47, version 0, KIP-496): deletes the committed offsets of topics that no
+//! member of the group subscribes to.
 
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;

@@ -1,10 +1,11 @@
-//! OffsetFetch (key 9, versions 1 to 10): the committed offsets of one group, or from version 8 on of several; for some
-//! partitions or for all.
+//! OffsetFetch (key 9, versions 1 to 10): the committed offsets of one group, or from version 8 on
+//! of several; for some partitions or for all.
 //!
-//! A group or partition without a committed offset has offset −1 and no error. With `require_stable` the response is
-//! UNSTABLE_OFFSET_COMMIT while a transaction with an offset is open (KIP-447). A member of a consumer group can send
-//! its epoch (version 9, KIP-848), and gets an error if it is outdated. From version 10 on topics are identified by id;
-//! offsets of deleted topics cannot be returned then.
+//! A group or partition without a committed offset has offset −1 and no error. With
+//! `require_stable` the response is UNSTABLE_OFFSET_COMMIT while a transaction with an offset is
+//! open (KIP-447). A member of a consumer group can send its epoch (version 9, KIP-848), and gets
+//! an error if it is outdated. From version 10 on topics are identified by id; offsets of deleted
+//! topics cannot be returned then.
 
 use crate::api::visible::resolve_offsets_topic;
 use crate::api::{GroupRequestHandler, RequestContext};
@@ -45,7 +46,8 @@ impl GroupRequestHandler for OffsetFetchRequest {
         request: &Self,
     ) {
         let response = if header.version >= BATCHED_GROUPS_FROM {
-            // Returns each group once, because a response may be thousands of times as large as the request.
+            // Returns each group once, because a response may be thousands of times as large as the
+            // request.
             let mut unique = BTreeSet::new();
             let results =
                 request.groups.iter().filter(|group| unique.insert(group.group_id.as_str())).map(

@@ -1,5 +1,6 @@
-//! OffsetForLeaderEpoch (key 23, versions 2 to 4): the end offset of a leader epoch (KIP-101, KIP-279, KIP-320), for
-//! consumers that check whether their records were truncated. Followers get it with their fetches (KIP-595).
+//! OffsetForLeaderEpoch (key 23, versions 2 to 4): the end offset of a leader epoch (KIP-101,
+//! KIP-279, KIP-320), for consumers that check whether their records were truncated. Followers get
+//! it with their fetches (KIP-595).
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;

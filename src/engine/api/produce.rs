@@ -1,13 +1,15 @@
 //! Produce (key 0, versions 3 to 13).
 //!
-//! Invariants: with acks=all a response without an error means that every in-sync replica has persisted the records,
-//! and that there were enough of them before and after (KIP-966: never below `min.insync.replicas`); with acks=1, that
-//! this broker has. A batch that the same idempotent producer has written before gets its first offset, and waits like
-//! a new one. `replica/append.rs` decides which batches are accepted.
+//! Invariants: with acks=all a response without an error means that every in-sync replica has
+//! persisted the records, and that there were enough of them before and after (KIP-966: never below
+//! `min.insync.replicas`); with acks=1, that this broker has. A batch that the same idempotent
+//! producer has written before gets its first offset, and waits like a new one. `replica/append.rs`
+//! decides which batches are accepted.
 //!
-//! Deviations from Kafka, besides those of `docs/compatibility.md`: with acks=1 a request waits for the local disk
-//! regardless of its timeout. A batch that follows a batch of the same producer that was just refused with a retriable
-//! error gets the same error, instead of OUT_OF_ORDER_SEQUENCE_NUMBER (`replica/rejected_batches.rs`).
+//! Deviations from Kafka, besides those of `docs/compatibility.md`: with acks=1 a request waits for
+//! the local disk regardless of its timeout. A batch that follows a batch of the same producer that
+//! was just refused with a retriable error gets the same error, instead of
+//! OUT_OF_ORDER_SEQUENCE_NUMBER (`replica/rejected_batches.rs`).
 
 use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
@@ -115,7 +117,8 @@ pub(crate) fn append_records(
     if acks == ACKS_NONE {
         cx.push_effect(Effect::NoResponse { token });
         if has_failed {
-            // The only way to report an error to a client with acks=0 (KafkaApis.handleProduceRequest).
+            // The only way to report an error to a client with acks=0
+            // (KafkaApis.handleProduceRequest).
             cx.push_effect(Effect::CloseConnection(connection));
         }
         return;

@@ -1,11 +1,12 @@
-//! AddRaftVoter (key 80, version 0) and RemoveRaftVoter (81, version 0): the leader of the metadata quorum adds or
-//! removes a voter (KIP-853, `AddVoterHandler`, `RemoveVoterHandler`).
+//! AddRaftVoter (key 80, version 0) and RemoveRaftVoter (81, version 0): the leader of the metadata
+//! quorum adds or removes a voter (KIP-853, `AddVoterHandler`, `RemoveVoterHandler`).
 //!
-//! Only the initial voters of the cluster can be voters. A removed voter that runs is added again as soon as it has
-//! fetched the log, as with Kafka's `controller.quorum.auto.join.enable`, so it stays removed only while it is stopped.
+//! Only the initial voters of the cluster can be voters. A removed voter that runs is added again
+//! as soon as it has fetched the log, as with Kafka's `controller.quorum.auto.join.enable`, so it
+//! stays removed only while it is stopped.
 //!
-//! A leader that is to be removed first hands over the leadership, and the next leader handles the request. In Kafka it
-//! leads until the change is committed.
+//! A leader that is to be removed first hands over the leadership, and the next leader handles the
+//! request. In Kafka it leads until the change is committed.
 
 use crate::active_controller::{ControllerRequestOrigin, ReadyControllerReply};
 use crate::api::ToErrorResponse;

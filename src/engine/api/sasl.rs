@@ -1,5 +1,6 @@
-//! SaslHandshake (key 17, versions 0 and 1) and SaslAuthenticate (key 36, versions 0 to 2) without a login: on a
-//! listener without SASL, and from a client whose login does not expire. `access/login.rs` handles logins.
+//! SaslHandshake (key 17, versions 0 and 1) and SaslAuthenticate (key 36, versions 0 to 2) without
+//! a login: on a listener without SASL, and from a client whose login does not expire.
+//! `access/login.rs` handles logins.
 
 use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;

@@ -1,5 +1,5 @@
-//! ShareAcknowledge (key 79, versions 1 and 2, KIP-932): a member of a share group acknowledges its records. The
-//! response is sent when this is stored.
+//! ShareAcknowledge (key 79, versions 1 and 2, KIP-932): a member of a share group acknowledges its
+//! records. The response is sent when this is stored.
 
 use crate::api::share_fetch::member_key;
 use crate::api::{RequestContext, SharePartitionRequestHandler};

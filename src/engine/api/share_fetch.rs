@@ -1,5 +1,6 @@
-//! ShareFetch (key 78, versions 1 and 2, KIP-932): a member of a share group acknowledges its records, and gets new
-//! ones. From version 2 on it can limit the number of records exactly (KIP-1206), and renew its locks (KIP-1222).
+//! ShareFetch (key 78, versions 1 and 2, KIP-932): a member of a share group acknowledges its
+//! records, and gets new ones. From version 2 on it can limit the number of records exactly
+//! (KIP-1206), and renew its locks (KIP-1222).
 
 use crate::api::{RequestContext, SharePartitionRequestHandler};
 use crate::controller::features::SHARE_VERSION;

@@ -1,5 +1,5 @@
-//! ShareGroupDescribe (key 77, version 1, KIP-932): the committed state, epochs and members of a share group. Groups of
-//! other types are not found.
+//! ShareGroupDescribe (key 77, version 1, KIP-932): the committed state, epochs and members of a
+//! share group. Groups of other types are not found.
 
 use crate::api::{GroupRequestHandler, RequestContext, visible};
 use crate::controller::image::MetadataImage;

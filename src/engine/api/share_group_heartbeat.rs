@@ -1,5 +1,5 @@
-//! ShareGroupHeartbeat (key 76, version 1, KIP-932): a member of a share group joins, sends heartbeats, gets its
-//! partitions, and leaves. Clients choose their member ids.
+//! ShareGroupHeartbeat (key 76, version 1, KIP-932): a member of a share group joins, sends
+//! heartbeats, gets its partitions, and leaves. Clients choose their member ids.
 
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::controller::features::SHARE_VERSION;
@@ -50,7 +50,8 @@ impl GroupRequestHandler for ShareGroupHeartbeatRequest {
     }
 }
 
-/// Checks that do not depend on the group (`GroupCoordinatorService.throwIfShareGroupHeartbeatRequestIsInvalid`).
+/// Checks that do not depend on the group
+/// (`GroupCoordinatorService.throwIfShareGroupHeartbeatRequestIsInvalid`).
 fn validate_request(request: &ShareGroupHeartbeatRequest) -> Result<(), GroupCoordinatorError> {
     let invalid =
         |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));

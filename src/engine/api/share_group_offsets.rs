@@ -1,7 +1,7 @@
-//! The start offsets of share groups (KIP-932): DescribeShareGroupOffsets (key 90, versions 0 and 1),
-//! AlterShareGroupOffsets (91), which creates the group if it does not exist, and DeleteShareGroupOffsets (92). The last
-//! two require a group without members. The group coordinator responds when the coordinators of the partitions' states
-//! have responded.
+//! The start offsets of share groups (KIP-932): DescribeShareGroupOffsets (key 90, versions 0 and
+//! 1), AlterShareGroupOffsets (91), which creates the group if it does not exist, and
+//! DeleteShareGroupOffsets (92). The last two require a group without members. The group
+//! coordinator responds when the coordinators of the partitions' states have responded.
 //!
 //! Deviation from Kafka: the lag is returned only for partitions with a replica on this broker.
 
@@ -45,7 +45,8 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
     Some(StrBytes::from_static_str(message))
 }
 
-/// Offsets of a group without a name can be described, but not changed (`GroupCoordinatorService.isGroupIdNotEmpty`).
+/// Offsets of a group without a name can be described, but not changed
+/// (`GroupCoordinatorService.isGroupIdNotEmpty`).
 fn check_group_id(id: &str) -> Result<(), ErrorCode> {
     if id.is_empty() { Err(ErrorCode::InvalidGroupId) } else { Ok(()) }
 }

@@ -1,6 +1,7 @@
-//! Requests to the coordinators of share partitions (KIP-932): InitializeShareGroupState (key 83), ReadShareGroupState
-//! (84), WriteShareGroupState (85), DeleteShareGroupState (86) and ReadShareGroupStateSummary (87). The brokers of this
-//! program use messages of their own (`protocol/share_state.rs`); these are for other programs.
+//! Requests to the coordinators of share partitions (KIP-932): InitializeShareGroupState (key 83),
+//! ReadShareGroupState (84), WriteShareGroupState (85), DeleteShareGroupState (86) and
+//! ReadShareGroupStateSummary (87). The brokers of this program use messages of their own
+//! (`protocol/share_state.rs`); these are for other programs.
 
 use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;

@@ -1,5 +1,5 @@
-//! StreamsGroupDescribe (key 89, version 0, KIP-1071): the committed state, epochs, topology and members of a Streams
-//! group, with their tasks.
+//! StreamsGroupDescribe (key 89, version 0, KIP-1071): the committed state, epochs, topology and
+//! members of a Streams group, with their tasks.
 
 use crate::api::{GroupRequestHandler, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;

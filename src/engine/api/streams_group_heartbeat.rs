@@ -1,6 +1,7 @@
-//! StreamsGroupHeartbeat (key 88, version 0, KIP-1071): a member of a Kafka Streams application joins, sends
-//! heartbeats, gets its tasks, and leaves. Missing internal topics of the application are created, with the rights of
-//! the member. Task offsets are ignored: only an assignor with warm-up tasks needs them.
+//! StreamsGroupHeartbeat (key 88, version 0, KIP-1071): a member of a Kafka Streams application
+//! joins, sends heartbeats, gets its tasks, and leaves. Missing internal topics of the application
+//! are created, with the rights of the member. Task offsets are ignored: only an assignor with
+//! warm-up tasks needs them.
 
 use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
@@ -56,7 +57,8 @@ impl BrokerWideRequestHandler for StreamsGroupHeartbeatRequest {
     }
 }
 
-/// Checks that do not depend on the group (`GroupCoordinatorService.throwIfStreamsGroupHeartbeatRequestIsInvalid`).
+/// Checks that do not depend on the group
+/// (`GroupCoordinatorService.throwIfStreamsGroupHeartbeatRequestIsInvalid`).
 fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupCoordinatorError> {
     let invalid =
         |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
@@ -180,7 +182,8 @@ fn parse_heartbeat(
     }
 }
 
-/// A copy of a topology with sorted subtopologies, which does not keep the request's bytes in memory.
+/// A copy of a topology with sorted subtopologies, which does not keep the request's bytes in
+/// memory.
 fn normalized_topology(topology: &Topology) -> Topology {
     let mut topology = topology.clone();
     topology.subtopologies.sort_by(|a, b| a.subtopology_id.cmp(&b.subtopology_id));

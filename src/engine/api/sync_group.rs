@@ -1,5 +1,5 @@
-//! SyncGroup (key 14, versions 0 to 5): the group's leader sends the assignments, and every member gets its own when
-//! they are committed.
+//! SyncGroup (key 14, versions 0 to 5): the group's leader sends the assignments, and every member
+//! gets its own when they are committed.
 
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;

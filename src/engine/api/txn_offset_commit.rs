@@ -1,5 +1,6 @@
-//! TxnOffsetCommit (key 28, versions 0 to 5): offsets of a group that become valid when the transaction commits. From
-//! version 5 on this request also adds the group's partition to the transaction (KIP-890).
+//! TxnOffsetCommit (key 28, versions 0 to 5): offsets of a group that become valid when the
+//! transaction commits. From version 5 on this request also adds the group's partition to the
+//! transaction (KIP-890).
 
 use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
@@ -95,8 +96,9 @@ pub(crate) fn commit_verified_offsets(
     }
 }
 
-/// The error if the transaction's coordinator did not verify the transaction. The client must not take it for an error
-/// of the group coordinator (`GroupCoordinatorService.commitTransactionalOffsets`).
+/// The error if the transaction's coordinator did not verify the transaction. The client must not
+/// take it for an error of the group coordinator
+/// (`GroupCoordinatorService.commitTransactionalOffsets`).
 fn map_verification_error(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,

@@ -1,5 +1,5 @@
-//! Asks the coordinator about the transaction of a Produce or TxnOffsetCommit request, and then executes the request.
-//! `txn/verification.rs` has the waiting requests and the invariants.
+//! Asks the coordinator about the transaction of a Produce or TxnOffsetCommit request, and then
+//! executes the request. `txn/verification.rs` has the waiting requests and the invariants.
 
 use crate::api::{produce, txn_offset_commit};
 use crate::broker::Broker;
@@ -16,15 +16,15 @@ use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::peer::{AddPartitionsToTxnRequest, PeerRequest};
 use std::sync::Arc;
 
-/// The pause before a retry while the previous transaction is ending, and its maximum, in milliseconds
-/// (`add.partitions.to.txn.retry.backoff.ms` and its maximum).
+/// The pause before a retry while the previous transaction is ending, and its maximum, in
+/// milliseconds (`add.partitions.to.txn.retry.backoff.ms` and its maximum).
 const RETRY_MS: u64 = 20;
 
 const RETRY_MAX_MS: u64 = 100;
 
 impl Broker {
-    /// Handles a request after a coordinator has verified its transaction, and after the earlier requests of the same
-    /// connection.
+    /// Handles a request after a coordinator has verified its transaction, and after the earlier
+    /// requests of the same connection.
     pub(crate) fn verify_transaction_then_handle(
         &mut self,
         cx: &mut Ctx,
@@ -129,7 +129,8 @@ impl Broker {
         }
     }
 
-    /// Handles the coordinator's response, with a result for each partition; `None` if there was none.
+    /// Handles the coordinator's response, with a result for each partition; `None` if there was
+    /// none.
     pub(crate) fn on_verification_result(
         &mut self,
         cx: &mut Ctx,

@@ -1,5 +1,5 @@
-//! The brokers and partitions in client responses (`KRaftMetadataCache`): only unfenced brokers, and only leaders that
-//! are among them.
+//! The brokers and partitions in client responses (`KRaftMetadataCache`): only unfenced brokers,
+//! and only leaders that are among them.
 //!
 //! Without an authorizer every client has all rights.
 

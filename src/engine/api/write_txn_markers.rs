@@ -1,6 +1,7 @@
-//! WriteTxnMarkers (key 27, versions 1 and 2): the brokers of this program use a message of their own; this API is for
-//! administrators who end a hanging transaction that no coordinator knows (KIP-664). The markers of both
-//! are written here; `txn/markers.rs` has the requests in progress and the invariant.
+//! WriteTxnMarkers (key 27, versions 1 and 2): the brokers of this program use a message of their
+//! own; this API is for administrators who end a hanging transaction that no coordinator knows
+//! (KIP-664). The markers of both are written here; `txn/markers.rs` has the requests in progress
+//! and the invariant.
 
 use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;

@@ -1,5 +1,6 @@
-//! The requests of clients that the active controller decides, and for each API the response in which every part has
-//! the same error (Kafka's `getErrorResponse`), for requests that found no controller in time.
+//! The requests of clients that the active controller decides, and for each API the response in
+//! which every part has the same error (Kafka's `getErrorResponse`), for requests that found no
+//! controller in time.
 
 use crate::access::login::ANONYMOUS;
 use crate::api::{ControllerAdminRequestHandler, ToErrorResponse};
@@ -149,7 +150,8 @@ impl ControllerAdminRequestHandler for m::ElectLeadersRequest {
 }
 
 impl ToErrorResponse for m::ElectLeadersRequest {
-    /// Version 0 has no top-level error, only one per partition (`ElectLeadersRequest.getErrorResponse`).
+    /// Version 0 has no top-level error, only one per partition
+    /// (`ElectLeadersRequest.getErrorResponse`).
     fn error_response(&self, version: i16, error: ErrorCode) -> Response {
         let partition = |number: &i32| {
             m::elect_leaders_response::PartitionResult::default()

@@ -1,5 +1,5 @@
-//! Configurations in responses (DescribeConfigs, CreateTopics from version 5 on): each with its value, its source, and
-//! the values that would apply without it.
+//! Configurations in responses (DescribeConfigs, CreateTopics from version 5 on): each with its
+//! value, its source, and the values that would apply without it.
 //!
 //! Invariant: a secret has no value in any response (`ConfigHelper.createBrokerConfigEntry`).
 
@@ -43,7 +43,8 @@ impl ConfigEntry {
         is_read_only: bool,
         layers: &[ConfigLayerValue],
     ) -> ConfigEntry {
-        // The synonyms are the topic's own value, and then the others from the first one that Kafka lists.
+        // The synonyms are the topic's own value, and then the others from the first one that Kafka
+        // lists.
         let is_own = |layer: &&ConfigLayerValue| layer.source == ConfigSource::Topic;
         let inherited =
             layers.iter().skip_while(|layer| is_own(layer) || is_omitted_synonym(def, layer));
@@ -82,8 +83,8 @@ impl ConfigEntry {
     }
 }
 
-/// Whether Kafka omits a default from the synonyms: it lists only that of the first synonym (for `retention.ms`, not that of `log.retention.hours`;
-/// `ConfigHelper.configSynonyms`).
+/// Whether Kafka omits a default from the synonyms: it lists only that of the first synonym (for
+/// `retention.ms`, not that of `log.retention.hours`; `ConfigHelper.configSynonyms`).
 fn is_omitted_synonym(def: &ConfigDef, value: &ConfigLayerValue) -> bool {
     let first_synonym = def.synonyms.first().map(|synonym| synonym.name);
     let scope_omits_defaults = matches!(def.scope, ConfigScope::Topic | ConfigScope::ClientMetrics);
@@ -158,7 +159,8 @@ pub(crate) fn broker_entries(
         entries.push(ConfigEntry::new(def, def.update == ConfigUpdateMode::ReadOnly, &layers));
     }
 
-    // Dynamic values can have names that no table has. The broker's own value hides that of the cluster.
+    // Dynamic values can have names that no table has. The broker's own value hides that of the
+    // cluster.
     let dynamic_sources = [
         (ConfigResource::Broker(broker), ConfigSource::Broker),
         (ConfigResource::Cluster, ConfigSource::Cluster),
@@ -184,7 +186,8 @@ pub(crate) fn cluster_entries(image: &MetadataImage) -> Vec<ConfigEntry> {
     .collect()
 }
 
-/// The values that differ from broker to broker: its id, listeners, roles, rack and log directories.
+/// The values that differ from broker to broker: its id, listeners, roles, rack and log
+/// directories.
 fn broker_identity_configs(
     image: &MetadataImage,
     config: &ClusterConfig,

@@ -1,11 +1,13 @@
-//! The effective value of a configuration: the topic's own, else the broker's dynamic one, else the dynamic default of
-//! all brokers, else the static one, else Kafka's default (KIP-226; `KafkaConfigSchema`, `LogConfig`).
+//! The effective value of a configuration: the topic's own, else the broker's dynamic one, else the
+//! dynamic default of all brokers, else the static one, else Kafka's default (KIP-226;
+//! `KafkaConfigSchema`, `LogConfig`).
 //!
-//! Invariant: the same image and static configuration give the same value on the controller and on every broker, so the
-//! leader and the controller agree on `min.insync.replicas` (KIP-966).
+//! Invariant: the same image and static configuration give the same value on the controller and on
+//! every broker, so the leader and the controller agree on `min.insync.replicas` (KIP-966).
 //!
-//! Not here: the definitions (`src/base/config_table.rs`), the static values (`src/base/static_config.rs`), which changes
-//! are allowed (`alter_configs`), and responses (`config_entries`).
+//! Not here: the definitions (`src/base/config_table.rs`), the static values
+//! (`src/base/static_config.rs`), which changes are allowed (`alter_configs`), and responses
+//! (`config_entries`).
 
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
@@ -38,8 +40,8 @@ pub struct GroupHeartbeatTimeouts {
 }
 
 impl GroupHeartbeatTimeouts {
-    /// These defaults with the values that a group sets. A session timeout that the group does not set follows its
-    /// heartbeat interval.
+    /// These defaults with the values that a group sets. A session timeout that the group does not
+    /// set follows its heartbeat interval.
     pub(crate) fn with_overrides(
         self,
         heartbeat_ms: Option<u64>,
@@ -128,8 +130,8 @@ impl ConfigLayerValue {
     }
 }
 
-/// All values of a configuration, the effective one first. That of a topic or group falls back on its synonyms, all of
-/// a layer before the next layer; that of a broker on itself.
+/// All values of a configuration, the effective one first. That of a topic or group falls back on
+/// its synonyms, all of a layer before the next layer; that of a broker on itself.
 pub(super) fn resolve_layers(
     dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
@@ -185,7 +187,8 @@ pub(super) fn resolve_layers(
     layers
 }
 
-/// All values of the topic configuration `name`, the effective one first. `own` has what is set for the topic.
+/// All values of the topic configuration `name`, the effective one first. `own` has what is set for
+/// the topic.
 fn topic_layers(
     dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
@@ -221,7 +224,8 @@ fn topic_config_value(
         .unwrap_or_default()
 }
 
-/// Whether `min.compaction.lag.ms` is at most `max.compaction.lag.ms` (`LogConfig.validateTopicLogConfigValues`).
+/// Whether `min.compaction.lag.ms` is at most `max.compaction.lag.ms`
+/// (`LogConfig.validateTopicLogConfigValues`).
 ///
 /// # Errors
 /// Kafka's message.
@@ -244,12 +248,14 @@ pub(super) fn validate_compaction_lags(
     }
 }
 
-/// The configured `min.insync.replicas` of a topic. `PartitionState::effective_min_isr` is the value for a partition.
+/// The configured `min.insync.replicas` of a topic. `PartitionState::effective_min_isr` is the
+/// value for a partition.
 pub fn min_insync_replicas(image: &MetadataImage, cluster: &ClusterConfig, topic: &str) -> i32 {
     resolve_min_insync_replicas(&image.configs, cluster, topic)
 }
 
-/// A topic's `min.insync.replicas` under these dynamic configurations, which need not be those of an image yet.
+/// A topic's `min.insync.replicas` under these dynamic configurations, which need not be those of
+/// an image yet.
 pub(super) fn resolve_min_insync_replicas(
     dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
@@ -291,7 +297,8 @@ pub(crate) fn topic_config_for_broker(
     resolve_topic_config(image, cluster, Some(broker), topic)
 }
 
-/// How often members of a consumer group send heartbeats, and how long a silent one stays, in milliseconds: the group's own configuration, else the brokers'
+/// How often members of a consumer group send heartbeats, and how long a silent one stays, in
+/// milliseconds: the group's own configuration, else the brokers'
 /// (`GroupMetadataManager.consumerGroupSessionTimeoutMs`).
 pub(crate) fn consumer_group_timeouts(
     image: &MetadataImage,
@@ -412,8 +419,9 @@ fn consumer_timeout_bounds(cluster: &ClusterConfig) -> GroupTimeoutBounds {
     }
 }
 
-/// Whether a group's session timeout and heartbeat interval are within the brokers' bounds, and the timeout is longer.
-/// `kind` is the prefix of their names, such as `consumer`. Unset values come from `defaults`.
+/// Whether a group's session timeout and heartbeat interval are within the brokers' bounds, and the
+/// timeout is longer. `kind` is the prefix of their names, such as `consumer`. Unset values come
+/// from `defaults`.
 fn validate_timeouts(
     kind: &str,
     defaults: GroupHeartbeatTimeouts,
@@ -550,8 +558,8 @@ fn leader_throttle(
     (!partitions.is_empty()).then_some(LeaderThrottle { partitions: Some(partitions), rate })
 }
 
-/// A broker configuration's value on a broker: dynamic, static or default; `None` for null and for names the table does
-/// not have.
+/// A broker configuration's value on a broker: dynamic, static or default; `None` for null and for
+/// names the table does not have.
 pub(crate) fn broker_config_value(
     image: &MetadataImage,
     cluster: &ClusterConfig,
@@ -561,7 +569,8 @@ pub(crate) fn broker_config_value(
     effective_broker_config_value(image, cluster, Some(broker), name)
 }
 
-/// The effective value of a broker configuration. Without a `broker`, only the values for all brokers count.
+/// The effective value of a broker configuration. Without a `broker`, only the values for all
+/// brokers count.
 fn effective_broker_config_value(
     image: &MetadataImage,
     cluster: &ClusterConfig,

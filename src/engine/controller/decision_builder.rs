@@ -1,8 +1,9 @@
-//! A decision in progress: its records and events, and the parts of the resulting state that later steps of the same
-//! decision need (partitions and active brokers). So a decision that changes a partition twice, or fences two brokers,
-//! is consistent when its records are applied in order.
+//! A decision in progress: its records and events, and the parts of the resulting state that later
+//! steps of the same decision need (partitions and active brokers). So a decision that changes a
+//! partition twice, or fences two brokers, is consistent when its records are applied in order.
 //!
-//! It does not copy the whole image, because a copy of 10,000 partitions for each heartbeat would be too slow.
+//! It does not copy the whole image, because a copy of 10,000 partitions for each heartbeat would
+//! be too slow.
 
 use crate::controller::image::{ELIGIBLE_LEADER_REPLICAS, MetadataImage};
 use crate::controller::partition_change::{
@@ -18,17 +19,20 @@ use std::collections::{BTreeMap, VecDeque};
 /// The event that requires a change of many partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum BulkPartitionChangeCause {
-    /// The broker is fenced, stops or leaves: it keeps its place among the eligible replicas, because it keeps its records.
+    /// The broker is fenced, stops or leaves: it keeps its place among the eligible replicas,
+    /// because it keeps its records.
     BrokerLeft(BrokerId),
-    /// The sessions of these brokers expired at the same time. They leave one by one, the leader last. If they are the complete ISR, no other replica leads
-    /// without them, and they are remembered as complete.
+    /// The sessions of these brokers expired at the same time. They leave one by one, the leader
+    /// last. If they are the complete ISR, no other replica leads without them, and they are
+    /// remembered as complete.
     SessionsExpired {
         brokers: Vec<BrokerId>,
-        /// Those that have returned and may have lost the end of their logs: they do not become eligible.
+        /// Those that have returned and may have lost the end of their logs: they do not become
+        /// eligible.
         unclean: Vec<BrokerId>,
     },
-    /// The broker returned and may have lost the end of its logs (KIP-966): it is no longer eligible. With a new disk it has lost everything and is not even
-    /// the leader of last resort.
+    /// The broker returned and may have lost the end of its logs (KIP-966): it is no longer
+    /// eligible. With a new disk it has lost everything and is not even the leader of last resort.
     UncleanRestart {
         broker: BrokerId,
         /// With a new disk.
@@ -36,13 +40,16 @@ pub(super) enum BulkPartitionChangeCause {
     },
     /// The broker may lead again: a leaderless partition may wait for it.
     BrokerUnfenced(BrokerId),
-    /// A partition may be leaderless although a replica can lead it cleanly: the last controller did not finish its decision.
+    /// A partition may be leaderless although a replica can lead it cleanly: the last controller
+    /// did not finish its decision.
     Leaderless,
-    /// Leaderless partitions get a leader that may lack records, if `unclean.leader.election.enable` allows it.
+    /// Leaderless partitions get a leader that may lack records, if
+    /// `unclean.leader.election.enable` allows it.
     UncleanElection,
 }
 
-/// A change of many partitions that is spread over several steps, with the position at which it continues.
+/// A change of many partitions that is spread over several steps, with the position at which it
+/// continues.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct LeaderAndIsrSweep {
     pub(super) cause: BulkPartitionChangeCause,
@@ -58,8 +65,8 @@ pub(super) struct FinishedDecision {
     pub(super) deferred_sweeps: Vec<LeaderAndIsrSweep>,
 }
 
-/// Collects the records and events of one decision of the controller, and tracks the resulting partitions and active
-/// brokers.
+/// Collects the records and events of one decision of the controller, and tracks the resulting
+/// partitions and active brokers.
 pub(super) struct ControllerDecisionBuilder<'a> {
     /// The image at the end of the log, before this decision.
     pub image: &'a MetadataImage,
@@ -161,7 +168,8 @@ impl<'a> ControllerDecisionBuilder<'a> {
         }
     }
 
-    /// Changes a partition as `edit` requests, with all consequences. The new state, or `None` if nothing changes.
+    /// Changes a partition as `edit` requests, with all consequences. The new state, or `None` if
+    /// nothing changes.
     pub(crate) fn change_partition(
         &mut self,
         id: PartitionId,
@@ -179,7 +187,8 @@ impl<'a> ControllerDecisionBuilder<'a> {
         self.partitions.get(&id)
     }
 
-    /// Reports how a partition has changed: its leader, its ISR or ELR, and the end of a reassignment.
+    /// Reports how a partition has changed: its leader, its ISR or ELR, and the end of a
+    /// reassignment.
     fn emit_change_events(
         &mut self,
         id: PartitionId,
@@ -215,8 +224,8 @@ impl<'a> ControllerDecisionBuilder<'a> {
         }
     }
 
-    /// Runs `apply`, which may change this partition several times and nothing else. The changes become one record, in
-    /// which each epoch rises at most once.
+    /// Runs `apply`, which may change this partition several times and nothing else. The changes
+    /// become one record, in which each epoch rises at most once.
     pub(crate) fn merge_partition_changes(
         &mut self,
         id: PartitionId,
@@ -239,7 +248,8 @@ impl<'a> ControllerDecisionBuilder<'a> {
             ..after
         };
 
-        // The records and events of the single changes are replaced. Only the reason of the last election is kept.
+        // The records and events of the single changes are replaced. Only the reason of the last
+        // election is kept.
         let mut last_reason = None;
         for event in self.events.drain(first_event..) {
             if let EventKind::LeaderElected { reason, .. } = event {
@@ -255,7 +265,8 @@ impl<'a> ControllerDecisionBuilder<'a> {
         );
     }
 
-    /// Adds the record and the events for a partition's new state, which later steps of this decision then see.
+    /// Adds the record and the events for a partition's new state, which later steps of this
+    /// decision then see.
     fn record_change(
         &mut self,
         id: PartitionId,
@@ -273,8 +284,9 @@ impl<'a> ControllerDecisionBuilder<'a> {
         self.partitions.insert(id, changed.state);
     }
 
-    /// Calls `apply` for the partitions that `affected` selects, from `from` on, but for at most `partitions_per_step`
-    /// of them. Returns the partition to continue with, or `None` if none is left.
+    /// Calls `apply` for the partitions that `affected` selects, from `from` on, but for at most
+    /// `partitions_per_step` of them. Returns the partition to continue with, or `None` if none is
+    /// left.
     pub(crate) fn change_partition_batch(
         &mut self,
         from: Option<PartitionId>,
@@ -284,8 +296,8 @@ impl<'a> ControllerDecisionBuilder<'a> {
         self.change_partitions_up_to(self.config.partitions_per_step, from, affected, apply)
     }
 
-    /// Calls `apply` for at most `limit` affected partitions, in order of topic id and number. Returns the first
-    /// affected partition that is left.
+    /// Calls `apply` for at most `limit` affected partitions, in order of topic id and number.
+    /// Returns the first affected partition that is left.
     fn change_partitions_up_to(
         &mut self,
         limit: usize,

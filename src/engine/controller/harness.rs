@@ -1,4 +1,5 @@
-//! A controller for tests: its records are applied at once, as if a quorum of one broker had committed them.
+//! A controller for tests: its records are applied at once, as if a quorum of one broker had
+//! committed them.
 
 use crate::api::ControllerAdminRequestHandler;
 use crate::controller::admin::AdminRequestOrigin;
@@ -297,7 +298,8 @@ impl ControllerHarness {
         self.send_heartbeat(id, applied, false, false)
     }
 
-    /// All sessions have expired, and no broker is fenced yet, as when all brokers were killed and return.
+    /// All sessions have expired, and no broker is fenced yet, as when all brokers were killed and
+    /// return.
     pub(crate) fn expire_sessions(&mut self) {
         self.now = self.now.plus_millis(self.config.broker_session_timeout_ms);
     }

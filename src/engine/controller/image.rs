@@ -1,12 +1,12 @@
-//! The cluster's metadata at an offset of the metadata log. Every broker has an image up to the offset that it has
-//! applied. Only [`MetadataImage::apply`] changes it. Topics are shared by `Arc`, so a copy costs only what has
-//! changed.
+//! The cluster's metadata at an offset of the metadata log. Every broker has an image up to the
+//! offset that it has applied. Only [`MetadataImage::apply`] changes it. Topics are shared by
+//! `Arc`, so a copy costs only what has changed.
 //!
-//! Invariants: `topics` and `topic_ids` have the same topics. Epochs of a partition only rise. The image depends only
-//! on the records that were applied.
+//! Invariants: `topics` and `topic_ids` have the same topics. Epochs of a partition only rise. The
+//! image depends only on the records that were applied.
 //!
-//! It does not validate: the controller that wrote a record has decided that the change is allowed. A record that
-//! cannot be applied is a broken invariant, and panics.
+//! It does not validate: the controller that wrote a record has decided that the change is allowed.
+//! A record that cannot be applied is a broken invariant, and panics.
 
 use crate::access::image::SecurityImage;
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
@@ -119,7 +119,8 @@ impl MetadataImage {
     /// Applies the record at an offset, and records the changes in `delta`.
     ///
     /// # Panics
-    /// If records are applied out of order, or a record contradicts the image: the log's order makes both impossible.
+    /// If records are applied out of order, or a record contradicts the image: the log's order
+    /// makes both impossible.
     pub fn apply(
         &mut self,
         offset: i64,

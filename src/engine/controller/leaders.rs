@@ -1,12 +1,14 @@
-//! Changes partitions when a broker leaves or returns (`ReplicationControlManager.generateLeaderAndIsrUpdates`):
-//! removes the broker from ISRs and elects other leaders, or lets it lead partitions without a leader.
+//! Changes partitions when a broker leaves or returns
+//! (`ReplicationControlManager.generateLeaderAndIsrUpdates`): removes the broker from ISRs and
+//! elects other leaders, or lets it lead partitions without a leader.
 //!
-//! This can concern thousands of partitions, and heartbeats must not wait. So each step changes a part of them, and the
-//! rest is a [`LeaderAndIsrSweep`].
+//! This can concern thousands of partitions, and heartbeats must not wait. So each step changes a
+//! part of them, and the rest is a [`LeaderAndIsrSweep`].
 //!
-//! Invariants: after a sweep with any cause except [`BulkPartitionChangeCause::BrokerUnfenced`] and [`BulkPartitionChangeCause::Leaderless`] the brokers lead
-//! nothing and are in no ISR (without ELR they stay in an ISR that would be empty). A broker is fenced when it has left
-//! the last ISR, and counts as absent from the start. The next controller repeats an unfinished sweep, with the same
+//! Invariants: after a sweep with any cause except [`BulkPartitionChangeCause::BrokerUnfenced`] and
+//! [`BulkPartitionChangeCause::Leaderless`] the brokers lead nothing and are in no ISR (without ELR
+//! they stay in an ISR that would be empty). A broker is fenced when it has left the last ISR, and
+//! counts as absent from the start. The next controller repeats an unfinished sweep, with the same
 //! cause or as [`BulkPartitionChangeCause::Leaderless`].
 //!
 //! Not here: elections on request ([`super::elections`]).
@@ -51,7 +53,8 @@ impl LeaderAndIsrSweep {
         }
     }
 
-    /// Changes the next batch of partitions. Returns whether that was the last one; if not, a later step continues.
+    /// Changes the next batch of partitions. Returns whether that was the last one; if not, a later
+    /// step continues.
     pub(crate) fn run_batch(mut self, draft: &mut ControllerDecisionBuilder) -> bool {
         let is_done = self.advance_one_batch(draft);
         if self.fences_brokers
@@ -68,8 +71,9 @@ impl LeaderAndIsrSweep {
         is_done
     }
 
-    /// Changes the first batch of partitions for a broker that registers. Returns whether that was the last one; then
-    /// the new registration fences the broker. Otherwise later steps continue, and fence the old registration at the end.
+    /// Changes the first batch of partitions for a broker that registers. Returns whether that was
+    /// the last one; then the new registration fences the broker. Otherwise later steps continue,
+    /// and fence the old registration at the end.
     pub(crate) fn run_before_registration(
         mut self,
         draft: &mut ControllerDecisionBuilder,
@@ -83,9 +87,11 @@ impl LeaderAndIsrSweep {
         is_done
     }
 
-    /// Changes the next batch of partitions, and notes where to continue. Returns whether none is left.
+    /// Changes the next batch of partitions, and notes where to continue. Returns whether none is
+    /// left.
     fn advance_one_batch(&mut self, draft: &mut ControllerDecisionBuilder) -> bool {
-        // An unfenced broker is marked as active only for the first batch, because it may have left again since.
+        // An unfenced broker is marked as active only for the first batch, because it may have left
+        // again since.
         let is_unfencing = matches!(self.cause, BulkPartitionChangeCause::BrokerUnfenced(_));
         let is_first_batch = self.resume_at.is_none();
         if !is_unfencing || is_first_batch {
@@ -98,7 +104,8 @@ impl LeaderAndIsrSweep {
         self.resume_at.is_none()
     }
 
-    /// Changes one batch of the partitions that the cause affects. Returns the partition to continue with.
+    /// Changes one batch of the partitions that the cause affects. Returns the partition to
+    /// continue with.
     fn change_partitions(&self, draft: &mut ControllerDecisionBuilder) -> Option<PartitionId> {
         match &self.cause {
             BulkPartitionChangeCause::BrokerLeft(broker) => draft.change_partition_batch(
@@ -142,7 +149,8 @@ impl LeaderAndIsrSweep {
     }
 }
 
-/// Holds the election that the topic's rules allow. Every change includes it, so an empty one is enough.
+/// Holds the election that the topic's rules allow. Every change includes it, so an empty one is
+/// enough.
 fn elect_by_topic_rules(
     draft: &mut ControllerDecisionBuilder,
     id: PartitionId,
@@ -151,8 +159,8 @@ fn elect_by_topic_rules(
     draft.change_partition(id, rules, |_| ());
 }
 
-/// Removes the `expired` brokers from an ISR, one after the other. The changes are merged, so the states in between are
-/// never visible. Those in `unclean` do not become eligible.
+/// Removes the `expired` brokers from an ISR, one after the other. The changes are merged, so the
+/// states in between are never visible. Those in `unclean` do not become eligible.
 fn remove_expired_from_isr(
     draft: &mut ControllerDecisionBuilder,
     id: PartitionId,
@@ -194,8 +202,9 @@ fn remove_expired_from_isr(
     });
 }
 
-/// The expired replicas in the order in which they leave the ISR. The leader has at least the records of the others, so
-/// it leaves last and is the first to lead again. The preferred replicas leave just before it.
+/// The expired replicas in the order in which they leave the ISR. The leader has at least the
+/// records of the others, so it leaves last and is the first to lead again. The preferred replicas
+/// leave just before it.
 fn isr_removal_order(partition: &PartitionState, expired: &[BrokerId]) -> Vec<BrokerId> {
     let followers =
         partition.replicas.iter().rev().filter(|replica| partition.leader != Some(**replica));
@@ -206,8 +215,8 @@ fn isr_removal_order(partition: &PartitionState, expired: &[BrokerId]) -> Vec<Br
         .collect()
 }
 
-/// Removes a broker that may have lost records from ISR and ELR, in one batch of partitions. With a new disk it is no
-/// leader of last resort either. Returns the partition to continue with.
+/// Removes a broker that may have lost records from ISR and ELR, in one batch of partitions. With a
+/// new disk it is no leader of last resort either. Returns the partition to continue with.
 fn remove_unclean_broker_replicas(
     draft: &mut ControllerDecisionBuilder,
     from: Option<PartitionId>,
@@ -260,7 +269,8 @@ fn write_fencing_record(draft: &mut ControllerDecisionBuilder, broker: BrokerId)
     });
 }
 
-/// Removes a broker that leaves the cluster from every ISR and ELR, and from the replicas that were last in sync.
+/// Removes a broker that leaves the cluster from every ISR and ELR, and from the replicas that were
+/// last in sync.
 pub(super) fn on_broker_unregistered(draft: &mut ControllerDecisionBuilder, broker: BrokerId) {
     draft.set_broker_active(broker, false);
     draft.change_all_partitions(

@@ -1,11 +1,14 @@
-//! The active controller: it decides changes of the cluster's metadata. A decision creates records and a reply. The records go through the quorum's
-//! log, and only [`image::MetadataImage::apply`] changes the metadata, on the controller and on all brokers.
+//! The active controller: it decides changes of the cluster's metadata. A decision creates records
+//! and a reply. The records go through the quorum's log, and only [`image::MetadataImage::apply`]
+//! changes the metadata, on the controller and on all brokers.
 //!
-//! Invariants: a decision uses the image at the end of the log, which includes earlier decisions that are not committed yet. Its records can be
-//! applied in order. Volatile state (sessions, timers) can be lost at any time, and the next controller works without it.
+//! Invariants: a decision uses the image at the end of the log, which includes earlier decisions
+//! that are not committed yet. Its records can be applied in order. Volatile state (sessions,
+//! timers) can be lost at any time, and the next controller works without it.
 //!
-//! The controller does not append, send or wait: the broker does, and drops the controller when it no longer leads the quorum. Decisions about
-//! thousands of partitions are split into batches, one per step (`leaders.rs`).
+//! The controller does not append, send or wait: the broker does, and drops the controller when it
+//! no longer leads the quorum. Decisions about thousands of partitions are split into batches, one
+//! per step (`leaders.rs`).
 
 pub(crate) mod access;
 pub(crate) mod admin;
@@ -104,7 +107,8 @@ pub struct ControllerDecision {
     pub reply: Option<ControllerDecisionResponse>,
     /// Events to report.
     pub events: Vec<EventKind>,
-    /// The response depends on nothing uncommitted, so it need not wait (heartbeats that change nothing).
+    /// The response depends on nothing uncommitted, so it need not wait (heartbeats that change
+    /// nothing).
     pub responds_at_once: bool,
 }
 
@@ -128,8 +132,8 @@ pub struct Controller {
 }
 
 impl Controller {
-    /// Starts a controller with an image of the complete log. The first controller of a new cluster writes its features
-    /// and initial configuration.
+    /// Starts a controller with an image of the complete log. The first controller of a new cluster
+    /// writes its features and initial configuration.
     pub(crate) fn activate(
         image: MetadataImage,
         env: &mut ControllerDecisionContext,
@@ -271,13 +275,14 @@ impl Controller {
         finished.decision
     }
 
-    /// Decides what is due: continues a sweep, fences brokers with expired sessions, restores preferred leaders, elects unclean leaders where allowed, and
-    /// removes expired tokens.
+    /// Decides what is due: continues a sweep, fences brokers with expired sessions, restores
+    /// preferred leaders, elects unclean leaders where allowed, and removes expired tokens.
     pub(crate) fn decide_due_work(
         &mut self,
         env: &mut ControllerDecisionContext,
     ) -> ControllerDecision {
-        // Only one sweep continues in a step, so that heartbeats do not wait. If it is unfinished, it is queued again.
+        // Only one sweep continues in a step, so that heartbeats do not wait. If it is unfinished,
+        // it is queued again.
         let is_sweep_due = self.next_sweep_at <= env.now;
         let sweep = if is_sweep_due { self.sweeps.pop_front() } else { None };
         let mut draft =

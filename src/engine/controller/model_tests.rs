@@ -1,5 +1,5 @@
-//! Tests random histories of a cluster after every single record: LeaderInIsr, ValidIsrAndElr, no fenced broker in an
-//! ISR, rising epochs, and a replay with the same image.
+//! Tests random histories of a cluster after every single record: LeaderInIsr, ValidIsrAndElr, no
+//! fenced broker in an ISR, rising epochs, and a replay with the same image.
 
 use crate::api::ControllerAdminRequestHandler;
 use crate::controller::configs;
@@ -352,7 +352,8 @@ fn assert_partitions(image: &MetadataImage, cluster: &ControllerHarness) {
     }
 }
 
-/// Once everything is decided, a partition is leaderless only if no active replica may lead it cleanly.
+/// Once everything is decided, a partition is leaderless only if no active replica may lead it
+/// cleanly.
 fn assert_no_electable_leader(image: &MetadataImage) {
     for (id, _, state) in image.partitions().filter(|(_, _, state)| state.leader.is_none()) {
         let candidates = if state.isr.is_empty() { &state.elr } else { &state.isr };

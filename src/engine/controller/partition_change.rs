@@ -1,12 +1,14 @@
-//! Computes one change of a partition: from the requested change (another ISR, other replicas, an election) to the next
-//! state, by Kafka's rules (`PartitionChangeBuilder`): the leader, the eligible leaders (KIP-966), and the epochs.
+//! Computes one change of a partition: from the requested change (another ISR, other replicas, an
+//! election) to the next state, by Kafka's rules (`PartitionChangeBuilder`): the leader, the
+//! eligible leaders (KIP-966), and the epochs.
 //!
-//! Invariants of every result: the leader is in the ISR. ISR and ELR are disjoint and have only replicas. The ELR is
-//! empty unless the ISR is smaller than the effective `min.insync.replicas`. The partition epoch rises by one. The
-//! leader epoch rises by one exactly if the leader has changed or a replica was removed.
+//! Invariants of every result: the leader is in the ISR. ISR and ELR are disjoint and have only
+//! replicas. The ELR is empty unless the ISR is smaller than the effective `min.insync.replicas`.
+//! The partition epoch rises by one. The leader epoch rises by one exactly if the leader has
+//! changed or a replica was removed.
 //!
-//! It does not decide what to change, and has no access to brokers and topics: the caller passes a predicate for
-//! possible leaders.
+//! It does not decide what to change, and has no access to brokers and topics: the caller passes a
+//! predicate for possible leaders.
 
 use crate::controller::damaged::{leader_after_total_loss, leader_of_last_resort};
 use crate::controller::record::{DamagedReplica, PartitionState};
@@ -69,7 +71,8 @@ pub(super) struct PartitionChangeBuilder<'a> {
     pub wiped: Vec<BrokerId>,
     /// Replicas of unregistered brokers: the partition does not wait for their records.
     pub unregistered: Vec<BrokerId>,
-    /// Replicas that leave the ISR together with all other members: no leader continues without them.
+    /// Replicas that leave the ISR together with all other members: no leader continues without
+    /// them.
     pub left_together: Vec<BrokerId>,
     /// The leader is alive, and continues with this ISR.
     pub leader_continues: bool,
@@ -122,8 +125,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// The next state, with the election and the changes of the ELR that follow from the request; `None` if nothing
-    /// changes.
+    /// The next state, with the election and the changes of the ELR that follow from the request;
+    /// `None` if nothing changes.
     pub(crate) fn build(mut self) -> Option<PartitionChangeResult> {
         let is_reassigned = self.complete_reassignment();
         let min_isr = usize::try_from(self.rules.min_insync_replicas)
@@ -142,7 +145,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
 
         if self.isr.is_empty() && !self.rules.has_elr {
-            // Without ELR the last member of the ISR stays in it, alive or not: only it is known to have all records.
+            // Without ELR the last member of the ISR stays in it, alive or not: only it is known to
+            // have all records.
             let stays = |member: &BrokerId| !self.is_damaged(*member);
             self.isr = self.before.isr.iter().copied().filter(stays).collect();
         }
@@ -215,8 +219,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// Completes a reassignment when the added replicas are in sync, and removes the old ones. A lower replication factor
-    /// needs all remaining replicas in sync (`PartitionReassignmentReplicas`).
+    /// Completes a reassignment when the added replicas are in sync, and removes the old ones. A
+    /// lower replication factor needs all remaining replicas in sync
+    /// (`PartitionReassignmentReplicas`).
     ///
     /// Returns whether it has completed one.
     fn complete_reassignment(&mut self) -> bool {
@@ -240,14 +245,15 @@ impl<'a> PartitionChangeBuilder<'a> {
         true
     }
 
-    /// Whether the partition has eligible replicas: only with the feature, and while the ISR is below the minimum.
+    /// Whether the partition has eligible replicas: only with the feature, and while the ISR is
+    /// below the minimum.
     fn needs_elr(&self, min_isr: usize) -> bool {
         let keeps_elr = self.rules.mutant == Some(Mutant::EligibleReplicasNotCleared);
         self.rules.has_elr && (self.isr.len() < min_isr || keeps_elr)
     }
 
-    /// A replica that leaves an ISR below the minimum stays eligible: the high watermark does not rise until the ISR is
-    /// large enough again, so the replica has every committed record.
+    /// A replica that leaves an ISR below the minimum stays eligible: the high watermark does not
+    /// rise until the ISR is large enough again, so the replica has every committed record.
     fn update_elr(&mut self, min_isr: usize) {
         if self.clears_elr || !self.needs_elr(min_isr) {
             self.elr.clear();
@@ -269,18 +275,19 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.elr.sort();
     }
 
-    /// Whether a replica can lead without a loss: its broker is active, and it is in sync, or eligible while none is in
-    /// sync.
+    /// Whether a replica can lead without a loss: its broker is active, and it is in sync, or
+    /// eligible while none is in sync.
     fn is_valid_leader(&self, replica: BrokerId) -> bool {
         let is_complete =
             self.isr.contains(&replica) || (self.isr.is_empty() && self.elr.contains(&replica));
         is_complete && (self.may_lead)(replica)
     }
 
-    /// Chooses the leader, with the reason. It tries a clean election, then the leader of last resort, then an unclean
-    /// election.
+    /// Chooses the leader, with the reason. It tries a clean election, then the leader of last
+    /// resort, then an unclean election.
     fn elect_leader(&self) -> (Option<BrokerId>, PartitionElectionReason) {
-        // A clean election takes the preferred replica if requested, else the current leader, else the first valid one.
+        // A clean election takes the preferred replica if requested, else the current leader, else
+        // the first valid one.
         let from_elr = self.isr.is_empty();
         let clean_reason = if from_elr {
             PartitionElectionReason::EligibleLeaderReplica
@@ -368,12 +375,14 @@ impl<'a> PartitionChangeBuilder<'a> {
         .filter(|last| (self.may_lead)(*last))
     }
 
-    /// Whether there can be a leader of last resort. Without ELR, there is one only if a replica is damaged.
+    /// Whether there can be a leader of last resort. Without ELR, there is one only if a replica is
+    /// damaged.
     fn allows_last_resort_leader(&self) -> bool {
         self.rules.has_elr || !self.damaged.is_empty()
     }
 
-    /// The last leader of a partition that has none now, as the leader of last resort. Empty if there is a `leader`.
+    /// The last leader of a partition that has none now, as the leader of last resort. Empty if
+    /// there is a `leader`.
     fn last_known_elr(&self, leader: Option<BrokerId>) -> Vec<BrokerId> {
         if leader.is_some() || !self.allows_last_resort_leader() {
             return Vec::new();
@@ -391,7 +400,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.damaged.iter().any(|damaged| damaged.broker == replica)
     }
 
-    /// Records the replicas that left ISR or ELR without known damage, including those that leave now, until a leader continues without them.
+    /// Records the replicas that left ISR or ELR without known damage, including those that leave
+    /// now, until a leader continues without them.
     fn update_last_in_sync(&mut self, min_isr: usize) {
         let has_leader_continued =
             (self.is_leader_request || self.leader_continues) && self.isr.len() >= min_isr;
@@ -417,7 +427,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.last_in_sync = last_in_sync;
     }
 
-    /// The replicas that stay damaged: those not in sync, and a leader that is alone in its ISR, until it requests an ISR.
+    /// The replicas that stay damaged: those not in sync, and a leader that is alone in its ISR,
+    /// until it requests an ISR.
     fn still_damaged_replicas(&self, leader: Option<BrokerId>) -> Vec<DamagedReplica> {
         let is_sole_leader = |replica: BrokerId| {
             leader == Some(replica) && self.isr == [replica] && !self.is_leader_request

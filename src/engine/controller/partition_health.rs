@@ -1,5 +1,5 @@
-//! The condition of a partition: its leader, and missing replicas. Both hosts, attached clusters, metrics, `status`,
-//! `expect`, `why` and every screen use these functions.
+//! The condition of a partition: its leader, and missing replicas. Both hosts, attached clusters,
+//! metrics, `status`, `expect`, `why` and every screen use these functions.
 //!
 //! Invariant: the condition depends only on the controller's decision and on which brokers answer.
 //!
@@ -10,19 +10,20 @@ use crate::controller::record::PartitionState;
 use kafkarium_protocol::ids::BrokerId;
 
 impl PartitionState {
-    /// The leader, if it responds. A dead or suspended leader does not count, although the controller may not have noticed it yet. A partition without a leader
-    /// is offline.
+    /// The leader, if it responds. A dead or suspended leader does not count, although the
+    /// controller may not have noticed it yet. A partition without a leader is offline.
     pub fn reachable_leader(&self, is_reachable: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
         self.leader.filter(|leader| is_reachable(*leader))
     }
 
-    /// The intended number of replicas, without those that a reassignment adds (`AssignmentState.replicationFactor`).
+    /// The intended number of replicas, without those that a reassignment adds
+    /// (`AssignmentState.replicationFactor`).
     pub fn replication_factor(&self) -> usize {
         self.replicas.iter().filter(|replica| !self.adding.contains(replica)).count()
     }
 
-    /// Whether it has fewer in-sync replicas than intended (`Partition.isUnderReplicated`). This includes partitions without a leader, as in
-    /// `kafka-topics --under-replicated-partitions`.
+    /// Whether it has fewer in-sync replicas than intended (`Partition.isUnderReplicated`). This
+    /// includes partitions without a leader, as in `kafka-topics --under-replicated-partitions`.
     pub fn is_under_replicated(&self) -> bool {
         self.isr.len() < self.replication_factor()
     }

@@ -1,12 +1,12 @@
-//! Chooses the brokers of new partitions: striped over racks and brokers from a random start (Kafka's
-//! `StripedReplicaPlacer`).
+//! Chooses the brokers of new partitions: striped over racks and brokers from a random start
+//! (Kafka's `StripedReplicaPlacer`).
 //!
-//! Invariants: the replicas of a partition are on different brokers. The first one is not fenced. Racks take turns, so
-//! no rack has two more replicas than another one with free brokers. In each round of as many partitions as there are unfenced
-//! brokers, each of them leads one.
+//! Invariants: the replicas of a partition are on different brokers. The first one is not fenced.
+//! Racks take turns, so no rack has two more replicas than another one with free brokers. In each
+//! round of as many partitions as there are unfenced brokers, each of them leads one.
 //!
-//! A broker gets no replicas while it shuts down. Once it is fenced, it counts like any broker that is down
-//! (`BrokerHeartbeatManager.touch`). Load and disk usage are not considered, as in Kafka.
+//! A broker gets no replicas while it shuts down. Once it is fenced, it counts like any broker that
+//! is down (`BrokerHeartbeatManager.touch`). Load and disk usage are not considered, as in Kafka.
 
 use crate::controller::image::{BrokerImage, MetadataImage};
 use kafkarium_base::prng::Prng;
@@ -57,7 +57,8 @@ pub struct ReplicaPlacer<'r> {
     broker_count: usize,
     /// How many of them can lead. A round has this many partitions.
     unfenced_count: usize,
-    /// Starts at random, and rises with each partition. It decides how far a round rotates the brokers of each rack.
+    /// Starts at random, and rises with each partition. It decides how far a round rotates the
+    /// brokers of each rack.
     rotation: usize,
     /// The index in `racks` of the rack with which the next round starts.
     first_rack: usize,
@@ -66,7 +67,8 @@ pub struct ReplicaPlacer<'r> {
 impl<'r> ReplicaPlacer<'r> {
     /// For the brokers of an image.
     pub fn new(image: &MetadataImage, rng: &'r mut Prng) -> ReplicaPlacer<'r> {
-        // The registration keeps `in_controlled_shutdown` after the broker has stopped, until it registers again.
+        // The registration keeps `in_controlled_shutdown` after the broker has stopped, until it
+        // registers again.
         ReplicaPlacer::for_usable(
             image,
             |broker| broker.fenced || !broker.in_controlled_shutdown,
@@ -143,7 +145,8 @@ impl<'r> ReplicaPlacer<'r> {
         let position = self.unfenced_count - self.pending_leaders.len();
         let mut racks = rotate_racks(&self.round, position, position);
 
-        // The leader is the first broker that does not lead in this round yet. It moves to the front, with its rack.
+        // The leader is the first broker that does not lead in this round yet. It moves to the
+        // front, with its rack.
         let is_pending = |id: &BrokerId| self.pending_leaders.contains(id);
         let leader_rack = racks.iter().position(|rack| rack.unfenced.iter().any(is_pending));
         racks.rotate_left(leader_rack.expect("a round has a pending leader"));
@@ -170,13 +173,15 @@ impl<'r> ReplicaPlacer<'r> {
         replicas
     }
 
-    /// Fixes the order of the brokers for a new round, in which each unfenced broker leads one partition.
+    /// Fixes the order of the brokers for a new round, in which each unfenced broker leads one
+    /// partition.
     fn begin_round(&mut self) {
         self.round = rotate_racks(&self.racks, self.first_rack, self.rotation / self.racks.len());
         self.pending_leaders = self.round.iter().flat_map(|rack| rack.unfenced.clone()).collect();
     }
 
-    /// Shuffles the brokers once for each round, so that the same ones do not always follow each other.
+    /// Shuffles the brokers once for each round, so that the same ones do not always follow each
+    /// other.
     fn advance_rotation(&mut self) {
         self.rotation += 1;
         self.first_rack = (self.first_rack + 1) % self.racks.len();

@@ -1,4 +1,5 @@
-//! AlterClientQuotas (key 49, versions 0 and 1, KIP-546): sets and removes quotas (`ClientQuotaControlManager`).
+//! AlterClientQuotas (key 49, versions 0 and 1, KIP-546): sets and removes quotas
+//! (`ClientQuotaControlManager`).
 //!
 //! Invariant: an entity is changed completely or not at all.
 //!
@@ -110,7 +111,8 @@ fn parse_entity(entry: &RequestedEntry) -> Result<QuotaEntity, ApiError> {
         }
         QuotaEntity { ip: None, .. } => Ok(entity),
         QuotaEntity { user: None, client_id: None, ip: Some(ip) } => {
-            // An address is stored in its canonical form, so that each spelling names the same entity.
+            // An address is stored in its canonical form, so that each spelling names the same
+            // entity.
             if !ip.is_empty() {
                 let Ok(address) = ip.parse::<IpAddr>() else {
                     return invalid_request(format!("{ip} is not a valid IP or resolvable host."));
@@ -154,7 +156,8 @@ fn quota_records(
         .collect())
 }
 
-/// A quota's limit from its value in a request. It has to be positive, and for some quotas an integer up to a maximum.
+/// A quota's limit from its value in a request. It has to be positive, and for some quotas an
+/// integer up to a maximum.
 fn parse_limit(key: QuotaType, value: f64) -> Result<QuotaLimit, ApiError> {
     let name = key.name();
     let Some(limit) = QuotaLimit::from_wire(value) else {
@@ -180,7 +183,8 @@ mod tests {
     use kafkarium_protocol::api::ApiKey;
     use kafkarium_protocol::messages::to_str_bytes;
 
-    /// An entry for an entity, as `user=app,client-id=*`, with quotas; one without a value is removed.
+    /// An entry for an entity, as `user=app,client-id=*`, with quotas; one without a value is
+    /// removed.
     fn entry(entity: &str, ops: &[(&str, Option<f64>)]) -> RequestedEntry {
         let part = |part: &str| {
             let (kind, name) = part.split_once('=').expect("a kind and a name");

@@ -1,6 +1,7 @@
-//! The records of the metadata log. The active controller decides them, the quorum replicates them, and every broker
-//! applies them (Kafka's `metadata/src/main/resources/common/metadata`). They are JSON values in ordinary record
-//! batches, so that people can read the log. A new field needs a default.
+//! The records of the metadata log. The active controller decides them, the quorum replicates them,
+//! and every broker applies them (Kafka's `metadata/src/main/resources/common/metadata`). They are
+//! JSON values in ordinary record batches, so that people can read the log. A new field needs a
+//! default.
 
 use crate::access::delegation::DelegationToken;
 use crate::access::scram::ScramCredential;
@@ -46,7 +47,8 @@ pub enum MetadataRecord {
     LeaderChange { leader: BrokerId, epoch: i32 },
     /// The voters of the quorum from here on (KIP-853).
     Voters {
-        // An internally tagged enum cannot read numbers that JSON made strings of, as the keys of a map.
+        // An internally tagged enum cannot read numbers that JSON made strings of, as the keys of a
+        // map.
         #[serde(with = "crate::controller::record::pairs")]
         voters: BTreeMap<BrokerId, DirectoryId>,
     },
@@ -65,7 +67,8 @@ pub enum MetadataRecord {
     },
     /// A broker is no longer part of the cluster.
     UnregisterBroker { broker: BrokerId, broker_epoch: i64 },
-    /// A registered broker was fenced, unfenced, or began a controlled shutdown: only what is `Some` changes.
+    /// A registered broker was fenced, unfenced, or began a controlled shutdown: only what is
+    /// `Some` changes.
     BrokerRegistrationChange {
         broker: BrokerId,
         broker_epoch: i64,
@@ -183,14 +186,18 @@ pub struct PartitionState {
     pub leader_epoch: i32,
     /// Rises with every change.
     pub partition_epoch: i32,
-    /// The leader was elected uncleanly and has not confirmed its ISR yet (`LeaderRecoveryState.RECOVERING`).
+    /// The leader was elected uncleanly and has not confirmed its ISR yet
+    /// (`LeaderRecoveryState.RECOVERING`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_recovering: bool,
-    /// Replicas that were in sync or eligible until an unclean shutdown, or until the complete ISR was lost at once, in that order: the last one has at least
-    /// the records of the others. One of them leads if no replica is in sync or eligible and the last leader is damaged. Emptied when a leader continues.
+    /// Replicas that were in sync or eligible until an unclean shutdown, or until the complete ISR
+    /// was lost at once, in that order: the last one has at least the records of the others. One of
+    /// them leads if no replica is in sync or eligible and the last leader is damaged. Emptied when
+    /// a leader continues.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub last_in_sync: Vec<BrokerId>,
-    /// Replicas that have lost some of their records, until they are in sync again. The leader is one of them while it leads with the records that it has left.
+    /// Replicas that have lost some of their records, until they are in sync again. The leader is
+    /// one of them while it leads with the records that it has left.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub damaged: Vec<DamagedReplica>,
 }
@@ -241,8 +248,9 @@ impl PartitionState {
         self.replicas.first().copied()
     }
 
-    /// How many replicas have to be in sync for acks=all: `min.insync.replicas`, but never more than there are replicas
-    /// (`getTopicEffectiveMinIsr` in Kafka's controller, `effectiveMinIsr` in its leaders: both must agree).
+    /// How many replicas have to be in sync for acks=all: `min.insync.replicas`, but never more
+    /// than there are replicas (`getTopicEffectiveMinIsr` in Kafka's controller, `effectiveMinIsr`
+    /// in its leaders: both must agree).
     pub fn effective_min_isr(&self, min_insync_replicas: i32) -> usize {
         usize::try_from(min_insync_replicas).unwrap_or(0).clamp(1, self.replicas.len().max(1))
     }

@@ -1,5 +1,6 @@
-//! Timeouts that belong together. The preset `lab` has shorter defaults than Kafka, so an interval that is valid with
-//! Kafka's defaults could exceed its timeout here. A value that the user has not set follows the one that it has set.
+//! Timeouts that belong together. The preset `lab` has shorter defaults than Kafka, so an interval
+//! that is valid with Kafka's defaults could exceed its timeout here. A value that the user has not
+//! set follows the one that it has set.
 //!
 //! Invariant: a value that the user has set never changes.
 
@@ -73,7 +74,8 @@ const PAIRS: [TimeoutPair; 9] = [
 const BROKER_FENCED: &str = "a healthy broker would be fenced";
 const MEMBER_EXPIRES: &str = "a healthy member would be removed from its group";
 
-/// The timeout for an interval that the user has set, from the timeout's default here and in Kafka, in milliseconds.
+/// The timeout for an interval that the user has set, from the timeout's default here and in Kafka,
+/// in milliseconds.
 pub(crate) fn timeout_for_interval(
     interval_ms: u64,
     default_ms: u64,
@@ -85,7 +87,8 @@ pub(crate) fn timeout_for_interval(
     interval_ms.saturating_mul(INTERVALS).min(kafka_default_ms).max(default_ms)
 }
 
-/// Adapts the timeouts and intervals that are not set to those that are. `is_set` takes the name of a setting.
+/// Adapts the timeouts and intervals that are not set to those that are. `is_set` takes the name of
+/// a setting.
 ///
 /// # Errors
 /// If an interval is not shorter than its timeout all the same. Kafka refuses that too.
@@ -128,8 +131,8 @@ pub fn align_timeouts(
     Ok(())
 }
 
-/// Moves the heartbeat intervals and session timeouts of groups that are not set into their bounds. Returns the names of
-/// those that it has moved.
+/// Moves the heartbeat intervals and session timeouts of groups that are not set into their bounds.
+/// Returns the names of those that it has moved.
 fn clamp_group_timeouts(config: &mut ClusterConfig, is_set: impl Fn(&str) -> bool) -> Vec<String> {
     let mut moved = Vec::new();
     for kind in ["consumer", "share", "streams"] {

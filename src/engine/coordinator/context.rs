@@ -90,8 +90,8 @@ impl Broker {
         self.run_share_timers(cx);
     }
 
-    /// Ends each step of a broker: notifies coordinators of changes in their replicas, and sends their requests, until
-    /// nothing is left.
+    /// Ends each step of a broker: notifies coordinators of changes in their replicas, and sends
+    /// their requests, until nothing is left.
     pub(crate) fn flush_coordinators(&mut self, cx: &mut Ctx) {
         loop {
             let changed = self.replicas.take_coordinator_changes();

@@ -58,8 +58,8 @@ define_deferred_responses! {
     StreamsGroupHeartbeat, StreamsGroupHeartbeatResponse;
 }
 
-/// The error for clients when a write failed (`CoordinatorOperationExceptionHelper`, `OffsetMetadataManager`): whether
-/// to retry, to look for the coordinator, or to give up.
+/// The error for clients when a write failed (`CoordinatorOperationExceptionHelper`,
+/// `OffsetMetadataManager`): whether to retry, to look for the coordinator, or to give up.
 pub(crate) fn map_write_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::UnknownTopicOrPartition

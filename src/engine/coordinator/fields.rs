@@ -34,8 +34,8 @@ impl<'a> CoordinatorRecordFieldReader<'a> {
         CoordinatorRecordFieldReader { bytes, is_flexible: false }
     }
 
-    /// The version of a value, and a reader for the rest. From a version on, lengths are compact and fields may be
-    /// tagged (KIP-482).
+    /// The version of a value, and a reader for the rest. From a version on, lengths are compact
+    /// and fields may be tagged (KIP-482).
     ///
     /// # Errors
     /// If the version is negative or truncated.
@@ -156,7 +156,8 @@ pub(crate) fn put_legacy_string(to: &mut BytesMut, text: &str) {
     to.put_slice(text.as_bytes());
 }
 
-/// The key of a record about a group, or about one part of it: a member, or a regular expression of its subscription.
+/// The key of a record about a group, or about one part of it: a member, or a regular expression of
+/// its subscription.
 pub(crate) fn encode_group_key(kind: i16, group: &str, name: Option<&Arc<str>>) -> Bytes {
     let mut to = BytesMut::with_capacity(64);
     to.put_i16(kind);

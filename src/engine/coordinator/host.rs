@@ -1,4 +1,5 @@
-//! The coordinators of one kind on a broker: one for each partition of their topic that the broker leads.
+//! The coordinators of one kind on a broker: one for each partition of their topic that the broker
+//! leads.
 
 use crate::controller::image::MetadataImage;
 use crate::coordinator::{
@@ -12,7 +13,8 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A broker's coordinators of one kind: one for each partition of their internal topic that the broker leads.
+/// A broker's coordinators of one kind: one for each partition of their internal topic that the
+/// broker leads.
 #[derive(Debug, Clone)]
 pub struct CoordinatorShards<C: CoordinatorShard> {
     shards: BTreeMap<i32, C>,

@@ -1,8 +1,11 @@
-//! What the coordinators of internal topics share (Kafka's `CoordinatorRuntime`). A key belongs to one partition of a topic, and the broker that
-//! leads the partition is its coordinator. This module finds the coordinator of a key, loads a coordinator from its partition when its broker becomes
-//! the leader, calls it when a timer is due, notifies it when its records are committed, and unloads it when its broker no longer leads.
+//! What the coordinators of internal topics share (Kafka's `CoordinatorRuntime`). A key belongs to
+//! one partition of a topic, and the broker that leads the partition is its coordinator. This
+//! module finds the coordinator of a key, loads a coordinator from its partition when its broker
+//! becomes the leader, calls it when a timer is due, notifies it when its records are committed,
+//! and unloads it when its broker no longer leads.
 //!
-//! The keys and the decisions belong to a [`CoordinatorShard`]: `group/shard.rs`, `txn/shard.rs` and `share/shard.rs`.
+//! The keys and the decisions belong to a [`CoordinatorShard`]: `group/shard.rs`, `txn/shard.rs`
+//! and `share/shard.rs`.
 
 mod context;
 pub(crate) mod deferred_response;

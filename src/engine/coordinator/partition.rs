@@ -1,8 +1,8 @@
 //! A partition of an internal topic in its coordinator: the loaded offset, and uncommitted writes.
 //!
-//! Invariants: a coordinator decides nothing before it has read its partition to the end. A write ends once: when it is
-//! committed, after a timeout, or when this broker is no longer the leader. After a timeout it can still be committed
-//! later.
+//! Invariants: a coordinator decides nothing before it has read its partition to the end. A write
+//! ends once: when it is committed, after a timeout, or when this broker is no longer the leader.
+//! After a timeout it can still be committed later.
 
 use crate::coordinator::{CoordinatorContext, CoordinatorShard};
 use crate::io::Ctx;
@@ -14,7 +14,8 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::VecDeque;
 
-/// How much a loading coordinator reads in one step, in bytes, so that the broker can do other work too.
+/// How much a loading coordinator reads in one step, in bytes, so that the broker can do other work
+/// too.
 const LOAD_CHUNK_BYTES: usize = 4 * 1024 * 1024;
 /// The pause after a failed read of the log, in milliseconds.
 const LOAD_RETRY_MS: u64 = 1_000;
@@ -36,8 +37,8 @@ struct UncommittedWrite<A> {
     follow_up: A,
 }
 
-/// A partition of an internal topic in its coordinator: how far it is loaded, and the writes that wait for their
-/// commit.
+/// A partition of an internal topic in its coordinator: how far it is loaded, and the writes that
+/// wait for their commit.
 #[derive(Debug, Clone)]
 pub struct CoordinatorPartition<A> {
     id: PartitionId,
@@ -107,7 +108,8 @@ impl<A> CoordinatorPartition<A> {
         )
     }
 
-    /// Adds a follow-up for a write. It runs when the high watermark reaches `end`, or at the deadline.
+    /// Adds a follow-up for a write. It runs when the high watermark reaches `end`, or at the
+    /// deadline.
     pub(crate) fn add_commit_follow_up(&mut self, end: i64, deadline: Instant, follow_up: A) {
         self.writes.push_back(UncommittedWrite { end, deadline, follow_up });
     }

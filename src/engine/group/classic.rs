@@ -1,11 +1,11 @@
 //! A classic group (Kafka's `ClassicGroup`): its members, state, generation and timers.
 //!
-//! This file has the state. `rebalance.rs` (joining) and `session.rs` (syncing, heartbeats, leaving, timeouts) have the
-//! transitions.
+//! This file has the state. `rebalance.rs` (joining) and `session.rs` (syncing, heartbeats,
+//! leaving, timeouts) have the transitions.
 //!
-//! The image has the durable part: the last generation with its members and assignment. Joins in progress and session
-//! timers are lost with the coordinator, as in Kafka: the next one starts a session for each member of the last
-//! generation.
+//! The image has the durable part: the last generation with its members and assignment. Joins in
+//! progress and session timers are lost with the coordinator, as in Kafka: the next one starts a
+//! session for each member of the last generation.
 //!
 //! A group is never in the state `Dead`, because deleted groups are removed.
 
@@ -64,7 +64,8 @@ pub struct RebalanceStart {
 /// A timer of a group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ClassicGroupTimer {
-    /// The initial rebalance delay of a new group is over. It is extended if members joined meanwhile.
+    /// The initial rebalance delay of a new group is over. It is extended if members joined
+    /// meanwhile.
     InitialDelay,
     /// The time for members to rejoin is over.
     Join,
@@ -74,7 +75,8 @@ pub(super) enum ClassicGroupTimer {
     Member(Arc<str>),
 }
 
-/// A group with the classic protocol (JoinGroup and SyncGroup): its members, state, generation and timers.
+/// A group with the classic protocol (JoinGroup and SyncGroup): its members, state, generation and
+/// timers.
 #[derive(Debug, Clone)]
 pub struct ClassicGroup {
     pub(super) id: Arc<str>,
@@ -213,8 +215,8 @@ impl ClassicGroup {
         self.state_since_ms
     }
 
-    /// Whether its members are consumers that read a topic. `true` too if they are consumers and their subscriptions
-    /// cannot be read.
+    /// Whether its members are consumers that read a topic. `true` too if they are consumers and
+    /// their subscriptions cannot be read.
     pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed_topics {
             Some(topics) => topics.contains(topic),
@@ -341,7 +343,8 @@ impl ClassicGroup {
         votes.into_iter().max_by_key(|(_, count)| *count).map(|(name, _)| Arc::clone(name))
     }
 
-    /// Whether a request may act for a member: the member exists, and a static one has this id (KIP-345).
+    /// Whether a request may act for a member: the member exists, and a static one has this id
+    /// (KIP-345).
     ///
     /// # Errors
     /// `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
@@ -506,7 +509,8 @@ impl ClassicGroup {
     }
 }
 
-/// The topics of a consumer's subscription (`ConsumerProtocolSubscription`): they come first in every version.
+/// The topics of a consumer's subscription (`ConsumerProtocolSubscription`): they come first in
+/// every version.
 fn decode_subscription_topics(mut subscription: &[u8]) -> Option<Vec<String>> {
     let _version = subscription.try_get_i16().ok()?;
     let count = subscription.try_get_i32().ok()?;

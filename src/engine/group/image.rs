@@ -1,7 +1,9 @@
-//! The state of a partition of `__consumer_offsets`: groups and committed offsets. Only [`GroupShardImage::apply_record`] changes it, in
-//! a working coordinator, while one loads, and after a failover.
+//! The state of a partition of `__consumer_offsets`: groups and committed offsets. Only
+//! [`GroupShardImage::apply_record`] changes it, in a working coordinator, while one loads, and
+//! after a failover.
 //!
-//! A coordinator has two images: one at the end of the log for decisions, and one at the high watermark for responses.
+//! A coordinator has two images: one at the end of the log for decisions, and one at the high
+//! watermark for responses.
 
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::record::{ClassicGroupMetadata, CommittedOffset, GroupRecord};
@@ -14,7 +16,8 @@ use std::sync::Arc;
 /// Offsets by topic and partition.
 pub type CommittedOffsetMap = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
 
-/// The hash of an assignment's inputs, as stored with a group's epoch. It is never 0, because 0 means none.
+/// The hash of an assignment's inputs, as stored with a group's epoch. It is never 0, because 0
+/// means none.
 pub(super) fn metadata_hash(bytes: impl IntoIterator<Item = u8>) -> i64 {
     i64::from_be_bytes(fnv_1a(bytes).max(1).to_be_bytes())
 }
@@ -24,7 +27,8 @@ pub(super) fn metadata_hash(bytes: impl IntoIterator<Item = u8>) -> i64 {
 pub struct CoordinatorGroupImage {
     /// Its last generation; `None` if it has only committed offsets (Kafka's simple group).
     pub metadata: Option<ClassicGroupMetadata>,
-    /// The state from its records if it is a consumer group (KIP-848), or was one before a migration.
+    /// The state from its records if it is a consumer group (KIP-848), or was one before a
+    /// migration.
     pub consumer: ConsumerGroupImage,
     /// The state from its records if it is a share group (KIP-932).
     pub share: ShareGroupImage,
@@ -49,11 +53,13 @@ struct PendingTxnOffset {
     value: CommittedOffset,
     /// The end offset of the append or batch that contains it.
     end: i64,
-    /// A later commit is in force and stays (`OffsetMetadataManager.replayEndTransactionMarker` compares the records' offsets).
+    /// A later commit is in force and stays (`OffsetMetadataManager.replayEndTransactionMarker`
+    /// compares the records' offsets).
     is_superseded: bool,
 }
 
-/// Ignores `end`: an active coordinator knows only the end of an append, and a loading one that of each batch.
+/// Ignores `end`: an active coordinator knows only the end of an append, and a loading one that of
+/// each batch.
 impl PartialEq for PendingTxnOffset {
     fn eq(&self, other: &PendingTxnOffset) -> bool {
         (&self.value, self.is_superseded) == (&other.value, other.is_superseded)
@@ -81,7 +87,8 @@ pub enum GroupImageChange {
     },
 }
 
-/// The durable state of one partition of `__consumer_offsets`: its groups, and the offsets in open transactions.
+/// The durable state of one partition of `__consumer_offsets`: its groups, and the offsets in open
+/// transactions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupShardImage {
     groups: BTreeMap<Arc<str>, CoordinatorGroupImage>,
@@ -104,7 +111,8 @@ impl GroupShardImage {
         self.txn_offsets.values().flatten().map(|(key, offset)| (key, &offset.value))
     }
 
-    /// Whether an offset of a partition was committed in a transaction that has not ended (KIP-447).
+    /// Whether an offset of a partition was committed in a transaction that has not ended
+    /// (KIP-447).
     pub(crate) fn is_offset_unstable(&self, group: &str, topic: &str, partition: i32) -> bool {
         self.txn_offsets().any(|(key, _)| (&*key.0, &*key.1, key.2) == (group, topic, partition))
     }
@@ -162,7 +170,8 @@ impl GroupShardImage {
         group.offsets.entry(Arc::clone(topic)).or_default().insert(partition, value);
     }
 
-    /// A commit is in force. Earlier commits of the same offset in open transactions will not come into force.
+    /// A commit is in force. Earlier commits of the same offset in open transactions will not come
+    /// into force.
     fn supersede_txn_offsets(&mut self, key: &GroupOffsetKey, end: i64) {
         let pending = self.txn_offsets.values_mut().filter_map(|pending| pending.get_mut(key));
         pending.filter(|offset| offset.end < end).for_each(|offset| offset.is_superseded = true);

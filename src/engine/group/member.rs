@@ -50,7 +50,8 @@ pub struct ClassicGroupMember {
     /// The supported protocols in order of preference.
     pub protocols: Vec<(Arc<str>, Bytes)>,
     pub assignment: Bytes,
-    /// It waits for its first generation. Its session can expire meanwhile, because it sends no heartbeats.
+    /// It waits for its first generation. Its session can expire meanwhile, because it sends no
+    /// heartbeats.
     pub is_new: bool,
     /// Its waiting JoinGroup request.
     pub joining: Option<WaitingGroupRequest>,

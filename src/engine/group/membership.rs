@@ -1,5 +1,6 @@
-//! What the loops of consumer, share and Streams groups share: the events of a change, the timers of members, and the
-//! removal of members whose timers expire. A forced rebalance of any kind of group is here too.
+//! What the loops of consumer, share and Streams groups share: the events of a change, the timers
+//! of members, and the removal of members whose timers expire. A forced rebalance of any kind of
+//! group is here too.
 
 use crate::coordinator::{CoordinatorContext, DeferredResponse};
 use crate::group::consumer::timers::InMemoryGroupState;
@@ -10,7 +11,8 @@ use crate::io::{Ctx, RequestToken};
 use crate::observe::GroupCoordinatorEvent;
 use std::sync::Arc;
 
-/// How long to wait before another attempt to remove a member whose tombstones could not be written, in milliseconds.
+/// How long to wait before another attempt to remove a member whose tombstones could not be
+/// written, in milliseconds.
 const RETRY_MS: u64 = 500;
 
 /// The part of a group's state whose changes are events.

@@ -1,13 +1,18 @@
-//! Group coordination (KIP-62 and later): a broker coordinates the groups whose partition of `__consumer_offsets` it leads. There is one [`GroupShard`]
-//! per partition, hosted by `engine/coordinator/`.
+//! Group coordination (KIP-62 and later): a broker coordinates the groups whose partition of
+//! `__consumer_offsets` it leads. There is one [`GroupShard`] per partition, hosted by
+//! `engine/coordinator/`.
 //!
-//! A decision uses the image, and creates records and a response. The records go through the replicated log. Only `GroupShardImage::apply_record` changes the
-//! durable state: on an active coordinator, on one that loads, and after a failover. The response waits until the records are committed.
+//! A decision uses the image, and creates records and a response. The records go through the
+//! replicated log. Only `GroupShardImage::apply_record` changes the durable state: on an active
+//! coordinator, on one that loads, and after a failover. The response waits until the records are
+//! committed.
 //!
-//! Offsets in a transaction wait in the image for the transaction marker, which the coordinator writes itself.
+//! Offsets in a transaction wait in the image for the transaction marker, which the coordinator
+//! writes itself.
 //!
-//! A group is a classic one (`classic.rs` and related files) or a consumer group (KIP-848, `consumer/`), and can change from one to the other while
-//! its members run. Or it is a share group (KIP-932, `share/`), or one of Kafka Streams (KIP-1071, `streams/`), and stays one.
+//! A group is a classic one (`classic.rs` and related files) or a consumer group (KIP-848,
+//! `consumer/`), and can change from one to the other while its members run. Or it is a share group
+//! (KIP-932, `share/`), or one of Kafka Streams (KIP-1071, `streams/`), and stays one.
 
 pub mod classic;
 pub mod consumer;
@@ -121,7 +126,8 @@ impl GroupCoordinators {
         Err((ErrorCode::GroupIdNotFound, Some(format!("Group {id} {reason}."))))
     }
 
-    /// Ends a producer's transaction in a partition. The result appears in [`shared_state::CrossShardGroupState::marker_results`].
+    /// Ends a producer's transaction in a partition. The result appears in
+    /// [`shared_state::CrossShardGroupState::marker_results`].
     ///
     /// # Errors
     /// If the marker cannot be written.

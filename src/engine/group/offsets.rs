@@ -1,5 +1,6 @@
-//! Committed offsets: checks commits and deletions, and finds expired offsets (Kafka's `OffsetMetadataManager` and
-//! `ClassicGroup.validateOffsetCommit`). The shard executes the decisions.
+//! Committed offsets: checks commits and deletions, and finds expired offsets (Kafka's
+//! `OffsetMetadataManager` and `ClassicGroup.validateOffsetCommit`). The shard executes the
+//! decisions.
 
 use crate::controller::image::MetadataImage;
 use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicGroupState};
@@ -30,11 +31,12 @@ pub struct CommittingMember {
     pub version: i16,
 }
 
-/// The rules of a classic group. If the group does not exist, only clients without a generation may commit:
-/// administrators, and consumers that assign themselves partitions.
+/// The rules of a classic group. If the group does not exist, only clients without a generation may
+/// commit: administrators, and consumers that assign themselves partitions.
 ///
 /// # Errors
-/// `ILLEGAL_GENERATION`, `GROUP_ID_NOT_FOUND`, `UNKNOWN_MEMBER_ID`, `FENCED_INSTANCE_ID` or `REBALANCE_IN_PROGRESS`.
+/// `ILLEGAL_GENERATION`, `GROUP_ID_NOT_FOUND`, `UNKNOWN_MEMBER_ID`, `FENCED_INSTANCE_ID` or
+/// `REBALANCE_IN_PROGRESS`.
 pub(super) fn check_classic_commit(
     group: Option<&ClassicGroup>,
     committer: &CommittingMember,
@@ -64,8 +66,8 @@ pub(super) fn check_classic_commit(
     Ok(())
 }
 
-/// The rules for a commit in a transaction. The producer may also commit without being a member, and while the group
-/// rebalances.
+/// The rules for a commit in a transaction. The producer may also commit without being a member,
+/// and while the group rebalances.
 ///
 /// # Errors
 /// `ILLEGAL_GENERATION`, `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
@@ -93,7 +95,8 @@ pub(super) fn check_transactional_commit(
     }
 }
 
-/// Checks whether an administrator may delete a topic's offsets: no member may be subscribed to the topic.
+/// Checks whether an administrator may delete a topic's offsets: no member may be subscribed to the
+/// topic.
 ///
 /// # Errors
 /// `NON_EMPTY_GROUP` (for the whole request) or `GROUP_SUBSCRIBED_TO_TOPIC`.
@@ -150,10 +153,11 @@ pub(crate) fn group_tombstones(
     records
 }
 
-/// Checks a commit to a consumer group (`ConsumerGroup.validateOffsetCommit`). Members commit with their epoch, and
-/// members of the classic protocol with their generation. Clients outside the group may commit while it is empty. With
-/// an older epoch, a member may commit for partitions that it has had since then (KIP-1251). Transactions and
-/// generations do not allow that, because another member may have read the partition meanwhile.
+/// Checks a commit to a consumer group (`ConsumerGroup.validateOffsetCommit`). Members commit with
+/// their epoch, and members of the classic protocol with their generation. Clients outside the
+/// group may commit while it is empty. With an older epoch, a member may commit for partitions that
+/// it has had since then (KIP-1251). Transactions and generations do not allow that, because
+/// another member may have read the partition meanwhile.
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `UNSUPPORTED_VERSION`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
@@ -191,9 +195,10 @@ pub(super) fn check_consumer_commit(
     Err(if is_stale { ErrorCode::StaleMemberEpoch } else { ErrorCode::IllegalGeneration })
 }
 
-/// The rules of a Streams group (`StreamsGroup.validateOffsetCommit`). A member commits with its epoch. With an older
-/// one it may commit for tasks that it has had since then, also in a transaction: a commit can cross the heartbeat
-/// that raises the epoch, and Kafka Streams abandons all its tasks if a transactional commit fails.
+/// The rules of a Streams group (`StreamsGroup.validateOffsetCommit`). A member commits with its
+/// epoch. With an older one it may commit for tasks that it has had since then, also in a
+/// transaction: a commit can cross the heartbeat that raises the epoch, and Kafka Streams abandons
+/// all its tasks if a transactional commit fails.
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `UNSUPPORTED_VERSION`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
@@ -230,8 +235,9 @@ pub(super) fn check_streams_commit<'a>(
     Err(if is_transactional { ErrorCode::IllegalGeneration } else { ErrorCode::StaleMemberEpoch })
 }
 
-/// Checks whether a member may fetch its group's committed offsets (OffsetFetch from version 9 on). A request without a
-/// member id may. A share group has no committed offsets, and responds as an unknown group does.
+/// Checks whether a member may fetch its group's committed offsets (OffsetFetch from version 9 on).
+/// A request without a member id may. A share group has no committed offsets, and responds as an
+/// unknown group does.
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
@@ -259,8 +265,8 @@ pub(crate) fn validate_fetch(
     }
 }
 
-/// The tombstones of a consumer group's expired state: offsets of topics without subscription, counted from their
-/// commit, and the group itself when it has neither members nor offsets.
+/// The tombstones of a consumer group's expired state: offsets of topics without subscription,
+/// counted from their commit, and the group itself when it has neither members nor offsets.
 pub(crate) fn expired_consumer_tombstones(
     group: &Arc<str>,
     image: &CoordinatorGroupImage,
@@ -301,9 +307,10 @@ pub(crate) fn expired_consumer_tombstones(
     records
 }
 
-/// The tombstones of state that expired by `offsets.retention.minutes` (KIP-211). Offsets of an empty group count from
-/// when it became empty, those of a group without members ever from their commit, and those of topics without
-/// subscription too. A group with neither members nor offsets is removed.
+/// The tombstones of state that expired by `offsets.retention.minutes` (KIP-211). Offsets of an
+/// empty group count from when it became empty, those of a group without members ever from their
+/// commit, and those of topics without subscription too. A group with neither members nor offsets
+/// is removed.
 pub(crate) fn expired_classic_tombstones(
     group: &ClassicGroup,
     image: Option<&CoordinatorGroupImage>,

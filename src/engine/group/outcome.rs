@@ -1,5 +1,5 @@
-//! The result of a decision: immediate responses, records to append, and the responses that follow when the records are
-//! committed, or fail.
+//! The result of a decision: immediate responses, records to append, and the responses that follow
+//! when the records are committed, or fail.
 
 use crate::coordinator::DeferredResponse;
 use crate::group::record::GroupRecord;
@@ -64,7 +64,8 @@ pub enum GroupWriteFollowUp {
     },
 }
 
-/// The result of a group operation: immediate responses, records to append, follow-ups for their commit, and events.
+/// The result of a group operation: immediate responses, records to append, follow-ups for their
+/// commit, and events.
 #[derive(Debug, Default)]
 pub struct GroupOperationResult {
     /// Responses that are sent at once.
@@ -75,7 +76,8 @@ pub struct GroupOperationResult {
     pub producer: Option<(i64, i16)>,
     /// What follows when the records are committed; at once if there are none.
     pub follow_ups: Vec<GroupWriteFollowUp>,
-    /// Even without records, `follow_ups` wait for the commit of earlier writes, whose state their responses contain.
+    /// Even without records, `follow_ups` wait for the commit of earlier writes, whose state their
+    /// responses contain.
     pub waits_for_earlier: bool,
     /// The events to emit.
     pub events: Vec<GroupCoordinatorEvent>,

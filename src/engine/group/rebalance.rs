@@ -1,8 +1,9 @@
-//! Joining a classic group, and the rebalance that follows (KIP-62, KIP-134, KIP-345, KIP-394, KIP-814; Kafka's
-//! `GroupMetadataManager.classicGroupJoin` and the methods that it calls).
+//! Joining a classic group, and the rebalance that follows (KIP-62, KIP-134, KIP-345, KIP-394,
+//! KIP-814; Kafka's `GroupMetadataManager.classicGroupJoin` and the methods that it calls).
 //!
-//! Invariants: a generation starts only when every member has joined or its timeout has passed. A JoinGroup request
-//! gets one response. Of two clients with the same `group.instance.id` the earlier one is fenced.
+//! Invariants: a generation starts only when every member has joined or its timeout has passed. A
+//! JoinGroup request gets one response. Of two clients with the same `group.instance.id` the
+//! earlier one is fenced.
 
 use crate::coordinator::DeferredResponse;
 use crate::group::classic::{ClassicGroup, ClassicGroupState, ClassicGroupTimer};
@@ -17,15 +18,16 @@ use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A new member sends no heartbeats before its first generation: its JoinGroup may wait this long, in milliseconds
-/// (`classicGroupNewMemberJoinTimeoutMs`).
+/// A new member sends no heartbeats before its first generation: its JoinGroup may wait this long,
+/// in milliseconds (`classicGroupNewMemberJoinTimeoutMs`).
 const NEW_MEMBER_JOIN_TIMEOUT_MS: u64 = 300_000;
 /// From this version on, a client gets a member id before it joins (KIP-394).
 const MEMBER_ID_REQUIRED_FROM: i16 = 4;
 /// From this version on, JoinGroup can ask the leader to keep the assignment (KIP-814).
 const SKIPS_ASSIGNMENT_FROM: i16 = 9;
 
-/// The shortest wait for static members to rejoin, in milliseconds, because their rebalance timeout may be 0.
+/// The shortest wait for static members to rejoin, in milliseconds, because their rebalance timeout
+/// may be 0.
 const MIN_STATIC_REJOIN_WAIT_MS: u64 = 100;
 
 impl ClassicGroup {
@@ -155,7 +157,8 @@ impl ClassicGroup {
         self.rebalance_or_complete_join(env, cause, out);
     }
 
-    /// Updates a member from its new JoinGroup. An earlier JoinGroup that still waits gets an error.
+    /// Updates a member from its new JoinGroup. An earlier JoinGroup that still waits gets an
+    /// error.
     fn update_member(
         &mut self,
         id: &Arc<str>,
@@ -174,7 +177,8 @@ impl ClassicGroup {
         }
     }
 
-    /// A static member rejoins without its id. It gets a new one, and the client with the old id is fenced.
+    /// A static member rejoins without its id. It gets a new one, and the client with the old id is
+    /// fenced.
     fn replace_static_member(
         &mut self,
         env: &ClassicGroupEnv,
@@ -201,7 +205,8 @@ impl ClassicGroup {
                 let response = if can_skip {
                     self.join_response(join.request, &new, self.is_leader(&new))
                 } else {
-                    // An older client gets the old leader's id: as the leader it would compute a new assignment.
+                    // An older client gets the old leader's id: as the leader it would compute a
+                    // new assignment.
                     self.join_response_without_members(join.request, &new, &old_leader)
                 };
                 out.records.push(self.to_record(&self.member_assignments()));
@@ -252,8 +257,8 @@ impl ClassicGroup {
         }
     }
 
-    /// The record of a replaced static member is committed, or its write failed. Answers the JoinGroup if it still
-    /// waits. After a failure the member gets its old id back.
+    /// The record of a replaced static member is committed, or its write failed. Answers the
+    /// JoinGroup if it still waits. After a failure the member gets its old id back.
     pub(crate) fn on_member_replacement_written(
         &mut self,
         env: &ClassicGroupEnv,
@@ -358,7 +363,8 @@ impl ClassicGroup {
         }
     }
 
-    /// The initial delay of a new group is over. New members extend it, up to the longest rebalance timeout.
+    /// The initial delay of a new group is over. New members extend it, up to the longest rebalance
+    /// timeout.
     pub(super) fn on_initial_delay_due(
         &mut self,
         env: &ClassicGroupEnv,
@@ -387,7 +393,8 @@ impl ClassicGroup {
             self.take_member(&id);
         }
         if !self.elect_leader() && !self.members.is_empty() {
-            // Only static members are left and none has joined: waits until they join or their sessions expire.
+            // Only static members are left and none has joined: waits until they join or their
+            // sessions expire.
             let pause_ms = self.rebalance_timeout_ms().max(MIN_STATIC_REJOIN_WAIT_MS);
             self.set_join_deadline(env.now.plus_millis(pause_ms), ClassicGroupTimer::Join);
             return;

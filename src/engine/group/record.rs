@@ -1,10 +1,12 @@
-//! The records of `__consumer_offsets`, byte for byte as Kafka writes them: keys and values of committed offsets and of
-//! classic groups (`OffsetCommitKey`, `OffsetCommitValue`, `GroupMetadataKey`, `GroupMetadataValue`).
-//! `consumer/record.rs`, `share/record.rs` and `streams/record.rs` have those of the other groups.
+//! The records of `__consumer_offsets`, byte for byte as Kafka writes them: keys and values of
+//! committed offsets and of classic groups (`OffsetCommitKey`, `OffsetCommitValue`,
+//! `GroupMetadataKey`, `GroupMetadataValue`). `consumer/record.rs`, `share/record.rs` and
+//! `streams/record.rs` have those of the other groups.
 //!
-//! A key begins with the number of its type, a value with the version of its format. The written versions are those of
-//! Kafka 4: offsets in version 4 (1 if they have their own expiry time), groups in version 3. All versions are read. An
-//! unknown type is no error, because a later broker may have written it.
+//! A key begins with the number of its type, a value with the version of its format. The written
+//! versions are those of Kafka 4: offsets in version 4 (1 if they have their own expiry time),
+//! groups in version 3. All versions are read. An unknown type is no error, because a later broker
+//! may have written it.
 
 use crate::coordinator::fields::{
     CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_string, put_legacy_string,
@@ -62,14 +64,17 @@ pub struct CommittedOffset {
     pub offset: i64,
     /// The leader epoch of the last record that was read; −1 if it is not known.
     pub leader_epoch: i32,
-    /// The metadata that the client committed with it. Recordings omit it, because it belongs to the client.
+    /// The metadata that the client committed with it. Recordings omit it, because it belongs to
+    /// the client.
     #[serde(skip)]
     pub metadata: Arc<str>,
     /// When it was committed, in milliseconds of wall time.
     pub committed_at_ms: i64,
-    /// When it expires, if the client set that (requests up to version 4 can), in milliseconds of wall time.
+    /// When it expires, if the client set that (requests up to version 4 can), in milliseconds of
+    /// wall time.
     pub expires_at_ms: Option<i64>,
-    /// The topic of the offset: a new topic may have the same name. [`TopicId::NONE`] if the record has no id.
+    /// The topic of the offset: a new topic may have the same name. [`TopicId::NONE`] if the record
+    /// has no id.
     pub topic_id: TopicId,
 }
 

@@ -18,8 +18,8 @@ use std::sync::Arc;
 /// The first version of JoinGroup whose protocol may be null.
 const NULL_PROTOCOL_FROM: i16 = 7;
 
-/// The host of a client's connection, as group responses contain it: in Java's form of an address. Empty if the broker
-/// does not know it.
+/// The host of a client's connection, as group responses contain it: in Java's form of an address.
+/// Empty if the broker does not know it.
 pub(crate) fn client_host(header: &RequestHeader) -> Arc<str> {
     header.client_host.map_or_else(|| Arc::from(""), |host| Arc::from(format!("/{host}")))
 }

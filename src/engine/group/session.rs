@@ -1,7 +1,9 @@
-//! A classic group between two rebalances: assignments, heartbeats, leaving members, and session timeouts (Kafka's
-//! `classicGroupSync`, `classicGroupHeartbeat`, `classicGroupLeave` and the expirations).
+//! A classic group between two rebalances: assignments, heartbeats, leaving members, and session
+//! timeouts (Kafka's `classicGroupSync`, `classicGroupHeartbeat`, `classicGroupLeave` and the
+//! expirations).
 //!
-//! Invariant: an assignment is returned only when it is committed, so a later coordinator has the same one.
+//! Invariant: an assignment is returned only when it is committed, so a later coordinator has the
+//! same one.
 
 use crate::group::classic::{ClassicGroup, ClassicGroupState, ClassicGroupTimer};
 use crate::group::member::WaitingGroupRequest;
@@ -203,8 +205,8 @@ impl ClassicGroup {
     /// Handles a Heartbeat.
     ///
     /// # Errors
-    /// The error for the member: `REBALANCE_IN_PROGRESS`, `ILLEGAL_GENERATION`, `UNKNOWN_MEMBER_ID` or
-    /// `FENCED_INSTANCE_ID`.
+    /// The error for the member: `REBALANCE_IN_PROGRESS`, `ILLEGAL_GENERATION`, `UNKNOWN_MEMBER_ID`
+    /// or `FENCED_INSTANCE_ID`.
     pub fn heartbeat(
         &mut self,
         env: &ClassicGroupEnv,
@@ -229,8 +231,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Removes one member for LeaveGroup, by member id or, from version 3 on, by instance id (for administrators).
-    /// [`ClassicGroup::on_members_left`] starts the rebalance.
+    /// Removes one member for LeaveGroup, by member id or, from version 3 on, by instance id (for
+    /// administrators). [`ClassicGroup::on_members_left`] starts the rebalance.
     ///
     /// # Errors
     /// `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
@@ -349,7 +351,8 @@ impl ClassicGroup {
         );
     }
 
-    /// The broker is no longer the coordinator: answers waiting requests, so that their clients look for the new one.
+    /// The broker is no longer the coordinator: answers waiting requests, so that their clients
+    /// look for the new one.
     pub(crate) fn fail_waiting_requests(
         &mut self,
         error: ErrorCode,

@@ -2,9 +2,11 @@
 //! `GroupCoordinatorShard` and `CoordinatorRuntime`).
 //!
 //! Invariants:
-//! - A decision is appended first, and applied then. Only [`GroupShardImage::apply_record`] changes the two images.
+//! - A decision is appended first, and applied then. Only [`GroupShardImage::apply_record`] changes
+//!   the two images.
 //! - Responses contain only what the high watermark has passed.
-//! - A write can be committed after its timeout. Then the images have it, as in every later coordinator.
+//! - A write can be committed after its timeout. Then the images have it, as in every later
+//!   coordinator.
 
 use crate::controller::configs::streams_group_settings;
 use crate::controller::image::TopicImage;
@@ -44,7 +46,8 @@ use kafkarium_protocol::records::{self, BatchBuilder};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// The group coordinator of one partition of `__consumer_offsets` (Kafka's `GroupCoordinatorShard`).
+/// The group coordinator of one partition of `__consumer_offsets` (Kafka's
+/// `GroupCoordinatorShard`).
 #[derive(Debug, Clone)]
 pub struct GroupShard {
     partition: CoordinatorPartition<Vec<GroupWriteFollowUp>>,
@@ -52,7 +55,8 @@ pub struct GroupShard {
     pub(super) appended: GroupShardImage,
     /// The state up to the high watermark, for responses to clients.
     committed: GroupShardImage,
-    /// Changes that are in `appended` but not in `committed` yet, with the high watermark that commits them.
+    /// Changes that are in `appended` but not in `committed` yet, with the high watermark that
+    /// commits them.
     uncommitted: VecDeque<(i64, GroupImageChange)>,
     pub(super) classic_groups: BTreeMap<Arc<str>, ClassicGroup>,
     /// Consumer groups; their names do not occur in `groups`.
@@ -81,8 +85,9 @@ impl GroupShard {
         self.partition.is_loaded()
     }
 
-    /// Whether `committed` has everything that an earlier coordinator may have returned. A new leader's high watermark may be behind the one that
-    /// clients have seen, after a fetch or after a start from a checkpoint (KIP-207 has the same rule for ListOffsets).
+    /// Whether `committed` has everything that an earlier coordinator may have returned. A new
+    /// leader's high watermark may be behind the one that clients have seen, after a fetch or after
+    /// a start from a checkpoint (KIP-207 has the same rule for ListOffsets).
     pub(crate) fn has_caught_up(&self) -> bool {
         self.is_active()
             && self
@@ -178,8 +183,8 @@ impl GroupShard {
         self.due.set(id, deadline);
     }
 
-    /// Applies an outcome: emits its events, sends its responses and appends its records. Its follow-ups wait for the
-    /// commit.
+    /// Applies an outcome: emits its events, sends its responses and appends its records. Its
+    /// follow-ups wait for the commit.
     pub(crate) fn apply_operation_result(
         &mut self,
         cx: &mut Ctx,
@@ -249,7 +254,8 @@ impl GroupShard {
             None if cx.has_mutant(Mutant::StagedOffsetWins)
                 && records.iter().all(is_offset_commit) =>
             {
-                // Treats it as committed in a transaction of its own that is no later than any other.
+                // Treats it as committed in a transaction of its own that is no later than any
+                // other.
                 self.apply_uncommitted(end, in_transaction(NO_PRODUCER, i64::MIN));
                 self.apply_uncommitted(
                     end,
@@ -333,7 +339,8 @@ impl GroupShard {
         is_modern || self.classic_groups.contains_key(id)
     }
 
-    /// Ends a producer's transaction in this partition. The result follows when the marker is committed.
+    /// Ends a producer's transaction in this partition. The result follows when the marker is
+    /// committed.
     ///
     /// # Errors
     /// If the marker cannot be written.
@@ -543,8 +550,8 @@ impl GroupShard {
         pending.map(|(group, topic, partition)| offsets::offset_tombstone(group, topic, *partition))
     }
 
-    /// Removes the offsets of deleted topics, even if new topics have their names. `removed` has the names of topics
-    /// that were just deleted: offsets without a topic id belong to those.
+    /// Removes the offsets of deleted topics, even if new topics have their names. `removed` has
+    /// the names of topics that were just deleted: offsets without a topic id belong to those.
     pub(crate) fn remove_deleted_topic_offsets(
         &mut self,
         cx: &mut Ctx,
@@ -580,8 +587,9 @@ impl GroupShard {
         self.remove_deleted_topic_states(cx, context);
     }
 
-    /// Reports each deleted topic whose offsets a new coordinator finds, because Kafka's would keep them. The event names a
-    /// partition of the new topic of that name, or else this coordinator's own.
+    /// Reports each deleted topic whose offsets a new coordinator finds, because Kafka's would keep
+    /// them. The event names a partition of the new topic of that name, or else this coordinator's
+    /// own.
     fn report_deleted_topic_offsets(&self, cx: &mut Ctx, context: &CoordinatorContext) {
         let image = context.env.image;
         let mut partitions = BTreeSet::new();
@@ -852,7 +860,8 @@ impl CoordinatorShard for GroupShard {
     }
 }
 
-/// Checks a commit by the rules of the group's type. Share groups have no committed offsets (`ShareGroup.validateOffsetCommit`).
+/// Checks a commit by the rules of the group's type. Share groups have no committed offsets
+/// (`ShareGroup.validateOffsetCommit`).
 ///
 /// # Errors
 /// Those of the rules.

@@ -1,5 +1,5 @@
-//! The shared state of a broker's group coordinators: DeleteGroups requests for several of them, transaction markers
-//! with their results, and whether the broker was paused.
+//! The shared state of a broker's group coordinators: DeleteGroups requests for several of them,
+//! transaction markers with their results, and whether the broker was paused.
 
 use crate::io::{Ctx, RequestToken};
 use crate::share::state_client::ShareStateRequestBatch;
@@ -21,8 +21,8 @@ struct PendingDeleteGroups {
     remaining: usize,
 }
 
-/// The state that a broker's group coordinators share: pending DeleteGroups requests, results of transaction markers,
-/// and whether the broker was paused.
+/// The state that a broker's group coordinators share: pending DeleteGroups requests, results of
+/// transaction markers, and whether the broker was paused.
 #[derive(Debug, Clone, Default)]
 pub struct CrossShardGroupState {
     deletions: BTreeMap<u64, PendingDeleteGroups>,
@@ -33,13 +33,15 @@ pub struct CrossShardGroupState {
     pub(crate) share_operations: Vec<(ShareStateRequestBatch, Result<(), ErrorCode>)>,
     /// The time of the broker's last step.
     last_step_at: Option<Instant>,
-    /// The broker was paused. Until then other brokers may coordinate its groups without its knowledge.
+    /// The broker was paused. Until then other brokers may coordinate its groups without its
+    /// knowledge.
     stale_until: Instant,
 }
 
 impl CrossShardGroupState {
-    /// Records a step of the broker. After a pause as long as a broker session (SIGSTOP, a suspended machine), its groups may have another
-    /// coordinator. Until it had time to receive that change, it returns no committed state from before the pause.
+    /// Records a step of the broker. After a pause as long as a broker session (SIGSTOP, a
+    /// suspended machine), its groups may have another coordinator. Until it had time to receive
+    /// that change, it returns no committed state from before the pause.
     pub(crate) fn detect_broker_pause(&mut self, now: Instant, config: &ClusterConfig) {
         // The controller counts from the last heartbeat.
         let min_pause_ms =
@@ -54,7 +56,8 @@ impl CrossShardGroupState {
         self.last_step_at.is_some_and(|now| now < self.stale_until)
     }
 
-    /// Registers a DeleteGroups request and returns its number. The response follows when its last group is done.
+    /// Registers a DeleteGroups request and returns its number. The response follows when its last
+    /// group is done.
     pub(crate) fn register_delete_groups_request(
         &mut self,
         token: RequestToken,

@@ -1,5 +1,6 @@
-//! The state of groups for people: state, members and their partitions, committed offsets, and the latest rebalances
-//! with their causes. The lag is not here, because the partition leaders have the log end offsets.
+//! The state of groups for people: state, members and their partitions, committed offsets, and the
+//! latest rebalances with their causes. The lag is not here, because the partition leaders have the
+//! log end offsets.
 
 use crate::controller::configs::{consumer_group_timeouts, streams_group_settings};
 use crate::controller::image::MetadataImage;
@@ -41,9 +42,11 @@ pub struct GroupMemberSnapshot {
     pub client_id: Arc<str>,
     /// The host of its client.
     pub host: Arc<str>,
-    /// The subscribed topics, sorted, or the regular expression for them; empty unless it is a consumer.
+    /// The subscribed topics, sorted, or the regular expression for them; empty unless it is a
+    /// consumer.
     pub subscribes: Vec<Arc<str>>,
-    /// When its session expires; `None` while one of its requests waits, which keeps the session alive.
+    /// When its session expires; `None` while one of its requests waits, which keeps the session
+    /// alive.
     pub expires_at: Option<Instant>,
     /// How long it may be silent, in milliseconds.
     pub session_timeout_ms: u64,
@@ -90,7 +93,8 @@ pub struct GroupSnapshot {
     pub partition: i32,
     /// Its state; for a consumer group the most similar one of a classic group.
     pub state: ClassicGroupState,
-    /// The latest end of its state: then members are removed that did not rejoin, or did not send SyncGroup.
+    /// The latest end of its state: then members are removed that did not rejoin, or did not send
+    /// SyncGroup.
     pub state_ends_at: Option<Instant>,
     /// The additional state of a consumer group; `None` for a classic one.
     pub consumer: Option<ConsumerGroupSnapshot>,

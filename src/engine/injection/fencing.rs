@@ -1,8 +1,8 @@
-//! Fences a transactional producer at its coordinator before it gets an injected error that reports this. In Kafka a
-//! successor or a timeout has done so before.
+//! Fences a transactional producer at its coordinator before it gets an injected error that reports
+//! this. In Kafka a successor or a timeout has done so before.
 //!
-//! Invariants: only the producer id and epoch of the failed request are fenced, never a successor. The response waits
-//! until the coordinator has committed the new epoch, or until the attempts end.
+//! Invariants: only the producer id and epoch of the failed request are fenced, never a successor.
+//! The response waits until the coordinator has committed the new epoch, or until the attempts end.
 
 use crate::api::RequestContext;
 use crate::broker::Broker;
@@ -20,7 +20,8 @@ use std::sync::Arc;
 
 /// The pause between two requests to the coordinator, in milliseconds.
 const RETRY_MS: u64 = 20;
-/// How long requests are repeated, in milliseconds: longer than a failover, shorter than `request.timeout.ms`.
+/// How long requests are repeated, in milliseconds: longer than a failover, shorter than
+/// `request.timeout.ms`.
 const RETRY_MAX_MS: u64 = 15_000;
 
 /// The producers of a request that have lost their transaction according to an error.

@@ -1,10 +1,12 @@
-//! Faults that a host injects into the handling of clients' requests: chosen errors, rebalances and evictions.
+//! Faults that a host injects into the handling of clients' requests: chosen errors, rebalances and
+//! evictions.
 //!
-//! Invariants: an injected error is in the field where Kafka returns it, in every version. It leaves the state that it
-//! stands for in Kafka; `docs/testing.md` has the table.
+//! Invariants: an injected error is in the field where Kafka returns it, in every version. It
+//! leaves the state that it stands for in Kafka; `docs/testing.md` has the table.
 //!
-//! `responses.rs` builds the responses, and `fencing.rs` fences producers. Only the handlers of Fetch, ShareFetch and
-//! ShareAcknowledge know the partitions of a session, so they get the error with their request's context.
+//! `responses.rs` builds the responses, and `fencing.rs` fences producers. Only the handlers of
+//! Fetch, ShareFetch and ShareAcknowledge know the partitions of a session, so they get the error
+//! with their request's context.
 //!
 //! Not here: which request gets an error. The host decides that.
 
@@ -69,7 +71,8 @@ pub fn resolve_topic_name<'a>(image: &'a MetadataImage, name: &'a str, id: Uuid)
 }
 
 impl InjectedError {
-    /// Whether a request has a part that gets the error at a broker. The partitions of its fetch session count too.
+    /// Whether a request has a part that gets the error at a broker. The partitions of its fetch
+    /// session count too.
     pub fn applies_to(&self, broker: &Broker, version: i16, request: &Request) -> bool {
         let image = &*broker.image;
         let matches = |name: &str, id| self.matches_topic(image, name, id);
@@ -230,7 +233,8 @@ impl Broker {
                 Authorizer::for_client(image, &self.config.cluster, caller.client.as_deref());
             for topic in &mut response.topics {
                 let name = topic.name.as_ref().map_or("", |name| name);
-                // The filter of responses keeps topics with errors, so an error would reveal a hidden topic.
+                // The filter of responses keeps topics with errors, so an error would reveal a
+                // hidden topic.
                 let is_visible =
                     rights.is_none_or(|rights| rights.allows_topic(Operation::Describe, name));
                 if is_visible && injected.matches_topic(image, name, topic.topic_id) {
@@ -279,7 +283,8 @@ impl Broker {
         }
     }
 
-    /// Removes a request's members or starts a rebalance. Returns whether the error stands for one of these.
+    /// Removes a request's members or starts a rebalance. Returns whether the error stands for one
+    /// of these.
     fn change_groups_for_error(
         &mut self,
         cx: &mut Ctx,
@@ -330,7 +335,8 @@ impl Broker {
         });
     }
 
-    /// The ids of a group's members; `None` unless this broker is its coordinator and has loaded it.
+    /// The ids of a group's members; `None` unless this broker is its coordinator and has loaded
+    /// it.
     pub fn group_member_ids(&self, group: &str) -> Option<Vec<Arc<str>>> {
         let partition = crate::group::partition_of(&self.image, group)?;
         let shard =

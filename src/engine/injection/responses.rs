@@ -1,5 +1,5 @@
-//! The responses with injected errors. An error is at the level where clients read it: request, group, member or
-//! partition. That depends on the error and on the version.
+//! The responses with injected errors. An error is at the level where clients read it: request,
+//! group, member or partition. That depends on the error and on the version.
 
 use super::{InjectedError, admin_error_response};
 use crate::api::RequestContext;
@@ -41,7 +41,8 @@ const JOIN_GROUP_NULL_PROTOCOL_FROM: i16 = 7;
 /// The first versions with an error for the request.
 const FETCH_ERROR_FROM: i16 = 7;
 const OFFSET_FETCH_ERROR_FROM: i16 = 2;
-/// The first version of JoinGroup in which a new member gets its id with `MEMBER_ID_REQUIRED` (KIP-394).
+/// The first version of JoinGroup in which a new member gets its id with `MEMBER_ID_REQUIRED`
+/// (KIP-394).
 const MEMBER_ID_REQUIRED_FROM: i16 = 4;
 
 impl InjectedError {
@@ -194,7 +195,8 @@ impl InjectedError {
         wire::ProduceResponse::default().with_responses(topics.collect())
     }
 
-    /// No partition is added. If the error is about a topic, the other topics get `OPERATION_NOT_ATTEMPTED`.
+    /// No partition is added. If the error is about a topic, the other topics get
+    /// `OPERATION_NOT_ATTEMPTED`.
     fn fail_add_partitions(
         &self,
         request: &wire::AddPartitionsToTxnRequest,
@@ -309,8 +311,8 @@ impl InjectedError {
     }
 }
 
-/// Whether a request has to be handled after its failed topics were removed. An empty commit would still renew a
-/// member's session or start a transaction.
+/// Whether a request has to be handled after its failed topics were removed. An empty commit would
+/// still renew a member's session or start a transaction.
 pub(super) fn needs_handler(request: &Request) -> bool {
     match request {
         Request::Produce(request) => request.acks == 0 || !request.topic_data.is_empty(),
@@ -320,7 +322,8 @@ pub(super) fn needs_handler(request: &Request) -> bool {
     }
 }
 
-/// A batch that was refused keeps its error: an error that follows the write would report it as written.
+/// A batch that was refused keeps its error: an error that follows the write would report it as
+/// written.
 fn merge_produce_errors(response: &mut wire::ProduceResponse, failed: wire::ProduceResponse) {
     for topic in failed.responses {
         let is_same = |other: &&mut TopicProduceResponse| {
@@ -340,7 +343,8 @@ fn merge_produce_errors(response: &mut wire::ProduceResponse, failed: wire::Prod
     }
 }
 
-/// Replaces each offset with an error. Only the response has the partitions of a request for all offsets.
+/// Replaces each offset with an error. Only the response has the partitions of a request for all
+/// offsets.
 fn fail_fetched_offsets(response: &mut wire::OffsetFetchResponse, error_code: i16) {
     macro_rules! fail_partitions {
         ($topics:expr) => {
@@ -412,7 +416,8 @@ impl PendingTopicErrors {
         }
     }
 
-    /// Adds the errors to the responses of a step. With acks=0, the client only notices that its connection is closed.
+    /// Adds the errors to the responses of a step. With acks=0, the client only notices that its
+    /// connection is closed.
     pub(crate) fn apply(&mut self, cx: &mut Ctx) {
         if self.0.is_empty() {
             return;

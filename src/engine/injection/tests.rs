@@ -1,5 +1,5 @@
-//! Tests where each API returns an injected error, and fetch sessions. The tests of groups, transactions and share
-//! partitions each have a file `injected.rs`.
+//! Tests where each API returns an injected error, and fetch sessions. The tests of groups,
+//! transactions and share partitions each have a file `injected.rs`.
 
 use super::*;
 use crate::access::tests::requests;

@@ -1,8 +1,9 @@
-//! The start offset of each leader epoch in a log (Kafka's `LeaderEpochFileCache`, KIP-101, KIP-279). Truncation uses
-//! these instead of the high watermark.
+//! The start offset of each leader epoch in a log (Kafka's `LeaderEpochFileCache`, KIP-101,
+//! KIP-279). Truncation uses these instead of the high watermark.
 //!
-//! Invariants: epochs and start offsets rise strictly. An epoch can have no records: a leader adds its epoch when it is
-//! elected (KAFKA-7415), and a truncation to that offset removes it (KAFKA-10706).
+//! Invariants: epochs and start offsets rise strictly. An epoch can have no records: a leader adds
+//! its epoch when it is elected (KAFKA-7415), and a truncation to that offset removes it
+//! (KAFKA-10706).
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::EpochEnd;
@@ -37,7 +38,8 @@ impl LeaderEpochCache {
         self.entries.last().map(|entry| entry.epoch)
     }
 
-    /// Adds an epoch with its start offset, and removes contradicting entries. Returns whether anything changed.
+    /// Adds an epoch with its start offset, and removes contradicting entries. Returns whether
+    /// anything changed.
     pub(super) fn assign(&mut self, epoch: i32, start_offset: i64) -> bool {
         if epoch < 0 || start_offset < 0 {
             return false;
@@ -70,8 +72,9 @@ impl LeaderEpochCache {
         after.checked_sub(1).map(|index| self.entries[index].epoch)
     }
 
-    /// The largest epoch that is not above the requested one, and its end offset (`LeaderEpochFileCache.endOffsetFor`).
-    /// An epoch older than all known ones ends where the oldest of them starts; a newer one is unknown.
+    /// The largest epoch that is not above the requested one, and its end offset
+    /// (`LeaderEpochFileCache.endOffsetFor`). An epoch older than all known ones ends where the
+    /// oldest of them starts; a newer one is unknown.
     pub(super) fn end_offset_for(&self, epoch: i32, log_end: i64) -> EpochEnd {
         if epoch < 0 {
             return UNKNOWN_EPOCH_END;
@@ -88,7 +91,8 @@ impl LeaderEpochCache {
         }
     }
 
-    /// Removes epochs that start at or after the new log end offset. Returns whether anything changed.
+    /// Removes epochs that start at or after the new log end offset. Returns whether anything
+    /// changed.
     pub(super) fn truncate_from_end(&mut self, end_offset: i64) -> bool {
         let before = self.entries.len();
         self.entries
@@ -96,8 +100,8 @@ impl LeaderEpochCache {
         self.entries.len() != before
     }
 
-    /// Removes epochs that end before the new log start offset. The epoch that contains it starts there. Returns
-    /// whether anything changed.
+    /// Removes epochs that end before the new log start offset. The epoch that contains it starts
+    /// there. Returns whether anything changed.
     pub(super) fn truncate_from_start(&mut self, start_offset: i64) -> bool {
         let after = self.entries.partition_point(|entry| entry.start_offset <= start_offset);
         if after == 0 || (after == 1 && self.entries[0].start_offset == start_offset) {

@@ -1,9 +1,12 @@
-//! The log of one replica: its offsets, leader epochs and producers. The store has the bytes; the state here answers without reading them.
+//! The log of one replica: its offsets, leader epochs and producers. The store has the bytes; the
+//! state here answers without reading them.
 //!
-//! Invariants: `start_offset <= persisted_end <= end_offset`. The epoch cache has every epoch in the log's batches. The state that is rebuilt from
-//! the store (a checkpoint and the batch headers after it) equals the state of a running broker.
+//! Invariants: `start_offset <= persisted_end <= end_offset`. The epoch cache has every epoch in
+//! the log's batches. The state that is rebuilt from the store (a checkpoint and the batch headers
+//! after it) equals the state of a running broker.
 //!
-//! Not here: high watermark, ISR and leadership (`replica/`), coordinators of transactions (`txn/`).
+//! Not here: high watermark, ISR and leadership (`replica/`), coordinators of transactions
+//! (`txn/`).
 
 mod append;
 mod cleaner;

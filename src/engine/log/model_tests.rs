@@ -292,7 +292,8 @@ impl ModelChecker {
         }
     }
 
-    /// Restores the state after some step that follows the last persisted one, and keeps a part of the next step.
+    /// Restores the state after some step that follows the last persisted one, and keeps a part of
+    /// the next step.
     fn power_loss(&mut self, percent: usize) {
         let total = self.fixture.harness.store.ops().len();
         let ops = self.persisted_ops + (total - self.persisted_ops) * percent / 100;
@@ -373,7 +374,8 @@ proptest! {
         let mut run = ModelChecker::new();
         for step in &steps {
             if run.trimmed && matches!(step, LogOperation::Truncate { .. }) {
-                // Truncates to before the only checkpoint with the producers from below the log start offset.
+                // Truncates to before the only checkpoint with the producers from below the log
+                // start offset.
                 break;
             }
             run.apply(step);

@@ -1,11 +1,13 @@
-//! The state of idempotent producers in a log (KIP-98; Kafka's `ProducerStateManager`, `ProducerStateEntry`,
-//! `ProducerAppendInfo`): the last five batches of each, so that a repeated batch is stored once, and its open
-//! transaction.
+//! The state of idempotent producers in a log (KIP-98; Kafka's `ProducerStateManager`,
+//! `ProducerStateEntry`, `ProducerAppendInfo`): the last five batches of each, so that a repeated
+//! batch is stored once, and its open transaction.
 //!
-//! Invariants: the state depends only on the batches in the log (and on expiry), so followers, rebuilt logs and the
-//! leader have the same state. A producer with an open transaction is never removed.
+//! Invariants: the state depends only on the batches in the log (and on expiry), so followers,
+//! rebuilt logs and the leader have the same state. A producer with an open transaction is never
+//! removed.
 //!
-//! Not here: whether a producer may write (`txn/`), and the records in batches, except those of markers.
+//! Not here: whether a producer may write (`txn/`), and the records in batches, except those of
+//! markers.
 
 use crate::log::transactions::{AbortedTransaction, TransactionIndex, put_count, read_count};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -15,8 +17,8 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records;
 use std::collections::BTreeMap;
 
-/// The number of remembered batches per producer (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`), which is the maximum in
-/// flight.
+/// The number of remembered batches per producer (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`),
+/// which is the maximum in flight.
 const BATCHES_TO_RETAIN: usize = 5;
 const ENCODED_BATCH_BYTES: usize = 24;
 const ENCODED_ENTRY_BYTES: usize = 34;
@@ -70,7 +72,8 @@ impl ProducerStateEntry {
         }
     }
 
-    /// Sets the producer's epoch. Sequence numbers start again in a new one, so the batches are forgotten.
+    /// Sets the producer's epoch. Sequence numbers start again in a new one, so the batches are
+    /// forgotten.
     fn update_epoch(&mut self, epoch: i16) {
         if self.epoch != epoch {
             self.epoch = epoch;
@@ -137,7 +140,8 @@ pub fn is_commit_marker(batch: &Batch) -> Option<bool> {
     EndTxnMarker::from_batch(batch).map(|marker| marker.is_commit)
 }
 
-/// A marker of which only the header was applied; [`ProducerStateManager::apply_marker_content`] adds its content.
+/// A marker of which only the header was applied; [`ProducerStateManager::apply_marker_content`]
+/// adds its content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct PartlyAppliedTxnMarker {
     pub(super) offset: i64,
@@ -157,7 +161,8 @@ struct EndedTransaction {
 /// The producers of a log and their transactions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct ProducerStateManager {
-    // Boxed, because a map's node allocates eleven entries at once, and most logs have one or two producers.
+    // Boxed, because a map's node allocates eleven entries at once, and most logs have one or two
+    // producers.
     producers: BTreeMap<i64, Box<ProducerStateEntry>>,
     pub(super) transactions: TransactionIndex,
 }
@@ -179,7 +184,8 @@ impl ProducerStateManager {
         batches.any(|batch| offsets.contains(&batch.last_offset))
     }
 
-    /// The batch that this one repeats, if it is one of the last five: same epoch, same first and last sequence number.
+    /// The batch that this one repeats, if it is one of the last five: same epoch, same first and
+    /// last sequence number.
     pub(super) fn find_duplicate(&self, header: &BatchHeader) -> Option<ProducerBatchMetadata> {
         let producer = self.producers.get(&header.producer_id)?;
         if producer.epoch != header.producer_epoch {
@@ -200,10 +206,11 @@ impl ProducerStateManager {
         self.producers.get(&producer_id)?.batches.last().map(|batch| batch.last_offset)
     }
 
-    /// Whether compaction has to keep a batch for the state of its producer: it has the last sequence number, or, if
-    /// there is none, the last marker of the current epoch (`Cleaner.isBatchLastRecordOfProducer`). Uncommitted batches
-    /// can be truncated, and the state is then rebuilt from the log. So only committed batches replace earlier ones.
-    /// (Kafka reads a snapshot of the state instead.)
+    /// Whether compaction has to keep a batch for the state of its producer: it has the last
+    /// sequence number, or, if there is none, the last marker of the current epoch
+    /// (`Cleaner.isBatchLastRecordOfProducer`). Uncommitted batches can be truncated, and the state
+    /// is then rebuilt from the log. So only committed batches replace earlier ones. (Kafka reads a
+    /// snapshot of the state instead.)
     pub(super) fn is_last_batch_of_producer(&self, header: &BatchHeader, committed: i64) -> bool {
         let Some(producer) =
             self.producers.get(&header.producer_id).filter(|_| header.has_producer_id())
@@ -227,7 +234,8 @@ impl ProducerStateManager {
         found.is_some_and(|producer| producer.transaction_first_offset.is_some())
     }
 
-    /// Checks a producer's batch. Sequence numbers are checked for clients only (`AppendOrigin.CLIENT`).
+    /// Checks a producer's batch. Sequence numbers are checked for clients only
+    /// (`AppendOrigin.CLIENT`).
     pub(super) fn check_batch(
         &self,
         header: &BatchHeader,
@@ -336,7 +344,8 @@ impl ProducerStateManager {
         None
     }
 
-    /// Adds the content of a marker whose header was applied. Markers have to come in the order of their offsets.
+    /// Adds the content of a marker whose header was applied. Markers have to come in the order of
+    /// their offsets.
     pub(super) fn apply_marker_content(
         &mut self,
         unresolved: PartlyAppliedTxnMarker,
@@ -380,7 +389,8 @@ impl ProducerStateManager {
         })
     }
 
-    /// Removes producers that have been idle since a time, in milliseconds (`producer.id.expiration.ms`).
+    /// Removes producers that have been idle since a time, in milliseconds
+    /// (`producer.id.expiration.ms`).
     pub(super) fn expire(&mut self, idle_since_ms: i64) {
         self.producers.retain(|_, producer| {
             producer.transaction_first_offset.is_some() || producer.last_timestamp > idle_since_ms

@@ -1,8 +1,8 @@
-//! The segments of a log, with the boundaries of Kafka's files: the unit of retention. The store has no segment files,
-//! so only boundaries, sizes and times are modelled (`LogSegment`).
+//! The segments of a log, with the boundaries of Kafka's files: the unit of retention. The store
+//! has no segment files, so only boundaries, sizes and times are modelled (`LogSegment`).
 //!
-//! Invariants: there is always at least one segment, and the last one is active. Base offsets rise strictly. The sizes
-//! add up.
+//! Invariants: there is always at least one segment, and the last one is active. Base offsets rise
+//! strictly. The sizes add up.
 
 use crate::log::transactions::{put_count, read_count};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -21,8 +21,8 @@ pub(super) struct LogSegment {
     pub(super) max_timestamp: i64,
     /// The timestamp of its first batch, in milliseconds; −1 if none.
     first_timestamp: i64,
-    /// The wall time of its last append by this broker, in milliseconds; 0 if unknown. Kafka uses the modification time
-    /// of the file.
+    /// The wall time of its last append by this broker, in milliseconds; 0 if unknown. Kafka uses
+    /// the modification time of the file.
     written_ms: i64,
 }
 
@@ -37,7 +37,8 @@ impl LogSegment {
         }
     }
 
-    /// The time of its first record, in milliseconds, if known; `max.compaction.lag.ms` counts from it.
+    /// The time of its first record, in milliseconds, if known; `max.compaction.lag.ms` counts from
+    /// it.
     pub(super) fn first_record_time_ms(&self) -> Option<i64> {
         [self.first_timestamp, self.written_ms].into_iter().find(|timestamp| *timestamp > 0)
     }
@@ -94,8 +95,8 @@ impl LogSegments {
         self.list[after.saturating_sub(1)].base_offset
     }
 
-    /// Updates the segments after compaction up to an offset, with the remaining bytes of each. Merges small ones, up
-    /// to `segment.bytes` (`Cleaner.groupSegmentsBySize`).
+    /// Updates the segments after compaction up to an offset, with the remaining bytes of each.
+    /// Merges small ones, up to `segment.bytes` (`Cleaner.groupSegmentsBySize`).
     pub(super) fn apply_compaction(&mut self, remaining_bytes: &BTreeMap<i64, u64>, end: i64) {
         let active = self.list.last().expect("a log has a segment").base_offset;
         let mut list: Vec<LogSegment> = Vec::with_capacity(self.list.len());
@@ -140,8 +141,8 @@ impl LogSegments {
         self.list.last_mut().expect("a log has a segment")
     }
 
-    /// Whether a batch needs a new segment (`LogSegment.shouldRoll`): because of its size, of the time that its
-    /// timestamps span, or because relative offsets in a segment have 32 bits.
+    /// Whether a batch needs a new segment (`LogSegment.shouldRoll`): because of its size, of the
+    /// time that its timestamps span, or because relative offsets in a segment have 32 bits.
     pub(super) fn needs_roll(&self, header: &BatchHeader) -> bool {
         let active = self.list.last().expect("a log has a segment");
         if active.size_bytes == 0 {
@@ -180,8 +181,8 @@ impl LogSegments {
         active.written_ms = active.written_ms.max(wall_ms);
     }
 
-    /// Truncates the segments to an end offset, with the number of removed bytes. The largest timestamp stays as an
-    /// upper bound, so retention may wait longer, but never less.
+    /// Truncates the segments to an end offset, with the number of removed bytes. The largest
+    /// timestamp stays as an upper bound, so retention may wait longer, but never less.
     pub(super) fn truncate(&mut self, end_offset: i64, removed_bytes: u64) {
         let mut bytes_to_remove = removed_bytes;
         while self.list.len() > 1 && self.active_mut().base_offset >= end_offset {
@@ -197,8 +198,8 @@ impl LogSegments {
         self.size_bytes = self.list.iter().map(|segment| segment.size_bytes).sum();
     }
 
-    /// Removes the segments below a new log start offset. The segment that contains it keeps its size, as Kafka's file
-    /// would.
+    /// Removes the segments below a new log start offset. The segment that contains it keeps its
+    /// size, as Kafka's file would.
     pub(super) fn truncate_from_start(&mut self, start_offset: i64) {
         let after = self.list.partition_point(|segment| segment.base_offset <= start_offset);
         let removed = self.list.drain(..after.saturating_sub(1));

@@ -1,8 +1,9 @@
 //! A sparse index of timestamps, with a bounded size for logs of any length.
 //!
-//! Invariants: an entry means that all batches up to `last_offset` have timestamps of at most `max_timestamp`. So a
-//! search can start after the last entry below its target, also if timestamps are not in order. Entries have a minimum
-//! distance in bytes; when there are too many, every second one is removed and the distance doubles.
+//! Invariants: an entry means that all batches up to `last_offset` have timestamps of at most
+//! `max_timestamp`. So a search can start after the last entry below its target, also if timestamps
+//! are not in order. Entries have a minimum distance in bytes; when there are too many, every
+//! second one is removed and the distance doubles.
 
 use crate::log::transactions::{put_count, read_count};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -72,7 +73,8 @@ impl TimeIndex {
         }
     }
 
-    /// The offset at which a search for a timestamp of at least `target` can start; `None` for the log start offset.
+    /// The offset at which a search for a timestamp of at least `target` can start; `None` for the
+    /// log start offset.
     pub(super) fn search_start_offset(&self, target: i64) -> Option<i64> {
         let after = self.entries.partition_point(|entry| entry.max_timestamp < target);
         after.checked_sub(1).map(|position| self.entries[position].last_offset + 1)
@@ -85,8 +87,8 @@ impl TimeIndex {
         Some((entry.max_timestamp, entry.last_offset + 1))
     }
 
-    /// Truncates the index to a log end offset. The batches from the returned offset on (from the log start offset, if
-    /// `None`) have to be added again.
+    /// Truncates the index to a log end offset. The batches from the returned offset on (from the
+    /// log start offset, if `None`) have to be added again.
     pub(super) fn truncate(&mut self, end_offset: i64) -> Option<i64> {
         self.entries.truncate(self.entries.partition_point(|entry| entry.last_offset < end_offset));
         self.bytes_since_entry = 0;

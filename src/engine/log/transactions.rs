@@ -1,9 +1,9 @@
-//! The transactions in a log: open ones, those that have ended but may not be replicated yet, and aborted ones. They
-//! determine the last stable offset, and the records that a consumer with read_committed skips (KIP-98;
-//! `ProducerStateManager`, `TransactionIndex`).
+//! The transactions in a log: open ones, those that have ended but may not be replicated yet, and
+//! aborted ones. They determine the last stable offset, and the records that a consumer with
+//! read_committed skips (KIP-98; `ProducerStateManager`, `TransactionIndex`).
 //!
-//! Invariants: ended and aborted transactions are ordered by the offset of their marker. A transaction counts as ended
-//! only when its marker is below the high watermark.
+//! Invariants: ended and aborted transactions are ordered by the offset of their marker. A
+//! transaction counts as ended only when its marker is below the high watermark.
 //!
 //! Not here: which transactions may start or end (the coordinators, `txn/`).
 
@@ -13,8 +13,8 @@ use std::collections::{BTreeSet, VecDeque};
 const ENCODED_UNREPLICATED_BYTES: usize = 16;
 const ENCODED_ABORTED_BYTES: usize = 32;
 
-/// An aborted transaction: consumers with read_committed skip this producer's records from `first_offset` to
-/// `last_offset`.
+/// An aborted transaction: consumers with read_committed skip this producer's records from
+/// `first_offset` to `last_offset`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AbortedTransaction {
     pub producer_id: i64,
@@ -52,7 +52,8 @@ impl TransactionIndex {
         self.open.insert((first_offset, producer_id));
     }
 
-    /// Ends a transaction with its marker. Returns the last stable offset for a fully replicated log.
+    /// Ends a transaction with its marker. Returns the last stable offset for a fully replicated
+    /// log.
     pub(super) fn end_transaction(
         &mut self,
         producer_id: i64,
@@ -95,7 +96,8 @@ impl TransactionIndex {
         self.aborted.drain(..removed);
     }
 
-    /// Compaction has removed these markers and all records of their transactions: consumers have nothing to skip.
+    /// Compaction has removed these markers and all records of their transactions: consumers have
+    /// nothing to skip.
     pub(super) fn remove_aborted(&mut self, marker_offsets: &BTreeSet<i64>) {
         self.aborted.retain(|aborted| !marker_offsets.contains(&aborted.last_offset));
     }
@@ -134,7 +136,8 @@ impl TransactionIndex {
         }
     }
 
-    /// Reads [`TransactionIndex::encode`], which has no open transactions; `None` if the bytes are invalid.
+    /// Reads [`TransactionIndex::encode`], which has no open transactions; `None` if the bytes are
+    /// invalid.
     pub(super) fn decode(from: &mut Bytes) -> Option<TransactionIndex> {
         let mut unreplicated = VecDeque::new();
         for _ in 0..read_count(from, ENCODED_UNREPLICATED_BYTES)? {

@@ -1,11 +1,13 @@
 //! Prospective and candidate: requests votes, and votes for others.
 //!
-//! A prospective voter first asks whether it would be elected (KIP-996), without raising the epoch. Only with a
-//! majority of these pre-votes it becomes a candidate, raises the epoch, votes for itself and requests votes. So a
-//! broker with an unstable connection does not depose a leader that the others can reach.
+//! A prospective voter first asks whether it would be elected (KIP-996), without raising the epoch.
+//! Only with a majority of these pre-votes it becomes a candidate, raises the epoch, votes for
+//! itself and requests votes. So a broker with an unstable connection does not depose a leader that
+//! the others can reach.
 //!
-//! Invariants: a candidate sends requests only when its own vote is synced. A voter votes once in an epoch, for a log
-//! that is not behind its own. Voters that follow an active leader refuse pre-votes.
+//! Invariants: a candidate sends requests only when its own vote is synced. A voter votes once in
+//! an epoch, for a log that is not behind its own. Voters that follow an active leader refuse
+//! pre-votes.
 
 use crate::io::Ctx;
 use crate::observe::{EventKind, VoteDecision, VoteRejection};
@@ -31,10 +33,11 @@ pub(super) struct CandidateState {
     pub(super) rejected: BTreeSet<BrokerId>,
     /// When this attempt ends; after a lost election: when the next one begins.
     pub(super) deadline: Instant,
-    /// When voters that have not granted are asked again: a request may have been lost, and a refused pre-vote may be
-    /// granted when the voter has lost the leader too.
+    /// When voters that have not granted are asked again: a request may have been lost, and a
+    /// refused pre-vote may be granted when the voter has lost the leader too.
     resend_at: Instant,
-    /// The current pause between those requests. It doubles each time, up to half an election timeout.
+    /// The current pause between those requests. It doubles each time, up to half an election
+    /// timeout.
     resend_after_ms: u64,
     /// The election is lost, and the backoff runs.
     is_lost: bool,
@@ -58,8 +61,8 @@ impl CandidateState {
         Wake { at: self.deadline, reason }
     }
 
-    /// The election timer, or the time to ask again if that is earlier. `can_request` is false while a candidate's own
-    /// vote is not synced.
+    /// The election timer, or the time to ask again if that is earlier. `can_request` is false
+    /// while a candidate's own vote is not synced.
     pub(super) fn next_wake(&self, can_request: bool) -> Wake {
         let deadline = self.election_timer();
         if self.is_lost || !can_request {
@@ -133,7 +136,8 @@ impl Quorum {
             _ => return,
         };
 
-        // A refused vote is final in its epoch. A refused pre-vote may be granted when that voter has lost the leader too.
+        // A refused vote is final in its epoch. A refused pre-vote may be granted when that voter
+        // has lost the leader too.
         let is_open = |voter: &BrokerId| {
             *voter != self.me
                 && !state.granted.contains(voter)
@@ -159,7 +163,8 @@ impl Quorum {
         }
     }
 
-    /// Ends the attempt at its deadline. Until then, it repeats the requests for votes at growing intervals.
+    /// Ends the attempt at its deadline. Until then, it repeats the requests for votes at growing
+    /// intervals.
     pub(super) fn run_candidate_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let can_request =
             matches!(self.role, QuorumRoleState::Prospective(_)) || self.election_seq.is_none();
@@ -194,12 +199,13 @@ impl Quorum {
         }
     }
 
-    /// The election cannot be won, or has timed out. Waits longer after each lost election (`QuorumState`'s exponential
-    /// backoff). Late votes still count.
+    /// The election cannot be won, or has timed out. Waits longer after each lost election
+    /// (`QuorumState`'s exponential backoff). Late votes still count.
     fn on_election_lost(&mut self, cx: &mut Ctx) {
         let QuorumRoleState::Candidate(candidate) = &mut self.role else { return };
 
-        // The bound of the random backoff starts at a quarter of the maximum, and doubles with each lost election.
+        // The bound of the random backoff starts at a quarter of the maximum, and doubles with each
+        // lost election.
         let max_ms = self.settings.backoff_max_ms;
         let first_bound_ms = (max_ms / 4).max(1);
         let bound_ms =
@@ -210,12 +216,14 @@ impl Quorum {
         candidate.deadline = cx.now.plus_millis(1 + cx.rng.next_below(bound_ms));
     }
 
-    /// Not enough pre-votes: follows its last leader again, which may be alive, or tries again later.
+    /// Not enough pre-votes: follows its last leader again, which may be alive, or tries again
+    /// later.
     fn abandon_pre_vote(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, reason: &'static str) {
         let epoch = self.epoch();
         match self.election.leader.filter(|leader| *leader != self.me) {
             Some(leader) => {
-                // If the leader does not answer, the next attempt comes after an election timeout at the latest.
+                // If the leader does not answer, the next attempt comes after an election timeout
+                // at the latest.
                 let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
                 self.become_follower(cx, rpc, epoch, leader, reason);
                 if let QuorumRoleState::Follower(follower) = &mut self.role {
@@ -232,8 +240,8 @@ impl Quorum {
         }
     }
 
-    /// Counts a voter's answer to a request that was sent in `epoch`. A majority of pre-votes makes this broker a
-    /// candidate, and a majority of votes the leader.
+    /// Counts a voter's answer to a request that was sent in `epoch`. A majority of pre-votes makes
+    /// this broker a candidate, and a majority of votes the leader.
     pub(super) fn on_vote_response(
         &mut self,
         cx: &mut Ctx,
@@ -281,7 +289,8 @@ impl Quorum {
         }
     }
 
-    /// Decides a request for a vote or a pre-vote, and responds when the epoch and the vote are on the disk.
+    /// Decides a request for a vote or a pre-vote, and responds when the epoch and the vote are on
+    /// the disk.
     pub(super) fn on_vote_request(
         &mut self,
         cx: &mut Ctx,
@@ -328,8 +337,8 @@ impl Quorum {
         self.respond_when_persisted(cx, from, correlation_id, response);
     }
 
-    /// Returns the reason to refuse, or `None` if the request is granted. A new vote is stored; a pre-vote or a
-    /// repeated request changes nothing.
+    /// Returns the reason to refuse, or `None` if the request is granted. A new vote is stored; a
+    /// pre-vote or a repeated request changes nothing.
     fn decide_vote(&mut self, cx: &mut Ctx, request: &VoteRequest) -> Option<VoteRejection> {
         let candidate =
             ReplicaKey { broker: request.candidate, directory: request.candidate_directory };

@@ -1,11 +1,12 @@
-//! Follower, and observer if it does not vote: fetches the leader's log, truncates its own where they diverge, and
-//! learns the high watermark.
+//! Follower, and observer if it does not vote: fetches the leader's log, truncates its own where
+//! they diverge, and learns the high watermark.
 //!
-//! Invariants: one Fetch at a time, and only when the whole log is synced, because the position in the request
-//! acknowledges it. The high watermark only rises, and nothing below it is truncated.
+//! Invariants: one Fetch at a time, and only when the whole log is synced, because the position in
+//! the request acknowledges it. The high watermark only rises, and nothing below it is truncated.
 //!
-//! After the fetch timeout without a response a voter starts an election, and an observer looks for the leader. The
-//! timeout does not run while the broker waits for its own disk, because a slow disk is no sign of a dead leader.
+//! After the fetch timeout without a response a voter starts an election, and an observer looks for
+//! the leader. The timeout does not run while the broker waits for its own disk, because a slow
+//! disk is no sign of a dead leader.
 
 use crate::io::Ctx;
 use crate::observe::{EventKind, TruncationReason};
@@ -77,8 +78,8 @@ impl QuorumFollowerState {
         }
     }
 
-    /// The next fetch or the fetch timeout. There is no timeout while it waits for its disk, or if it is a voter in a
-    /// controlled shutdown.
+    /// The next fetch or the fetch timeout. There is no timeout while it waits for its disk, or if
+    /// it is a voter in a controlled shutdown.
     pub(super) fn next_wake(&self, joins_elections: bool, can_be_candidate: bool) -> Option<Wake> {
         let fetch = self.fetch.due_at().map(|at| Wake { at, reason: "fetches metadata again" });
         let can_time_out =
@@ -98,7 +99,8 @@ impl Quorum {
         if can_time_out && cx.now >= follower.deadline {
             let reason =
                 if follower.leader_resigned { "the leader resigned" } else { "fetch timeout" };
-            // Followers name their lost leader to each other, so a recovering voter may never stay unattached.
+            // Followers name their lost leader to each other, so a recovering voter may never stay
+            // unattached.
             if self.can_join_elections() || self.try_resume_candidacy(cx) {
                 self.become_prospective(cx, rpc, reason);
             } else {
@@ -217,8 +219,8 @@ impl Quorum {
         }
     }
 
-    /// Handles the response to the fetch `id`, which was sent in `epoch` for the records from `offset` on, and fetches
-    /// again.
+    /// Handles the response to the fetch `id`, which was sent in `epoch` for the records from
+    /// `offset` on, and fetches again.
     pub(super) fn on_fetch_response(
         &mut self,
         cx: &mut Ctx,
@@ -264,7 +266,8 @@ impl Quorum {
             None => self.append_fetched(cx, response.batches),
         };
 
-        // The leader's high watermark applies only to a log that is known to be a prefix of the leader's.
+        // The leader's high watermark applies only to a log that is known to be a prefix of the
+        // leader's.
         if response.diverging_epoch.is_none() {
             let committed_here = response.high_watermark.min(self.log.end_offset());
             self.high_watermark = self.high_watermark.max(committed_here);
@@ -350,7 +353,8 @@ impl Quorum {
         );
     }
 
-    /// The leader ends its epoch: the voter that it prefers starts an election at once, the others later, in order.
+    /// The leader ends its epoch: the voter that it prefers starts an election at once, the others
+    /// later, in order.
     pub(super) fn on_end_epoch(
         &mut self,
         cx: &mut Ctx,
@@ -379,8 +383,8 @@ impl Quorum {
         RpcTracker::send_response(cx, from, correlation_id, PeerResponse::EndQuorumEpoch(response));
     }
 
-    /// How long to wait with an election after the leader has resigned. Its first choice does not wait. For the others
-    /// the delay grows with their rank, and has a random part.
+    /// How long to wait with an election after the leader has resigned. Its first choice does not
+    /// wait. For the others the delay grows with their rank, and has a random part.
     fn election_delay_ms(&self, cx: &mut Ctx, preferred_candidates: &[BrokerId]) -> u64 {
         let rank = preferred_candidates
             .iter()

@@ -1,12 +1,12 @@
 //! Leader: appends records, answers fetches, and commits what a majority of the voters has synced.
 //!
-//! Invariants: it starts its epoch with a LeaderChange record, and commits nothing before that record is committed
-//! (Raft §5.4.2). Its own log counts only up to its synced end. A voter's position counts only for the log directory
-//! that votes.
+//! Invariants: it starts its epoch with a LeaderChange record, and commits nothing before that
+//! record is committed (Raft §5.4.2). Its own log counts only up to its synced end. A voter's
+//! position counts only for the log directory that votes.
 //!
-//! If a majority has not fetched for one and a half fetch timeouts, it resigns, because the others may have elected
-//! another leader (Kafka's check of the quorum). Fetches without new records wait, and are answered as soon as
-//! there are some.
+//! If a majority has not fetched for one and a half fetch timeouts, it resigns, because the others
+//! may have elected another leader (Kafka's check of the quorum). Fetches without new records wait,
+//! and are answered as soon as there are some.
 
 use crate::controller::record::MetadataRecord;
 use crate::io::{Ctx, LogReadError};
@@ -160,7 +160,8 @@ impl QuorumLeaderState {
         }
     }
 
-    /// A replica fetches, but has to truncate its log or load a snapshot first. That may take longer than a leader may be without a majority
+    /// A replica fetches, but has to truncate its log or load a snapshot first. That may take
+    /// longer than a leader may be without a majority
     /// (`LeaderState.updateCheckQuorumForFollowingVoter`).
     fn record_invalid_fetch(
         &mut self,
@@ -179,7 +180,8 @@ impl QuorumLeaderState {
         self.progress.entry(from).or_insert(first).last_fetch = now;
     }
 
-    /// A replica has lost data, and does not know what it acknowledged: none of that counts any more.
+    /// A replica has lost data, and does not know what it acknowledged: none of that counts any
+    /// more.
     fn reset_progress(
         &mut self,
         from: BrokerId,
@@ -208,7 +210,8 @@ impl QuorumLeaderState {
     ) {
         let before = self.progress.get(&from).filter(|progress| progress.directory == directory);
 
-        // A replica that has reached the log end of its previous fetch was caught up at the time of that fetch.
+        // A replica that has reached the log end of its previous fetch was caught up at the time of
+        // that fetch.
         let caught_up = match before {
             _ if offset >= leader_end => Some(now),
             Some(before) if offset >= before.leader_end => {
@@ -218,8 +221,8 @@ impl QuorumLeaderState {
             None => None,
         };
 
-        // A delayed request does not lower the offset: within an epoch a follower does not lose what it has
-        // acknowledged.
+        // A delayed request does not lower the offset: within an epoch a follower does not lose
+        // what it has acknowledged.
         let end_offset = before.map_or(offset, |before| before.end_offset.max(offset));
         let progress = QuorumReplicaProgress {
             directory,
@@ -261,7 +264,8 @@ impl QuorumLeaderState {
             others.map(|(id, directory)| self.last_contact(*id, *directory)).collect();
         contacts.sort_unstable_by_key(|at| Reverse(*at));
 
-        // The leader is part of the majority itself. Of the others that it needs, the one with the oldest contact decides.
+        // The leader is part of the majority itself. Of the others that it needs, the one with the
+        // oldest contact decides.
         let others_needed = voters.majority_size() - 1;
         let oldest_needed_contact = contacts.get(others_needed.checked_sub(1)?)?;
         Some(oldest_needed_contact.plus_millis(settings.check_quorum_timeout_ms()))
@@ -290,7 +294,8 @@ impl QuorumLeaderState {
         latest.plus_millis((settings.fetch_timeout_ms / 2).max(1))
     }
 
-    /// The earliest of its timers: a parked fetch, its resignation, or an announcement of its epoch.
+    /// The earliest of its timers: a parked fetch, its resignation, or an announcement of its
+    /// epoch.
     pub(super) fn next_wake(
         &self,
         me: BrokerId,
@@ -310,7 +315,8 @@ impl QuorumLeaderState {
         Wake::earlier(parked, Wake::earlier(check_quorum_timer, announcement))
     }
 
-    /// For each replica that has fetched: its id, its log end offset, and the time of its last fetch.
+    /// For each replica that has fetched: its id, its log end offset, and the time of its last
+    /// fetch.
     pub(super) fn follower_progress(&self) -> Vec<(BrokerId, i64, Instant)> {
         self.progress
             .iter()
@@ -336,14 +342,16 @@ impl QuorumLeaderState {
 }
 
 impl QuorumConfig {
-    /// How long a majority may be silent before the leader resigns (`LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR`).
+    /// How long a majority may be silent before the leader resigns
+    /// (`LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR`).
     fn check_quorum_timeout_ms(&self) -> u64 {
         self.fetch_timeout_ms + self.fetch_timeout_ms / 2
     }
 }
 
 impl Quorum {
-    /// Appends records as one batch, one offset each; they are committed when [`Quorum::take_committed`] returns them.
+    /// Appends records as one batch, one offset each; they are committed when
+    /// [`Quorum::take_committed`] returns them.
     ///
     /// # Errors
     /// If this broker does not lead.
@@ -380,16 +388,17 @@ impl Quorum {
         Ok(first..self.log.end_offset())
     }
 
-    /// Keeps the records that were appended at an offset until they are committed, so that they are not read again.
+    /// Keeps the records that were appended at an offset until they are committed, so that they are
+    /// not read again.
     pub(crate) fn cache_records(&mut self, base_offset: i64, records: Vec<MetadataRecord>) {
         if let QuorumRoleState::Leader(leader) = &mut self.role {
             leader.unapplied.push_back(CachedBatch { base_offset, records });
         }
     }
 
-    /// Starts or continues to replace a voter's log directory by its new one (KIP-853): removes the old one first, and
-    /// adds the new one when that is committed. The leader does so by itself when a wiped voter has fetched the
-    /// complete log. Returns the offset of the record.
+    /// Starts or continues to replace a voter's log directory by its new one (KIP-853): removes the
+    /// old one first, and adds the new one when that is committed. The leader does so by itself
+    /// when a wiped voter has fetched the complete log. Returns the offset of the record.
     ///
     /// # Errors
     /// If this cannot be done, or not now; nothing is changed then.
@@ -470,7 +479,8 @@ impl Quorum {
         self.append_voters(cx, voters)
     }
 
-    /// The leader, if it may change the voters now: it knows what is committed, and no other change is pending.
+    /// The leader, if it may change the voters now: it knows what is committed, and no other change
+    /// is pending.
     fn check_voter_change_allowed(&self) -> Result<&QuorumLeaderState, VoterChangeError> {
         let QuorumRoleState::Leader(leader) = &self.role else {
             return Err(VoterChangeError::NotLeader);
@@ -549,7 +559,8 @@ impl Quorum {
         Some(QuorumDescription { leader: self.me, epoch, high_watermark, voters, observers })
     }
 
-    /// Begins its epoch after a won election: writes the epoch's first record, and announces the epoch to the voters.
+    /// Begins its epoch after a won election: writes the epoch's first record, and announces the
+    /// epoch to the voters.
     pub(super) fn become_leader(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let epoch = self.epoch();
         self.failed_elections = 0;
@@ -560,7 +571,8 @@ impl Quorum {
         let leader = QuorumLeaderState::new(self.log.end_offset(), cx.now);
         self.transition_to(cx, QuorumRoleState::Leader(leader), "majority of votes");
 
-        // Records of earlier epochs are committed only together with one of this epoch (Raft §5.4.2).
+        // Records of earlier epochs are committed only together with one of this epoch (Raft
+        // §5.4.2).
         let mut records = vec![MetadataRecord::LeaderChange { leader: self.me, epoch }];
         if !self.voters.has_voters_record() {
             records.push(MetadataRecord::Voters { voters: self.voters.current().clone() });
@@ -588,8 +600,8 @@ impl Quorum {
         }
     }
 
-    /// Resigns if a majority is silent. Otherwise it announces its epoch to silent voters, and answers the parked
-    /// fetches that are due.
+    /// Resigns if a majority is silent. Otherwise it announces its epoch to silent voters, and
+    /// answers the parked fetches that are due.
     pub(super) fn run_leader_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let QuorumRoleState::Leader(leader) = &self.role else { return };
         if leader.resigns_at(self.me, &self.voters, &self.settings).is_some_and(|at| cx.now >= at) {
@@ -612,8 +624,8 @@ impl Quorum {
         self.complete_parked_fetches(cx);
     }
 
-    /// Records how far a replica's log reaches, commits what that allows, and answers its fetch now or when there is
-    /// something new.
+    /// Records how far a replica's log reaches, commits what that allows, and answers its fetch now
+    /// or when there is something new.
     pub(super) fn on_fetch_request(
         &mut self,
         cx: &mut Ctx,
@@ -634,7 +646,8 @@ impl Quorum {
         let log_end = self.log.end_offset();
         let directory = request.directory;
         let is_recovering = request.is_in_doubt;
-        // A voter's recovery ends with a record that is written after its request, and an idle log would get none.
+        // A voter's recovery ends with a record that is written after its request, and an idle log
+        // would get none.
         let is_log_idle = request.fetch_offset == log_end && self.high_watermark == log_end;
         let awaits_record = is_valid && is_recovering && is_log_idle;
 
@@ -647,7 +660,8 @@ impl Quorum {
             leader.record_invalid_fetch(from, directory, cx.now, log_end);
         }
 
-        // Every fetch is parked first. One that need not wait is answered before this function returns.
+        // Every fetch is parked first. One that need not wait is answered before this function
+        // returns.
         let wait_ms = u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms);
         let deadline = cx.now.plus_millis(wait_ms);
         leader.parked.insert(from, ParkedQuorumFetch { correlation_id, request, deadline });
@@ -668,7 +682,8 @@ impl Quorum {
         self.complete_parked_fetches(cx);
     }
 
-    /// Commits what a majority has on the disk, once that includes a record of the leader's own epoch.
+    /// Commits what a majority has on the disk, once that includes a record of the leader's own
+    /// epoch.
     pub(super) fn advance_high_watermark(&mut self, cx: &mut Ctx) {
         let QuorumRoleState::Leader(leader) = &self.role else { return };
         let end = leader.majority_end_offset(self.me, self.log.persisted_end(), &self.voters);

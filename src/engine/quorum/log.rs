@@ -1,13 +1,13 @@
-//! The metadata log of one broker: the batches in the store's [`LogId::METADATA`], their leader epochs, and the synced
-//! end.
+//! The metadata log of one broker: the batches in the store's [`LogId::METADATA`], their leader
+//! epochs, and the synced end.
 //!
-//! Invariants: epochs and their first offsets rise together. `start <= persisted_end <= end`. A log that starts at the
-//! end of a snapshot knows the epoch of the last record in that snapshot. A broker that is or may become a voter syncs
-//! every write, because a Fetch from the end of the log tells the leader that everything before it survives a power
-//! loss.
+//! Invariants: epochs and their first offsets rise together. `start <= persisted_end <= end`. A log
+//! that starts at the end of a snapshot knows the epoch of the last record in that snapshot. A
+//! broker that is or may become a voter syncs every write, because a Fetch from the end of the log
+//! tells the leader that everything before it survives a power loss.
 //!
-//! The metadata log has no producers, transactions, retention and timestamps, so it is no log of a partition. The
-//! roles, not this module, check what a leader sends.
+//! The metadata log has no producers, transactions, retention and timestamps, so it is no log of a
+//! partition. The roles, not this module, check what a leader sends.
 
 use crate::controller::record::{self, MetadataRecord};
 use crate::io::{Ctx, LogReadError, LogReader, StorageOp};
@@ -53,7 +53,8 @@ pub(super) struct MetadataLog {
     start: i64,
     end: i64,
     persisted_end: i64,
-    /// Epochs and their first offsets. If `start` is above 0, the first is that of the record before `start`.
+    /// Epochs and their first offsets. If `start` is above 0, the first is that of the record
+    /// before `start`.
     epochs: Vec<EpochStart>,
     /// Ends of the log that become safe with a persist, in order of sequence number.
     unpersisted: VecDeque<UnpersistedEnd>,
@@ -64,8 +65,8 @@ pub(super) struct MetadataLog {
 }
 
 impl MetadataLog {
-    /// Reads the log's bounds and epochs from the store, and its voter changes. `snapshots` are those in the store, the
-    /// latest last. Everything from `limit` on is truncated.
+    /// Reads the log's bounds and epochs from the store, and its voter changes. `snapshots` are
+    /// those in the store, the latest last. Everything from `limit` on is truncated.
     pub(super) fn recover(
         read: &dyn LogReader,
         snapshots: &[SnapshotId],
@@ -85,7 +86,8 @@ impl MetadataLog {
         let start = summary.start_offset;
         let end = summary.end_offset.min(limit);
 
-        // A log that does not connect to the latest snapshot starts again at the end of that snapshot.
+        // A log that does not connect to the latest snapshot starts again at the end of that
+        // snapshot.
         let latest = snapshots.last().copied();
         if let Some(snapshot) =
             latest.filter(|snapshot| !(start..=end).contains(&snapshot.end_offset))
@@ -104,13 +106,15 @@ impl MetadataLog {
         let mut log = MetadataLog::empty(truncation);
         log.start = start;
         log.end = end;
-        // Records that a crashed process had not synced are readable, but not safe until the first persist.
+        // Records that a crashed process had not synced are readable, but not safe until the first
+        // persist.
         log.persisted_end = start;
         if let Some(base) = snapshots.iter().find(|snapshot| snapshot.end_offset == start) {
             log.epochs.push(EpochStart { epoch: base.epoch, first_offset: base.end_offset });
         }
 
-        // If the log has another epoch at the end of the snapshot, it has diverged from what is committed.
+        // If the log has another epoch at the end of the snapshot, it has diverged from what is
+        // committed.
         let snapshot_end = latest.map_or(0, |snapshot| snapshot.end_offset);
         let control_offsets = log.scan_batches(read, snapshot_end)?;
         if let Some(snapshot) =
@@ -121,7 +125,8 @@ impl MetadataLog {
 
         let mut changes = Vec::new();
         for offset in control_offsets {
-            // The first batch is returned whatever its size, so a limit of one byte reads only that one.
+            // The first batch is returned whatever its size, so a limit of one byte reads only that
+            // one.
             for batch in read.read(LogId::METADATA, offset, 1)? {
                 changes.extend(last_voter_change(&batch)?);
             }
@@ -129,8 +134,8 @@ impl MetadataLog {
         Ok((log, changes))
     }
 
-    /// Reads the headers between the log's bounds, for its epochs and its size after `snapshot_end`. Returns the offsets
-    /// of the control batches.
+    /// Reads the headers between the log's bounds, for its epochs and its size after
+    /// `snapshot_end`. Returns the offsets of the control batches.
     fn scan_batches(
         &mut self,
         read: &dyn LogReader,
@@ -211,7 +216,8 @@ impl MetadataLog {
         self.epochs.last().map_or(0, |entry| entry.epoch)
     }
 
-    /// The newest epochs in it, each with its first offset; if the log starts above 0, the first may begin before it.
+    /// The newest epochs in it, each with its first offset; if the log starts above 0, the first
+    /// may begin before it.
     pub(super) fn epoch_start_offsets(&self, count: usize) -> Vec<(i32, i64)> {
         let newest = &self.epochs[self.epochs.len().saturating_sub(count)..];
         newest.iter().map(|entry| (entry.epoch, entry.first_offset)).collect()
@@ -286,8 +292,9 @@ impl MetadataLog {
         }
     }
 
-    /// Creates the log at the first start, or completes what a crash interrupted. Returns whether that wrote anything.
-    /// What was read at the recovery becomes safe with the next write, if that is synced.
+    /// Creates the log at the first start, or completes what a crash interrupted. Returns whether
+    /// that wrote anything. What was read at the recovery becomes safe with the next write, if that
+    /// is synced.
     pub(super) fn create_or_repair(&mut self, cx: &mut Ctx, sync: bool) -> bool {
         self.track_pending_write(cx);
         match self.repair_op.take() {
@@ -421,8 +428,8 @@ fn batch_size(header: &BatchHeader) -> u64 {
     u64::try_from(header.batch_size()).expect("a size fits 64 bits")
 }
 
-/// A batch of metadata records: one offset a record. Those that the quorum itself uses go into control batches, as in
-/// Kafka, so that a scan of headers finds them.
+/// A batch of metadata records: one offset a record. Those that the quorum itself uses go into
+/// control batches, as in Kafka, so that a scan of headers finds them.
 ///
 /// # Panics
 /// If there is no record.

@@ -1,16 +1,20 @@
-//! The metadata quorum: KRaft, a Raft in which followers fetch (KIP-595), with pre-votes (KIP-996), snapshots (KIP-630), and voters that are
-//! identified by id and log directory (KIP-853). Each broker has one [`Quorum`], as a voter or observer. Committed records are the cluster's
-//! metadata.
+//! The metadata quorum: KRaft, a Raft in which followers fetch (KIP-595), with pre-votes (KIP-996),
+//! snapshots (KIP-630), and voters that are identified by id and log directory (KIP-853). Each
+//! broker has one [`Quorum`], as a voter or observer. Committed records are the cluster's metadata.
 //!
 //! Invariants:
-//! - An epoch has at most one leader (ElectionSafety): a broker votes once per epoch, and sends the vote only when it is on the disk.
-//! - After a restart a broker never leads an epoch that it may have led before, and is never a candidate in it again.
-//! - A leader commits only with an entry of its own epoch, and only entries that a majority of voters has on the disk.
+//! - An epoch has at most one leader (ElectionSafety): a broker votes once per epoch, and sends the
+//!   vote only when it is on the disk.
+//! - After a restart a broker never leads an epoch that it may have led before, and is never a
+//!   candidate in it again.
+//! - A leader commits only with an entry of its own epoch, and only entries that a majority of
+//!   voters has on the disk.
 //! - Entries below the high watermark are never truncated.
-//! - There is no polling: [`Quorum::next_wake`] returns the next time that something is due, with the reason.
+//! - There is no polling: [`Quorum::next_wake`] returns the next time that something is due, with
+//!   the reason.
 //!
-//! Each role has its own file. This one has what all roles share: the state of elections, the changes from role to role, and the dispatch of
-//! messages.
+//! Each role has its own file. This one has what all roles share: the state of elections, the
+//! changes from role to role, and the dispatch of messages.
 //!
 //! Not here: the meaning of the records (the controller).
 
@@ -63,7 +67,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// The name of the election's state in the store (Kafka's file `quorum-state`).
 const STATE_KEY: &str = "quorum/state";
-/// How long to wait before a request that failed is sent again (`controller.quorum.retry.backoff.ms`), in milliseconds.
+/// How long to wait before a request that failed is sent again
+/// (`controller.quorum.retry.backoff.ms`), in milliseconds.
 const RETRY_BACKOFF_MS: u64 = 20;
 
 /// What must survive a crash: the epoch, with its vote and leader.
@@ -192,7 +197,8 @@ impl Quorum {
                 QuorumElectionState { epoch: log.last_epoch(), ..QuorumElectionState::default() };
         }
 
-        // Only the snapshot is known to be committed. It includes the changes of the voters before its end.
+        // Only the snapshot is known to be committed. It includes the changes of the voters before
+        // its end.
         let committed = latest_image.as_ref().map_or(0, |image| image.end_offset);
         changes.retain(|change| change.offset >= committed);
         let snapshot_voters = latest_image.as_ref().map(|image| &image.voters);
@@ -246,8 +252,8 @@ impl Quorum {
         })
     }
 
-    /// The first step after [`Quorum::recover`]: creates a missing log, and starts an election at once if it is the
-    /// only voter, or the first one of a new cluster.
+    /// The first step after [`Quorum::recover`]: creates a missing log, and starts an election at
+    /// once if it is the only voter, or the first one of a new cluster.
     pub fn start(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         self.begin_recovery(cx);
         let is_fresh = self.election == QuorumElectionState::default()
@@ -324,8 +330,8 @@ impl Quorum {
             return;
         };
 
-        // A response can change the role whatever its request was, so the handlers below check the role and epoch
-        // again.
+        // A response can change the role whatever its request was, so the handlers below check the
+        // role and epoch again.
         if let Some((epoch, leader)) = epoch_and_leader(&response) {
             self.maybe_transition(cx, rpc, from, epoch, leader);
         }
@@ -409,7 +415,8 @@ impl Quorum {
         }
     }
 
-    /// Sets the election timer of a broker that does not lead. Only simulated clusters use this, to cause a split vote.
+    /// Sets the election timer of a broker that does not lead. Only simulated clusters use this, to
+    /// cause a split vote.
     pub fn set_election_timer(&mut self, at: Instant) {
         match &mut self.role {
             QuorumRoleState::Unattached(unattached) => unattached.deadline = at,
@@ -422,8 +429,8 @@ impl Quorum {
         }
     }
 
-    /// Hands the leadership over in a controlled shutdown: notifies the voters that the epoch ends, and starts no more
-    /// elections. A follower continues to follow.
+    /// Hands the leadership over in a controlled shutdown: notifies the voters that the epoch ends,
+    /// and starts no more elections. A follower continues to follow.
     pub(crate) fn resign_for_shutdown(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         self.is_stopping = true;
         match &self.role {
@@ -443,8 +450,8 @@ impl Quorum {
         matches!(self.role, QuorumRoleState::Leader(_))
     }
 
-    /// Whether this broker leads and has committed a record of its own epoch: only then it knows all that was
-    /// committed, and only then the controller may act.
+    /// Whether this broker leads and has committed a record of its own epoch: only then it knows
+    /// all that was committed, and only then the controller may act.
     pub(crate) fn is_leader_caught_up(&self) -> bool {
         matches!(&self.role, QuorumRoleState::Leader(leader) if self.high_watermark > leader.epoch_start)
     }
@@ -518,7 +525,8 @@ impl Quorum {
         self.voters.current().keys().copied().filter(|id| *id != self.me).collect()
     }
 
-    /// Writes the epoch, the vote and the leader with a sync. They are safe when `election_seq` is `None` again.
+    /// Writes the epoch, the vote and the leader with a sync. They are safe when `election_seq` is
+    /// `None` again.
     fn write_election_state(&mut self, cx: &mut Ctx) {
         let value = Bytes::from(
             serde_json::to_vec(&self.election).expect("nothing in it that JSON cannot hold"),
@@ -558,7 +566,8 @@ impl Quorum {
         id
     }
 
-    /// Why a request that only the leader answers is refused (`KafkaRaftClient.validateLeaderOnlyRequest`).
+    /// Why a request that only the leader answers is refused
+    /// (`KafkaRaftClient.validateLeaderOnlyRequest`).
     fn validate_leader_only_request(&self, epoch: i32) -> ErrorCode {
         if epoch < self.epoch() {
             ErrorCode::FencedLeaderEpoch
@@ -598,7 +607,8 @@ impl Quorum {
             QuorumRoleState::Leader(_)
             | QuorumRoleState::Resigned(_)
             | QuorumRoleState::Follower(_) => {}
-            // Others may still trust the lost leader: only the leader itself can prove that it is alive.
+            // Others may still trust the lost leader: only the leader itself can prove that it is
+            // alive.
             QuorumRoleState::Prospective(_) if is_known && from != leader => {}
             // An epoch has one leader: a broker that names another is wrong.
             _ if self.election.leader.is_some() && !is_known => {}
@@ -608,7 +618,8 @@ impl Quorum {
 
     /// Continues without a leader in `epoch`. A higher epoch starts without a vote.
     fn become_unattached(&mut self, cx: &mut Ctx, epoch: i32, reason: &'static str) {
-        // Keeps the time of the next election: a candidate that cannot win could delay the others forever.
+        // Keeps the time of the next election: a candidate that cannot win could delay the others
+        // forever.
         let deadline = match &self.role {
             QuorumRoleState::Unattached(UnattachedState { deadline, .. }) => *deadline,
             QuorumRoleState::Prospective(candidate) => candidate.deadline,
@@ -630,7 +641,8 @@ impl Quorum {
         self.transition_to(cx, QuorumRoleState::Unattached(unattached), reason);
     }
 
-    /// Follows the leader of `epoch`, and fetches from it. Epoch and leader are stored if either is new.
+    /// Follows the leader of `epoch`, and fetches from it. Epoch and leader are stored if either is
+    /// new.
     fn become_follower(
         &mut self,
         cx: &mut Ctx,
@@ -676,7 +688,8 @@ impl Quorum {
         cx.emit(EventKind::QuorumRole { from, to, epoch, leader, reason });
     }
 
-    /// Reports that the voters in the log have changed, which can turn a follower into an observer or back.
+    /// Reports that the voters in the log have changed, which can turn a follower into an observer
+    /// or back.
     fn on_voters_changed(&mut self, cx: &mut Ctx) {
         cx.emit(EventKind::VotersChanged {
             voters: self.voters.current().keys().copied().collect(),
@@ -710,7 +723,8 @@ impl QuorumRoleState {
 
         match election.leader {
             _ if is_recovering => QuorumRoleState::Unattached(unattached),
-            // It has led this epoch and must not continue: others may have what it lost in the crash.
+            // It has led this epoch and must not continue: others may have what it lost in the
+            // crash.
             Some(leader) if leader == me => {
                 let others = voters.current().keys().copied().filter(|id| *id != leader).collect();
                 QuorumRoleState::Resigned(ResignedState::new(now, deadline, others))
@@ -725,7 +739,8 @@ impl QuorumRoleState {
 }
 
 impl QuorumConfig {
-    /// A random moment between one and two election timeouts from now (`QuorumState.randomElectionTimeoutMs`).
+    /// A random moment between one and two election timeouts from now
+    /// (`QuorumState.randomElectionTimeoutMs`).
     fn random_election_deadline(&self, now: Instant, rng: &mut Prng) -> Instant {
         now.plus_millis(self.election_timeout_ms + rng.next_below(self.election_timeout_ms))
     }

@@ -1,21 +1,23 @@
-//! A voter whose store has lost metadata records or votes. It does not vote and is no candidate, its position does not
-//! count for commits, and it follows like an observer.
+//! A voter whose store has lost metadata records or votes. It does not vote and is no candidate,
+//! its position does not count for commits, and it follows like an observer.
 //!
-//! This ends when a record is committed that the leader wrote after this broker's request, and everything up to it is
-//! synced here. Then a majority of others follows that leader, so a forgotten vote cannot elect another one, and the
-//! leader has everything that this voter once acknowledged (“Protocol-Aware Recovery for Consensus-Based Storage”, FAST
-//! '18).
+//! This ends when a record is committed that the leader wrote after this broker's request, and
+//! everything up to it is synced here. Then a majority of others follows that leader, so a
+//! forgotten vote cannot elect another one, and the leader has everything that this voter once
+//! acknowledged (“Protocol-Aware Recovery for Consensus-Based Storage”, FAST '18).
 //!
-//! If several disks were damaged, or the intact voters cannot reach each other, this could last forever. So after a
-//! long time without a leader it votes again, and somewhat later it can be a candidate: by then the intact voters had
-//! their chance. Its own log does not show what is committed, so it relies on the others: each has to have reported the
-//! end of its log since this broker started, and only a candidate that is as far as all of them gets the vote. At least
-//! one of them has acknowledged every record that this voter acknowledged, unless most disks were damaged; and a record
-//! that was committed without it is in the log of another voter whose vote is needed. It also does not vote in an epoch
-//! that any of them has already reached, because it may have voted there before.
+//! If several disks were damaged, or the intact voters cannot reach each other, this could last
+//! forever. So after a long time without a leader it votes again, and somewhat later it can be a
+//! candidate: by then the intact voters had their chance. Its own log does not show what is
+//! committed, so it relies on the others: each has to have reported the end of its log since this
+//! broker started, and only a candidate that is as far as all of them gets the vote. At least one
+//! of them has acknowledged every record that this voter acknowledged, unless most disks were
+//! damaged; and a record that was committed without it is in the log of another voter whose vote is
+//! needed. It also does not vote in an epoch that any of them has already reached, because it may
+//! have voted there before.
 //!
-//! Invariant: this state ends when the removal of the loss markers is synced, so a restart never brings it back. It also
-//! ends when this broker becomes the leader with its remaining records.
+//! Invariant: this state ends when the removal of the loss markers is synced, so a restart never
+//! brings it back. It also ends when this broker becomes the leader with its remaining records.
 
 use crate::data_loss::{self, LostLogRange, StoreDataLoss};
 use crate::io::{Ctx, LogReadError};
@@ -50,7 +52,8 @@ pub(super) struct RecoveringVoter {
     loss: Option<LostLogRange>,
     /// It votes and can be a candidate although it may lack records: no other voter has more.
     votes_despite_loss: bool,
-    /// What the other voters have reported since the start: the epoch of the first report, the position of the last.
+    /// What the other voters have reported since the start: the epoch of the first report, the
+    /// position of the last.
     reported: BTreeMap<BrokerId, VoterEpochAndLogEnd>,
     /// When it last heard from a leader, or from a voter that had not reported before.
     leaderless_since: Instant,
@@ -61,7 +64,8 @@ pub(super) struct RecoveringVoter {
 }
 
 impl RecoveringVoter {
-    /// The recovery state for a store's loss markers and unreadable data; `None` if nothing is lost.
+    /// The recovery state for a store's loss markers and unreadable data; `None` if nothing is
+    /// lost.
     pub(super) fn from_losses(
         losses: &StoreDataLoss,
         unreadable: Option<UnreadableQuorumData>,
@@ -93,8 +97,8 @@ impl RecoveringVoter {
 }
 
 impl Quorum {
-    /// A part of the log that is committed but not applied cannot be read. The log now ends before it, and the rest is fetched from others. Returns false if
-    /// the error is another one.
+    /// A part of the log that is committed but not applied cannot be read. The log now ends before
+    /// it, and the rest is fetched from others. Returns false if the error is another one.
     pub(crate) fn on_log_damaged(&mut self, cx: &mut Ctx, error: &LogReadError) -> bool {
         let Some(range) = error.damaged.as_ref().filter(|_| error.log == LogId::METADATA) else {
             return false;
@@ -133,7 +137,8 @@ impl Quorum {
         true
     }
 
-    /// Whether it has become the leader since the last call although records of the metadata log are lost.
+    /// Whether it has become the leader since the last call although records of the metadata log
+    /// are lost.
     pub(crate) fn take_elected_with_loss(&mut self) -> bool {
         std::mem::take(&mut self.has_led_with_loss)
     }
@@ -182,7 +187,8 @@ impl Quorum {
         }
     }
 
-    /// Another voter reports its position. One that just returned may be intact: the wait for a leader restarts.
+    /// Another voter reports its position. One that just returned may be intact: the wait for a
+    /// leader restarts.
     pub(super) fn record_voter_position(
         &mut self,
         from: BrokerId,
@@ -218,8 +224,8 @@ impl Quorum {
             .is_some_and(|others| self.epoch() >= others.epoch && own >= others.position)
     }
 
-    /// Handles the leader's log end offset and high watermark: removes the loss markers when this voter has caught
-    /// up.
+    /// Handles the leader's log end offset and high watermark: removes the loss markers when this
+    /// voter has caught up.
     pub(super) fn advance_recovery(&mut self, cx: &mut Ctx, leader_end: i64, committed: i64) {
         let epoch = self.epoch();
         let persisted_end = self.log.persisted_end();
@@ -234,7 +240,8 @@ impl Quorum {
             recovering.first_fetch = Some(this_fetch);
         }
 
-        // After a vote during its recovery, any committed record of this leader is enough: it has all that is left.
+        // After a vote during its recovery, any committed record of this leader is enough: it has
+        // all that is left.
         let has_new_commit = first_fetch.epoch == epoch && committed > first_fetch.leader_end;
         let is_settled =
             if recovering.votes_despite_loss { is_of_this_leader } else { has_new_commit };
@@ -254,7 +261,8 @@ impl Quorum {
         }
     }
 
-    /// Ends the recovery of a voter that becomes the leader although it may lack records, and reports what is lost.
+    /// Ends the recovery of a voter that becomes the leader although it may lack records, and
+    /// reports what is lost.
     pub(super) fn accept_loss_as_leader(&mut self, cx: &mut Ctx) {
         let Some(recovering) = self.recovering.take() else { return };
         clear_loss_markers(cx);
@@ -272,8 +280,8 @@ impl Quorum {
         });
     }
 
-    /// Whether its losses keep it from voting: until there was no leader for a long time, and then if another voter is ahead of the candidate, or if it may
-    /// have voted in that epoch.
+    /// Whether its losses keep it from voting: until there was no leader for a long time, and then
+    /// if another voter is ahead of the candidate, or if it may have voted in that epoch.
     pub(super) fn withholds_vote(&self, cx: &Ctx, request: &VoteRequest) -> bool {
         let Some(recovering) = &self.recovering else { return false };
         let Some(others) = self.max_reported_position() else { return true };
@@ -289,15 +297,16 @@ impl Quorum {
         !(is_safe && has_waited)
     }
 
-    /// Takes part in elections again after a vote: a leader that is elected with this vote also needs this voter's
-    /// disk.
+    /// Takes part in elections again after a vote: a leader that is elected with this vote also
+    /// needs this voter's disk.
     pub(super) fn resume_voting(&mut self) {
         if let Some(recovering) = &mut self.recovering {
             recovering.votes_despite_loss = true;
         }
     }
 
-    /// Whether it can now be a candidate, because its log has all remaining records. If so, it votes again.
+    /// Whether it can now be a candidate, because its log has all remaining records. If so, it
+    /// votes again.
     pub(super) fn try_resume_candidacy(&mut self, cx: &Ctx) -> bool {
         let is_safe = self.has_longest_log()
             || (cx.has_mutant(Mutant::LossNotCompared) && self.max_reported_position().is_some());

@@ -1,5 +1,5 @@
-//! Loads a broker's part of the quorum from the store. Unreadable data that others can provide is left out: the broker
-//! then does not vote, and follows until it has fetched it.
+//! Loads a broker's part of the quorum from the store. Unreadable data that others can provide is
+//! left out: the broker then does not vote, and follows until it has fetched it.
 //!
 //! Invariant: log and snapshots match: the log starts at the end of a snapshot, or at 0.
 

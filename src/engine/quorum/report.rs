@@ -1,5 +1,5 @@
-//! A broker's report about its part in the quorum: the votes that others requested, its own requests, its next timer,
-//! and the newest records, decoded.
+//! A broker's report about its part in the quorum: the votes that others requested, its own
+//! requests, its next timer, and the newest records, decoded.
 //!
 //! Invariants: data that exists only for this report is in ring buffers. No decision depends on it.
 //!
@@ -113,7 +113,8 @@ impl Quorum {
         }
     }
 
-    /// When it starts an election, gives up or resigns if nothing happens before, with the timer's name.
+    /// When it starts an election, gives up or resigns if nothing happens before, with the timer's
+    /// name.
     fn election_timer(&self) -> Option<Wake> {
         let can_be_candidate = self.can_join_elections() && !self.is_stopping;
         match &self.role {

@@ -24,7 +24,8 @@ pub enum QuorumRequest {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct VoterEpochAndLogEnd {
     pub(super) epoch: i32,
-    /// The epoch of the last record in its log, and the log end offset. The log with the larger position has all committed records of the other.
+    /// The epoch of the last record in its log, and the log end offset. The log with the larger
+    /// position has all committed records of the other.
     pub(super) position: (i32, i64),
 }
 

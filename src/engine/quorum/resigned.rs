@@ -1,6 +1,6 @@
-//! Resigned: has led this epoch and no longer does, because a majority did not fetch, the broker stops, or it has
-//! restarted. It notifies the voters, so that they need not wait for their fetch timeouts, and can start an election
-//! after an election timeout unless it stops.
+//! Resigned: has led this epoch and no longer does, because a majority did not fetch, the broker
+//! stops, or it has restarted. It notifies the voters, so that they need not wait for their fetch
+//! timeouts, and can start an election after an election timeout unless it stops.
 //!
 //! It votes for no other broker in the epoch that it led, because it has voted for itself.
 
@@ -69,8 +69,8 @@ impl Quorum {
         self.run_resigned_timers(cx, rpc);
     }
 
-    /// Starts an election at the deadline. Until then, it repeats the end of its epoch to the voters that have not
-    /// acknowledged it.
+    /// Starts an election at the deadline. Until then, it repeats the end of its epoch to the
+    /// voters that have not acknowledged it.
     pub(super) fn run_resigned_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let retry_ms = (self.settings.election_timeout_ms / 3).max(1);
         let me = self.me;

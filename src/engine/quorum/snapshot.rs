@@ -1,11 +1,12 @@
-//! Snapshots of the metadata (KIP-630): written when the log has grown enough, stored as named values, sent in pieces
-//! to brokers whose position is before the start of the log, and fetched from the leader. Also returns the committed
-//! records that have to be applied.
+//! Snapshots of the metadata (KIP-630): written when the log has grown enough, stored as named
+//! values, sent in pieces to brokers whose position is before the start of the log, and fetched
+//! from the leader. Also returns the committed records that have to be applied.
 //!
-//! Invariants: a snapshot contains only committed records. The log starts at the end of a snapshot, or at 0. Committed
-//! records are returned once, in order.
+//! Invariants: a snapshot contains only committed records. The log starts at the end of a snapshot,
+//! or at 0. Committed records are returned once, in order.
 //!
-//! A snapshot is one JSON document in one named value: a few megabytes for some thousand partitions.
+//! A snapshot is one JSON document in one named value: a few megabytes for some thousand
+//! partitions.
 
 use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
@@ -90,7 +91,8 @@ pub(super) fn load_snapshot(
 }
 
 impl Quorum {
-    /// Returns what was committed since the last call, in order, in complete batches of about this many records. To be applied at once.
+    /// Returns what was committed since the last call, in order, in complete batches of about this
+    /// many records. To be applied at once.
     ///
     /// # Errors
     /// If the store cannot read the log, or a record is not of this release.
@@ -161,13 +163,16 @@ impl Quorum {
         self.applied < self.high_watermark
     }
 
-    /// Writes a snapshot of the image if the log has grown by `metadata.log.max.record.bytes.between.snapshots` since the last one, or by twice that one's
-    /// size, and lets the log start there. The previous snapshot stays, for brokers that are fetching it.
+    /// Writes a snapshot of the image if the log has grown by
+    /// `metadata.log.max.record.bytes.between.snapshots` since the last one, or by twice that one's
+    /// size, and lets the log start there. The previous snapshot stays, for brokers that are
+    /// fetching it.
     ///
     /// # Panics
     /// If the image is ahead of what is committed.
     pub(crate) fn snapshot_if_due(&mut self, cx: &mut Ctx, image: &MetadataImage) {
-        // A start reads the log after the snapshot, which should take no longer than reading the snapshot itself.
+        // A start reads the log after the snapshot, which should take no longer than reading the
+        // snapshot itself.
         let threshold = SNAPSHOT_MIN_BYTES.max(2 * self.snapshot_size);
         self.snapshot_if_grown(cx, image, threshold);
     }
@@ -177,8 +182,8 @@ impl Quorum {
         self.snapshot_if_grown(cx, image, SHUTDOWN_SNAPSHOT_BYTES);
     }
 
-    /// Writes a snapshot if the log has grown by `threshold_bytes`, or by the configured size if that is less. It also
-    /// writes one if that replaces records which cannot be read.
+    /// Writes a snapshot if the log has grown by `threshold_bytes`, or by the configured size if
+    /// that is less. It also writes one if that replaces records which cannot be read.
     fn snapshot_if_grown(&mut self, cx: &mut Ctx, image: &MetadataImage, threshold_bytes: u64) {
         // Unreadable records that others request are in the image, if they were applied.
         let is_in_image = |failure: &mut LogReadError| {
@@ -241,7 +246,8 @@ impl Quorum {
         {
             leader.record_contact(from, cx.now);
 
-            // The snapshot stays in memory between requests, so that it is not read again for each piece.
+            // The snapshot stays in memory between requests, so that it is not read again for each
+            // piece.
             let cached = leader
                 .served_snapshot
                 .take()
@@ -294,8 +300,8 @@ impl Quorum {
         self.set_fetch_state(QuorumFetchState::InFlight(id));
     }
 
-    /// Adds a piece from the current leader to the download, and fetches the next one. After the last piece, it
-    /// installs the snapshot.
+    /// Adds a piece from the current leader to the download, and fetches the next one. After the
+    /// last piece, it installs the snapshot.
     pub(super) fn on_snapshot_chunk(
         &mut self,
         cx: &mut Ctx,
@@ -339,8 +345,8 @@ impl Quorum {
         }
     }
 
-    /// Replaces the log and the voters by a snapshot from the leader. [`Quorum::take_committed`] returns its image
-    /// next.
+    /// Replaces the log and the voters by a snapshot from the leader. [`Quorum::take_committed`]
+    /// returns its image next.
     fn install_snapshot(
         &mut self,
         cx: &mut Ctx,
@@ -348,7 +354,8 @@ impl Quorum {
         bytes: Bytes,
         image: MetadataImage,
     ) {
-        // A snapshot has only committed records: one that ends below the high watermark is of no use.
+        // A snapshot has only committed records: one that ends below the high watermark is of no
+        // use.
         if snapshot.end_offset < self.high_watermark {
             return;
         }

@@ -1,5 +1,5 @@
-//! Unattached: knows no leader in its epoch. A voter waits for a leader, and starts an election after its election
-//! timeout. An observer asks the voters in turn (Kafka's random bootstrap).
+//! Unattached: knows no leader in its epoch. A voter waits for a leader, and starts an election
+//! after its election timeout. An observer asks the voters in turn (Kafka's random bootstrap).
 //!
 //! It may have voted in this epoch: the election has that state, not the role.
 
@@ -17,12 +17,14 @@ pub(super) struct UnattachedState {
     pub(super) deadline: Instant,
     /// An observer's request for the leader.
     pub(super) fetch: QuorumFetchState,
-    /// The voter that the observer asked last. It asks others first, because a dead one costs a timeout each time.
+    /// The voter that the observer asked last. It asks others first, because a dead one costs a
+    /// timeout each time.
     pub(super) last_queried: Option<BrokerId>,
 }
 
 impl UnattachedState {
-    /// The election timeout of a broker that takes part in elections, or else its next request for the leader.
+    /// The election timeout of a broker that takes part in elections, or else its next request for
+    /// the leader.
     pub(super) fn next_wake(&self, joins_elections: bool, can_be_candidate: bool) -> Option<Wake> {
         if joins_elections {
             return can_be_candidate
@@ -33,7 +35,8 @@ impl UnattachedState {
 }
 
 impl Quorum {
-    /// Chooses the voter to ask for the leader: a random one, but not the last one again if there is another.
+    /// Chooses the voter to ask for the leader: a random one, but not the last one again if there
+    /// is another.
     pub(super) fn next_voter_to_query(&mut self, cx: &mut Ctx) -> Option<BrokerId> {
         let mut voters = self.other_voters();
         let QuorumRoleState::Unattached(unattached) = &mut self.role else { return None };
@@ -44,8 +47,8 @@ impl Quorum {
         unattached.last_queried
     }
 
-    /// Starts an election at the election timeout. A broker that takes no part in elections asks a voter for the leader
-    /// instead.
+    /// Starts an election at the election timeout. A broker that takes no part in elections asks a
+    /// voter for the leader instead.
     pub(super) fn run_unattached_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let QuorumRoleState::Unattached(unattached) = &self.role else { return };
         if self.can_join_elections() {

@@ -1,12 +1,13 @@
-//! The voters in the metadata log (KIP-853). The latest record counts, committed or not, as in Raft's own changes of
-//! membership; before the first one, the initial voters of the cluster.
+//! The voters in the metadata log (KIP-853). The latest record counts, committed or not, as in
+//! Raft's own changes of membership; before the first one, the initial voters of the cluster.
 //!
-//! A voter is an id *and* a log directory. A broker with a new disk has lost its votes and records, so it is no voter
-//! until the leader has removed the old directory and, after that is committed, added the new one. Both in one step
-//! would be unsafe: a majority with the new directory need not overlap with one that had the old.
+//! A voter is an id *and* a log directory. A broker with a new disk has lost its votes and records,
+//! so it is no voter until the leader has removed the old directory and, after that is committed,
+//! added the new one. Both in one step would be unsafe: a majority with the new directory need not
+//! overlap with one that had the old.
 //!
-//! Invariants: the offsets of changes rise. Only one change is uncommitted at a time (the leader ensures it). A change
-//! adds or removes one voter.
+//! Invariants: the offsets of changes rise. Only one change is uncommitted at a time (the leader
+//! ensures it). A change adds or removes one voter.
 //!
 //! Not here: voters that are not among the initial ones.
 
@@ -38,7 +39,8 @@ pub enum VoterChangeError {
     /// Another broker leads, or none.
     #[error("this broker does not lead the quorum")]
     NotLeader,
-    /// The leader has not committed a record of its own epoch yet, or the last change is not committed.
+    /// The leader has not committed a record of its own epoch yet, or the last change is not
+    /// committed.
     #[error("the leader's own epoch or an earlier change of the voters is not committed yet")]
     NotCommitted,
     /// No voter has ever had this id.
@@ -50,7 +52,8 @@ pub enum VoterChangeError {
     /// The new directory has not fetched the complete log.
     #[error("the broker has not fetched the whole metadata log yet")]
     NotCaughtUp,
-    /// The voters whose logs are intact are no majority: what they have may not be all that was committed.
+    /// The voters whose logs are intact are no majority: what they have may not be all that was
+    /// committed.
     #[error("the voters with an intact log are no majority")]
     NoIntactMajority,
     /// The quorum needs a voter.
@@ -116,7 +119,8 @@ impl VoterSetHistory {
         self.changes.push(change);
     }
 
-    /// Drops the changes from `end` on, after the log was truncated there. Returns whether there were any.
+    /// Drops the changes from `end` on, after the log was truncated there. Returns whether there
+    /// were any.
     pub(super) fn truncate(&mut self, end: i64) -> bool {
         let before = self.changes.len();
         self.changes.retain(|change| change.offset < end);

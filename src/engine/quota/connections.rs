@@ -1,7 +1,8 @@
-//! The connection quota by address (KIP-612): a connection above the quota is delayed for a while, and then closed
-//! without a response (`ConnectionQuotas`).
+//! The connection quota by address (KIP-612): a connection above the quota is delayed for a while,
+//! and then closed without a response (`ConnectionQuotas`).
 //!
-//! The host that accepts connections asks this module first. The engine sees a connection only after that.
+//! The host that accepts connections asks this module first. The engine sees a connection only
+//! after that.
 
 use crate::quota::image::QuotaImage;
 use crate::quota::limit::QuotaLimit;
@@ -21,7 +22,8 @@ pub struct ConnectionQuotas {
 }
 
 impl ConnectionQuotas {
-    /// Counts a new connection. Returns the delay before it is closed, in milliseconds; `None` if it is accepted.
+    /// Counts a new connection. Returns the delay before it is closed, in milliseconds; `None` if
+    /// it is accepted.
     pub fn record_connection(
         &mut self,
         quotas: &QuotaImage,

@@ -1,7 +1,8 @@
 //! The quotas in the metadata, and the one that applies to a client.
 //!
-//! Invariants: a limit is stored as it was set, to a billionth. The quota of a client depends only on its names, in
-//! Kafka's order (`ClientQuotaManager`): the most specific entity first, and users before client ids.
+//! Invariants: a limit is stored as it was set, to a billionth. The quota of a client depends only
+//! on its names, in Kafka's order (`ClientQuotaManager`): the most specific entity first, and users
+//! before client ids.
 
 use crate::controller::record::{MetadataRecord, pairs};
 use crate::quota::limit::{QuotaEntity, QuotaLimit, QuotaType};
@@ -10,7 +11,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Clients whose usage is counted together: with the same user, the same client id, or both. Empty names match all.
+/// Clients whose usage is counted together: with the same user, the same client id, or both. Empty
+/// names match all.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "named for what they are")]
 pub struct QuotaSharingKey {
@@ -48,7 +50,8 @@ impl QuotaImage {
         self.entities.values().any(|quotas| quotas.contains_key(&key))
     }
 
-    /// The quota that applies to a client, and the clients that share it. Brokers have no user name, and no quota.
+    /// The quota that applies to a client, and the clients that share it. Brokers have no user
+    /// name, and no quota.
     pub(crate) fn client_quota(
         &self,
         key: QuotaType,

@@ -62,7 +62,8 @@ impl QuotaType {
 /// One in billionths.
 pub const ONE: u128 = 1_000_000_000;
 
-/// A limit per second, in billionths. Clients send a floating-point number, and the engine does not calculate with these.
+/// A limit per second, in billionths. Clients send a floating-point number, and the engine does not
+/// calculate with these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct QuotaLimit(u128);
@@ -146,7 +147,8 @@ impl TryFrom<String> for QuotaLimit {
     }
 }
 
-/// The entity of a quota: a user, a client by its `client.id`, or both; or an address. An empty name is the default (`--entity-default`).
+/// The entity of a quota: a user, a client by its `client.id`, or both; or an address. An empty
+/// name is the default (`--entity-default`).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "named for what they are")]
 pub struct QuotaEntity {

@@ -1,5 +1,5 @@
-//! Quotas of clients (KIP-13, KIP-55, KIP-124, KIP-219, KIP-599, KIP-612): how much a user, a client or an address may ask of a broker, and how
-//! long it has to wait once that was more.
+//! Quotas of clients (KIP-13, KIP-55, KIP-124, KIP-219, KIP-599, KIP-612): how much a user, a
+//! client or an address may ask of a broker, and how long it has to wait once that was more.
 //!
 //! | file | contents |
 //! |---|---|
@@ -9,14 +9,17 @@
 //! | `connections.rs` | new connections by address |
 //! | `mutations.rs` | partitions that the controller creates and deletes |
 //!
-//! A request is recorded when it arrives, and charged with its response. The response goes out at once with the client's
-//! throttle time. Its connection is muted for that time, so that clients that ignore it wait too.
+//! A request is recorded when it arrives, and charged with its response. The response goes out at
+//! once with the client's throttle time. Its connection is muted for that time, so that clients
+//! that ignore it wait too.
 //!
-//! Invariants: without quotas, a request only costs the check of an option. Each broker counts separately, as in Kafka.
+//! Invariants: without quotas, a request only costs the check of an option. Each broker counts
+//! separately, as in Kafka.
 //!
-//! Deviations from Kafka: a Produce request counts with its records, without the frame around them. A throttled Fetch loses its records, but not its
-//! other fields. A throttled ShareFetch keeps its records, which would otherwise stay locked and lose a delivery.
-//! A consumer that got no records in all windows gets them whatever their size; otherwise it would never progress. The time of a
+//! Deviations from Kafka: a Produce request counts with its records, without the frame around them.
+//! A throttled Fetch loses its records, but not its other fields. A throttled ShareFetch keeps its
+//! records, which would otherwise stay locked and lose a delivery. A consumer that got no records
+//! in all windows gets them whatever their size; otherwise it would never progress. The time of a
 //! request is that of its step (live), or [`SIMULATED_REQUEST_NS`] (simulated).
 
 pub mod connections;
@@ -78,7 +81,8 @@ struct QuotaUsage {
     throttled_until: Option<Instant>,
 }
 
-/// Measures the usage of a broker's clients, and throttles those that exceed a quota (Kafka's `ClientQuotaManager`).
+/// Measures the usage of a broker's clients, and throttles those that exceed a quota (Kafka's
+/// `ClientQuotaManager`).
 #[derive(Debug, Clone)]
 pub(crate) struct QuotaManager {
     image: Arc<QuotaImage>,
@@ -194,7 +198,8 @@ impl QuotaManager {
                     *max_bytes = allowed.max(1).min(*max_bytes);
                 }
             }
-            // Requests for authentication and from coordinators are exempt (`sendResponseExemptThrottle`).
+            // Requests for authentication and from coordinators are exempt
+            // (`sendResponseExemptThrottle`).
             Request::SaslHandshake(_)
             | Request::SaslAuthenticate(_)
             | Request::WriteTxnMarkers(_) => return,
@@ -336,7 +341,8 @@ impl QuotaManager {
             .max_by_key(|charge| charge.2)
     }
 
-    /// Adds bytes to the usage of a quota. Returns the quota, and its throttle time in milliseconds.
+    /// Adds bytes to the usage of a quota. Returns the quota, and its throttle time in
+    /// milliseconds.
     fn charge_bytes(
         &mut self,
         now: Instant,

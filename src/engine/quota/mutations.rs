@@ -1,7 +1,8 @@
 //! The quota for partitions that clients create and delete (KIP-599).
 //!
-//! Above the limit, newer versions of CreateTopics, DeleteTopics and CreatePartitions are refused with
-//! THROTTLING_QUOTA_EXCEEDED. Older versions succeed, and the broker then stops reading from the client for a while.
+//! Above the limit, newer versions of CreateTopics, DeleteTopics and CreatePartitions are refused
+//! with THROTTLING_QUOTA_EXCEEDED. Older versions succeed, and the broker then stops reading from
+//! the client for a while.
 
 use crate::quota::image::{QuotaImage, QuotaSharingKey};
 use crate::quota::limit::{QuotaLimit, QuotaType};
@@ -14,7 +15,8 @@ use std::collections::BTreeMap;
 /// Above this number of buckets, those without a negative balance are removed.
 const BUCKETS_MAX: usize = 1_024;
 
-/// The token buckets of clients that create and delete partitions. They are lost with the controller, as in Kafka.
+/// The token buckets of clients that create and delete partitions. They are lost with the
+/// controller, as in Kafka.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ControllerMutationQuotas {
     buckets: BTreeMap<QuotaSharingKey, TokenBucket>,

@@ -1,5 +1,5 @@
-//! Measures usage: as a rate over windows (Kafka's `SampledRate` and `SampledStat`), or with a token bucket (`TokenBucket`).
-//! Amounts are in billionths, like limits.
+//! Measures usage: as a rate over windows (Kafka's `SampledRate` and `SampledStat`), or with a
+//! token bucket (`TokenBucket`). Amounts are in billionths, like limits.
 //!
 //! Invariant: the memory depends only on the number of windows.
 
@@ -80,7 +80,8 @@ impl SampledRate {
         self.total().saturating_mul(1_000) / u128::from(self.elapsed_ms(windows, now_ms))
     }
 
-    /// How long to wait until the rate is within a limit, in milliseconds (`QuotaUtils.throttleTime`).
+    /// How long to wait until the rate is within a limit, in milliseconds
+    /// (`QuotaUtils.throttleTime`).
     pub fn throttle_time_ms(
         &mut self,
         windows: QuotaWindows,
@@ -118,7 +119,8 @@ impl TokenBucket {
         self.filled_ms = Some(now_ms);
     }
 
-    /// The time until the balance is not negative, in milliseconds (`ControllerMutationQuotaManager.throttleTimeMs`).
+    /// The time until the balance is not negative, in milliseconds
+    /// (`ControllerMutationQuotaManager.throttleTimeMs`).
     pub fn throttle_time_ms(
         &mut self,
         windows: QuotaWindows,

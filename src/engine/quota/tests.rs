@@ -30,7 +30,8 @@ impl Cluster {
         assert_eq!(altered.entries[0].error_code, 0, "{altered:?}");
     }
 
-    /// Writes a record with this many bytes. Returns the throttle time in the response, in milliseconds.
+    /// Writes a record with this many bytes. Returns the throttle time in the response, in
+    /// milliseconds.
     fn produce_bytes(&mut self, bytes: usize, acks: i16) -> Option<i32> {
         let batch = BatchBuilder::new()
             .with_keyless_record(1_704_067_200_000, &vec![b'x'; bytes])
@@ -53,7 +54,8 @@ impl Cluster {
         }
     }
 
-    /// Reads from the start. Returns the number of bytes, and the throttle time in the response, in milliseconds.
+    /// Reads from the start. Returns the number of bytes, and the throttle time in the response, in
+    /// milliseconds.
     fn fetch_bytes(&mut self) -> (usize, i32) {
         let partition =
             FetchPartition::default().with_partition(0).with_partition_max_bytes(1 << 20);

@@ -1,9 +1,9 @@
-//! Appends to the partitions that this broker leads: records of clients, and of its own coordinators (Kafka's
-//! `ReplicaManager.appendRecords` and `Partition.appendRecordsToLeader`).
+//! Appends to the partitions that this broker leads: records of clients, and of its own
+//! coordinators (Kafka's `ReplicaManager.appendRecords` and `Partition.appendRecordsToLeader`).
 //!
-//! Invariants: only a leader appends, and with acks=all or for a coordinator only if enough replicas are in sync. A
-//! batch in a client's transaction needs the confirmation of its coordinator (`verification.rs`). The log validates batches
-//! (`log/append/validation/mod.rs`).
+//! Invariants: only a leader appends, and with acks=all or for a coordinator only if enough
+//! replicas are in sync. A batch in a client's transaction needs the confirmation of its
+//! coordinator (`verification.rs`). The log validates batches (`log/append/validation/mod.rs`).
 
 use super::verification::{self, VerificationGuard, to_produce_error};
 use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
@@ -56,8 +56,9 @@ pub(crate) struct ProduceAppendResult {
 pub enum BelowMinIsr {
     /// It is refused, like a write with `acks=all`.
     Refuse,
-    /// It is appended and times out, and still takes effect when a replica returns. Kafka's coordinators of groups and share
-    /// partitions write with `acks=1`, and watch the high watermark themselves (`CoordinatorPartitionWriter`).
+    /// It is appended and times out, and still takes effect when a replica returns. Kafka's
+    /// coordinators of groups and share partitions write with `acks=1`, and watch the high
+    /// watermark themselves (`CoordinatorPartitionWriter`).
     Append,
 }
 
@@ -117,7 +118,8 @@ impl From<AppendError> for ProduceAppendError {
 }
 
 impl ReplicaManager {
-    /// Appends a client's batch. `verification` is the result of its transaction's coordinator; `None` if it was not asked.
+    /// Appends a client's batch. `verification` is the result of its transaction's coordinator;
+    /// `None` if it was not asked.
     ///
     /// # Errors
     /// Why this broker refuses it, as in Kafka's `ReplicaManager`.
@@ -160,7 +162,8 @@ impl ReplicaManager {
             ));
         }
 
-        // A batch must not overtake one of its producer that was just refused (`rejected_batches.rs`).
+        // A batch must not overtake one of its producer that was just refused
+        // (`rejected_batches.rs`).
         if let Some(code) = self.rejected.earlier_error(cx.now, id, &header) {
             return Err(ProduceAppendError::from_code(code));
         }
@@ -220,8 +223,8 @@ impl ReplicaManager {
     /// Appends a coordinator's records, all or none. Returns the offset after the last one.
     ///
     /// # Errors
-    /// `NOT_LEADER_OR_FOLLOWER` if this broker does not lead in that epoch, `NOT_ENOUGH_REPLICAS` if `below_min_isr` says so,
-    /// or why the log refuses.
+    /// `NOT_LEADER_OR_FOLLOWER` if this broker does not lead in that epoch, `NOT_ENOUGH_REPLICAS`
+    /// if `below_min_isr` says so, or why the log refuses.
     pub(crate) fn append_as_coordinator(
         &mut self,
         cx: &mut Ctx,
@@ -247,7 +250,8 @@ impl ReplicaManager {
         Ok(end)
     }
 
-    /// The coordinator did not confirm a transaction's batch. If the error is temporary, the next batches are refused too: none may come first.
+    /// The coordinator did not confirm a transaction's batch. If the error is temporary, the next
+    /// batches are refused too: none may come first.
     fn on_verification_failed(
         &mut self,
         cx: &Ctx,
@@ -300,7 +304,8 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// Remembers a batch that was refused with a retriable error, so that the next ones of its producer get it too.
+    /// Remembers a batch that was refused with a retriable error, so that the next ones of its
+    /// producer get it too.
     fn track_rejected_batch(
         &mut self,
         cx: &Ctx,
@@ -313,7 +318,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Reports too few in-sync replicas, once until there are enough again: a producer may retry a thousand times a second.
+    /// Reports too few in-sync replicas, once until there are enough again: a producer may retry a
+    /// thousand times a second.
     fn emit_not_enough_replicas(&mut self, cx: &mut Ctx, id: PartitionId) {
         let leader =
             self.replica_mut(id).and_then(|replica| replica.as_leader_mut()).expect("just found");
@@ -323,7 +329,8 @@ impl ReplicaManager {
     }
 }
 
-/// The batch for a partition, as far as the version of the request allows it (`ProduceRequest.validateRecords`).
+/// The batch for a partition, as far as the version of the request allows it
+/// (`ProduceRequest.validateRecords`).
 fn parse_batch(records: Option<&Bytes>, version: i16) -> Result<Batch, ProduceAppendError> {
     let batch = Batch::parse_single(records.ok_or(ErrorCode::InvalidRecord)?)?;
     if batch.header.compression_number() == ZSTD && version < ZSTD_MIN_VERSION {

@@ -1,5 +1,5 @@
-//! Changes of partitions of internal topics for their coordinators, and of other partitions for the share groups that
-//! read them.
+//! Changes of partitions of internal topics for their coordinators, and of other partitions for the
+//! share groups that read them.
 
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;

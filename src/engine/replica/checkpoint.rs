@@ -1,9 +1,9 @@
-//! Writes checkpoints of high watermarks from time to time (Kafka's `replication-offset-checkpoint`), so that a broker
-//! that restarts need not begin at its log start offsets. Several logs share one named value, and only changed ones are
-//! written.
+//! Writes checkpoints of high watermarks from time to time (Kafka's
+//! `replication-offset-checkpoint`), so that a broker that restarts need not begin at its log start
+//! offsets. Several logs share one named value, and only changed ones are written.
 //!
-//! Invariant: a lower high watermark is written in the same step, and in the log's directory, so a crash never brings back
-//! the higher one.
+//! Invariant: a lower high watermark is written in the same step, and in the log's directory, so a
+//! crash never brings back the higher one.
 
 use super::ReplicaManager;
 use super::timers::{ReplicaManagerTimer, ReplicaTimerQueue};
@@ -50,7 +50,8 @@ impl HighWatermarkCheckpoint {
                 checkpoint.written.keys().map(|log| log.0 / LOGS_PER_GROUP).collect();
         }
 
-        // The first directory has its values under the plain prefix, and each other one under a prefix of its own.
+        // The first directory has its values under the plain prefix, and each other one under a
+        // prefix of its own.
         let in_other_dirs =
             read.meta_keys(DIR_META_PREFIX).into_iter().filter(|key| key.contains(KEY_PREFIX));
         for key in read.meta_keys(KEY_PREFIX).into_iter().chain(in_other_dirs) {
@@ -111,7 +112,8 @@ impl HighWatermarkCheckpoint {
         self.write_changed(cx);
     }
 
-    /// Writes the groups that have changed, each in the directory of its logs, and deletes those that are empty.
+    /// Writes the groups that have changed, each in the directory of its logs, and deletes those
+    /// that are empty.
     fn write_changed(&mut self, cx: &mut Ctx) {
         for group in std::mem::take(&mut self.groups) {
             let logs = LogId(group * LOGS_PER_GROUP)..LogId((group + 1) * LOGS_PER_GROUP);

@@ -1,9 +1,10 @@
 //! Chooses the next log to compact, and its speed (Kafka's `LogCleaner` thread,
 //! `LogCleanerManager.grabFilthiestCompactedLog`).
 //!
-//! Invariants: one log at a time, a small part in each step, with a pause after it, so that requests of clients do not
-//! wait. Leaders and followers compact their own logs, so two replicas can differ in the removed records, but not in
-//! those that both have. A log that cannot be read is skipped until the next start, as in Kafka.
+//! Invariants: one log at a time, a small part in each step, with a pause after it, so that
+//! requests of clients do not wait. Leaders and followers compact their own logs, so two replicas
+//! can differ in the removed records, but not in those that both have. A log that cannot be read is
+//! skipped until the next start, as in Kafka.
 
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
@@ -12,7 +13,8 @@ use crate::log::{CleaningPass, CleaningStepResult};
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 
-/// The pause after each slice, in milliseconds, so that cleaning takes a small part of a broker's time.
+/// The pause after each slice, in milliseconds, so that cleaning takes a small part of a broker's
+/// time.
 const PAUSE_MS: u64 = 3;
 /// The pause while the store is full.
 const STORE_FULL_PAUSE_MS: u64 = 100;
@@ -45,7 +47,8 @@ impl ReplicaManager {
         self.timers.set(cx.now.plus_millis(pause_ms), ReplicaManagerTimer::Cleaner);
     }
 
-    /// Cleans the next slice of a pass. Returns whether to continue at once, with this log or the next.
+    /// Cleans the next slice of a pass. Returns whether to continue at once, with this log or the
+    /// next.
     fn continue_cleaning(
         &mut self,
         cx: &mut Ctx,

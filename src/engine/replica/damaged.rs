@@ -1,12 +1,13 @@
-//! Replicas that have lost records: those that the store recorded when it was opened, and batches that turn out to be
-//! damaged when they are read.
+//! Replicas that have lost records: those that the store recorded when it was opened, and batches
+//! that turn out to be damaged when they are read.
 //!
-//! Invariants: a loss is recorded in the store before anything else, and its marker stays until the replica is in sync
-//! again, or leads because no other replica is left. A damaged replica truncates nothing before the metadata shows that
-//! it is out of ISR and ELR. A new leader epoch invalidates its former positions. A damaged replica that does not lead
-//! answers no client.
+//! Invariants: a loss is recorded in the store before anything else, and its marker stays until the
+//! replica is in sync again, or leads because no other replica is left. A damaged replica truncates
+//! nothing before the metadata shows that it is out of ISR and ELR. A new leader epoch invalidates
+//! its former positions. A damaged replica that does not lead answers no client.
 //!
-//! Not here: the choice of another leader (`controller/damaged/mod.rs`), and the metadata log (`quorum/recovering_voter.rs`).
+//! Not here: the choice of another leader (`controller/damaged/mod.rs`), and the metadata log
+//! (`quorum/recovering_voter.rs`).
 
 use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext};
 use crate::controller::damaged::OrphanLog;
@@ -111,7 +112,8 @@ impl DamagedReplicaTracker {
         };
         emit_log_damaged(cx, id, &loss);
 
-        // A replica has one loss, which spans all of its damaged ranges. An unknown end stays unknown.
+        // A replica has one loss, which spans all of its damaged ranges. An unknown end stays
+        // unknown.
         let damaged = self.replicas.entry(id).or_insert_with(|| DamagedReplica::new(loss.clone()));
         damaged.loss.from = damaged.loss.from.min(loss.from);
         damaged.loss.until =
@@ -189,8 +191,9 @@ impl ReplicaManager {
         }
     }
 
-    /// Compares the losses with the complete metadata, and drops those of replicas that this broker no longer has. If
-    /// nothing in the store could be read, every replica is damaged: records each one separately.
+    /// Compares the losses with the complete metadata, and drops those of replicas that this broker
+    /// no longer has. If nothing in the store could be read, every replica is damaged: records each
+    /// one separately.
     pub(super) fn reconcile_store_damage(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         let is_removed = |id: &PartitionId| {
             env.image.partition(*id).is_none_or(|state| !state.replicas.contains(&env.broker))
@@ -222,7 +225,8 @@ impl ReplicaManager {
         cx.write(data_loss::clear_store_loss_op());
     }
 
-    /// Applies a partition's metadata to its damaged replica, which may now be the leader, or in sync again.
+    /// Applies a partition's metadata to its damaged replica, which may now be the leader, or in
+    /// sync again.
     pub(super) fn reconcile_damaged_replica(
         &mut self,
         cx: &mut Ctx,
@@ -259,7 +263,8 @@ impl ReplicaManager {
         self.notify_watchers(id);
     }
 
-    /// Another replica leads, and this one is in neither ISR nor ELR: everything from the damage on is fetched again.
+    /// Another replica leads, and this one is in neither ISR nor ELR: everything from the damage on
+    /// is fetched again.
     pub(super) fn truncate_at_damage(&mut self, cx: &mut Ctx, id: PartitionId) {
         let (Some(damaged), Some(replica)) =
             (self.damages.replicas.get_mut(&id), self.partitions.get_mut(&id))
@@ -304,7 +309,8 @@ impl ReplicaManager {
     }
 }
 
-/// Whether this broker leads with a damaged replica, which the controller allows only if no other is left.
+/// Whether this broker leads with a damaged replica, which the controller allows only if no other
+/// is left.
 fn is_damaged_leader(env: &ReplicaManagerContext, state: &PartitionState) -> bool {
     state.leader == Some(env.broker) && state.is_replica_damaged(env.broker)
 }

@@ -1,24 +1,27 @@
-//! Followers fetch from their leaders: one session with each broker that leads, with one waiting request in it (Kafka's
-//! `AbstractFetcherThread`, `ReplicaFetcherThread`).
+//! Followers fetch from their leaders: one session with each broker that leads, with one waiting
+//! request in it (Kafka's `AbstractFetcherThread`, `ReplicaFetcherThread`).
 //!
 //! Invariants:
-//! - A fetch position is persisted. While records of a response are not persisted yet, the session pauses, so no record
-//!   is requested twice.
-//! - Every position has the epoch of the last record, from the log itself (KAFKA-15510). A log that diverges from the
-//!   leader's is truncated before anything is appended (KIP-595).
-//! - A response counts only for the position and leader epoch of its request. Responses arrive in the order of their
-//!   requests.
-//! - The high watermark follows the leader's, up to the end of the follower's log. Only a truncation lowers it.
+//! - A fetch position is persisted. While records of a response are not persisted yet, the session
+//!   pauses, so no record is requested twice.
+//! - Every position has the epoch of the last record, from the log itself (KAFKA-15510). A log that
+//!   diverges from the leader's is truncated before anything is appended (KIP-595).
+//! - A response counts only for the position and leader epoch of its request. Responses arrive in
+//!   the order of their requests.
+//! - The high watermark follows the leader's, up to the end of the follower's log. Only a
+//!   truncation lowers it.
 //!
-//! There are two deliberate differences from Kafka's sessions. After a response with records, an error or a diverging
-//! epoch, the leader returns nothing more for the partition until the follower sends its position again, because it can
-//! do so only when the records are persisted. And if there is a new position while a request waits at the leader, the
-//! follower sends a second request, which completes the first: new partitions and new leaders need not wait for
+//! There are two deliberate differences from Kafka's sessions. After a response with records, an
+//! error or a diverging epoch, the leader returns nothing more for the partition until the follower
+//! sends its position again, because it can do so only when the records are persisted. And if there
+//! is a new position while a request waits at the leader, the follower sends a second request,
+//! which completes the first: new partitions and new leaders need not wait for
 //! `replica.fetch.wait.max.ms`.
 //!
-//! A fetch has no timeout, because a slow link may need any time for a large response, and repeating the fetch would only
-//! make it slower. While a response is overdue, the follower sends probes: empty fetches that the leader refuses at once.
-//! The connection keeps its order, so the response is lost if that of a later probe arrives first.
+//! A fetch has no timeout, because a slow link may need any time for a large response, and
+//! repeating the fetch would only make it slower. While a response is overdue, the follower sends
+//! probes: empty fetches that the leader refuses at once. The connection keeps its order, so the
+//! response is lost if that of a later probe arrives first.
 
 use super::partition::ReplicaRoleState;
 use super::session::{INITIAL_SESSION_EPOCH, NO_SESSION_ID, next_session_epoch};
@@ -37,7 +40,8 @@ use kafkarium_protocol::peer::{
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The longest time between two probes, in milliseconds, unless fetches may wait longer at the leader.
+/// The longest time between two probes, in milliseconds, unless fetches may wait longer at the
+/// leader.
 const PROBE_INTERVAL_MS_MAX: u64 = 1_000;
 /// How long the response to a probe counts, in milliseconds (`replica.socket.timeout.ms` in Kafka).
 const PROBE_TIMEOUT_MS: u64 = 30_000;
@@ -87,7 +91,8 @@ pub(crate) struct ReplicaFetcher {
 }
 
 impl ReplicaFetcher {
-    /// Gives up the session and its pending requests. The next request opens a new one, with all positions.
+    /// Gives up the session and its pending requests. The next request opens a new one, with all
+    /// positions.
     fn reset_session(&mut self) {
         self.session_id = NO_SESSION_ID;
         self.session_epoch = INITIAL_SESSION_EPOCH;
@@ -185,7 +190,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Sends a fetch with the positions that have changed, if the fetcher may send one. Returns whether it did.
+    /// Sends a fetch with the positions that have changed, if the fetcher may send one. Returns
+    /// whether it did.
     fn send_fetch(
         &self,
         cx: &mut Ctx,
@@ -204,7 +210,8 @@ impl ReplicaManager {
         let needs_waiting_request = !fetcher.sent.is_empty() && fetcher.in_flight.is_empty();
         let has_request = !partitions.is_empty() || needs_waiting_request;
         if !fetcher.unpersisted.is_empty() || !has_request {
-            // The session pauses until all fetched records are persisted. The positions go with a later request.
+            // The session pauses until all fetched records are persisted. The positions go with a
+            // later request.
             fetcher.to_send.extend(partitions.iter().map(|partition| partition.partition));
             return false;
         }
@@ -238,8 +245,8 @@ impl ReplicaManager {
         true
     }
 
-    /// Takes the positions for one request from the fetcher's queue. A partition whose records are not persisted yet
-    /// waits for that instead.
+    /// Takes the positions for one request from the fetcher's queue. A partition whose records are
+    /// not persisted yet waits for that instead.
     fn take_fetch_positions(
         &self,
         cx: &Ctx,
@@ -286,7 +293,8 @@ impl ReplicaManager {
         let Some(oldest) = fetcher.in_flight.front().map(|fetch| fetch.correlation_id) else {
             return;
         };
-        // Correlation ids rise, so a request before the oldest pending one belongs to an earlier session.
+        // Correlation ids rise, so a request before the oldest pending one belongs to an earlier
+        // session.
         if result.request.id < oldest {
             return;
         }
@@ -305,7 +313,8 @@ impl ReplicaManager {
             return;
         };
 
-        // An overdue response may only be slow: the follower keeps waiting, and a probe finds out whether it is lost.
+        // An overdue response may only be slow: the follower keeps waiting, and a probe finds out
+        // whether it is lost.
         if matches!(result.outcome, Err(RpcFailure::TimedOut)) && !fetcher.partitions.is_empty() {
             rpc.track(InFlightRpc {
                 deadline: cx.now.plus_millis(probe_interval_ms(env)),
@@ -343,8 +352,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Handles the leader's response for one partition. `request_epoch` is the session epoch of the request that it
-    /// answers.
+    /// Handles the leader's response for one partition. `request_epoch` is the session epoch of the
+    /// request that it answers.
     fn on_partition_fetched(
         &mut self,
         cx: &mut Ctx,
@@ -382,7 +391,8 @@ impl ReplicaManager {
                 None => self.append_fetched(cx, env, leader, response),
             },
             ErrorCode::OffsetOutOfRange => self.on_offset_out_of_range(cx, env, leader, &response),
-            // Fenced: this broker will get newer metadata. Unknown epoch or not the leader: the other one will.
+            // Fenced: this broker will get newer metadata. Unknown epoch or not the leader: the
+            // other one will.
             _ => self.back_off_partition(cx, env, leader, id),
         }
 
@@ -406,7 +416,8 @@ impl ReplicaManager {
         }
     }
 
-    /// A follower's log start has moved, by its own retention or with the leader's: the leader may wait for that (DeleteRecords, KIP-107).
+    /// A follower's log start has moved, by its own retention or with the leader's: the leader may
+    /// wait for that (DeleteRecords, KIP-107).
     pub(super) fn queue_log_start_report(&mut self, id: PartitionId) {
         let leader = self.partitions.get(&id).and_then(|replica| replica.leader);
         if let Some(leader) = leader.filter(|leader| self.is_fetching(*leader, id)) {
@@ -435,7 +446,8 @@ impl ReplicaManager {
         let is_within_first =
             response.batches.first().is_some_and(|first| first.header.base_offset < end);
         if is_within_first && end <= response.log_start_offset && replica.log.start_offset() < end {
-            // The leader has deleted all that this log has, and starts within a batch. Only a log that starts there too can append that.
+            // The leader has deleted all that this log has, and starts within a batch. Only a log
+            // that starts there too can append that.
             replica.log.reset_to_offset(cx, end, TruncationReason::OutOfRange);
             self.on_log_truncated(cx, id);
         }
@@ -491,9 +503,10 @@ impl ReplicaManager {
         }
     }
 
-    /// The logs diverge: removes what the leader lacks (KIP-279, `AbstractFetcherThread.getOffsetTruncationState`).
-    /// Epochs are truncated even if no record is (KAFKA-10706). If the log has no records of the leader's epoch, its
-    /// next lower epoch decides, and the next fetch continues from there.
+    /// The logs diverge: removes what the leader lacks (KIP-279,
+    /// `AbstractFetcherThread.getOffsetTruncationState`). Epochs are truncated even if no record is
+    /// (KAFKA-10706). If the log has no records of the leader's epoch, its next lower epoch
+    /// decides, and the next fetch continues from there.
     fn truncate_to_divergence(
         &mut self,
         cx: &mut Ctx,
@@ -531,8 +544,9 @@ impl ReplicaManager {
         self.on_log_truncated(cx, id);
     }
 
-    /// The position is not within the leader's log (`AbstractFetcherThread.fetchOffsetAndTruncate`): beyond its end,
-    /// truncates the log; before its start, restarts the log there.
+    /// The position is not within the leader's log
+    /// (`AbstractFetcherThread.fetchOffsetAndTruncate`): beyond its end, truncates the log; before
+    /// its start, restarts the log there.
     fn on_offset_out_of_range(
         &mut self,
         cx: &mut Ctx,
@@ -605,20 +619,22 @@ impl ReplicaManager {
     }
 }
 
-/// How long a partition waits after this many consecutive errors, in milliseconds. Most errors mean that the leader or the follower has older metadata, which
-/// ends soon (a topic that was just created). Kafka always waits for `replica.fetch.backoff.ms`.
+/// How long a partition waits after this many consecutive errors, in milliseconds. Most errors mean
+/// that the leader or the follower has older metadata, which ends soon (a topic that was just
+/// created). Kafka always waits for `replica.fetch.backoff.ms`.
 fn backoff_ms(errors: u32, longest_ms: u64) -> u64 {
     2u64.saturating_pow(errors.saturating_add(1)).min(longest_ms)
 }
 
-/// When a response is overdue, in milliseconds. A lost fetch must not cost a follower its place in the ISR, so this is well within
-/// the lag time.
+/// When a response is overdue, in milliseconds. A lost fetch must not cost a follower its place in
+/// the ISR, so this is well within the lag time.
 fn probe_interval_ms(env: &ReplicaManagerContext) -> u64 {
     let within_lag_time = (env.config.replica_lag_time_max_ms / 2).min(PROBE_INTERVAL_MS_MAX);
     within_lag_time.max(env.config.replica_fetch_wait_max_ms * 2).max(1)
 }
 
-/// Sends an empty fetch that the leader refuses at once. If that response arrives first, the overdue one is lost.
+/// Sends an empty fetch that the leader refuses at once. If that response arrives first, the
+/// overdue one is lost.
 fn send_probe(cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext, leader: BrokerId) {
     let probe = ReplicaFetchRequest {
         replica: env.broker,

@@ -1,10 +1,10 @@
-//! Answers the fetches of followers: one session for each follower with all partitions that it fetches from this broker
-//! (KIP-227), and one waiting request in it.
+//! Answers the fetches of followers: one session for each follower with all partitions that it
+//! fetches from this broker (KIP-227), and one waiting request in it.
 //!
-//! Invariants: a follower's position counts only in the current leader epoch, within the log, and where the logs match
-//! (KIP-595, KIP-320). Positions from before the follower's restart do not count (KIP-903). A request costs only the
-//! changed partitions, so an idle fetch costs the same with any number of them. Records are returned by reference, also
-//! before they are persisted here.
+//! Invariants: a follower's position counts only in the current leader epoch, within the log, and
+//! where the logs match (KIP-595, KIP-320). Positions from before the follower's restart do not
+//! count (KIP-903). A request costs only the changed partitions, so an idle fetch costs the same
+//! with any number of them. Records are returned by reference, also before they are persisted here.
 
 use super::leader::FollowerProgress;
 use super::session::{INITIAL_SESSION_EPOCH, NO_SESSION_ID, next_session_epoch, random_session_id};
@@ -24,7 +24,8 @@ use kafkarium_protocol::peer::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A consumer asks the leader again after `metadata.max.age.ms`, five minutes, whether another replica is nearer; twice that is enough.
+/// A consumer asks the leader again after `metadata.max.age.ms`, five minutes, whether another
+/// replica is nearer; twice that is enough.
 const READERS_TIMEOUT_MS: u64 = 600_000;
 
 /// A partition that is active in a session: the follower receives its records and high watermark.
@@ -62,7 +63,8 @@ pub(crate) struct FollowerFetchSession {
     early_positions: BTreeMap<PartitionId, ReplicaFetchPartition>,
     /// Answers that are ready to be sent.
     responses: Vec<ReplicaFetchResult>,
-    /// A response must not wait for records: it has the session's id, a new log start, or a high watermark for consumers.
+    /// A response must not wait for records: it has the session's id, a new log start, or a high
+    /// watermark for consumers.
     is_urgent: bool,
     /// The first partition of the next response: they take turns.
     next_partition: Option<PartitionId>,
@@ -97,7 +99,8 @@ impl FollowerFetchSession {
         is_unthrottled && self.ready.insert(id) && self.parked.is_some()
     }
 
-    /// For a mutant: as [`FollowerFetchSession::mark_records_ready`], but the records are forgotten if no request waits.
+    /// For a mutant: as [`FollowerFetchSession::mark_records_ready`], but the records are forgotten
+    /// if no request waits.
     pub(crate) fn mark_ready_if_parked(&mut self, id: PartitionId) -> bool {
         self.parked.is_some() && self.mark_records_ready(id)
     }
@@ -109,7 +112,8 @@ impl FollowerFetchSession {
         }
     }
 
-    /// A partition's log start or a high watermark for consumers has moved. Returns whether to respond now.
+    /// A partition's log start or a high watermark for consumers has moved. Returns whether to
+    /// respond now.
     pub(super) fn mark_urgent(&mut self, id: PartitionId) -> bool {
         self.mark_high_watermark_changed(id);
         self.is_urgent |= self.active.contains_key(&id);
@@ -124,7 +128,8 @@ impl FollowerFetchSession {
         self.changed.remove(&id);
     }
 
-    /// Whether there is news that completes a waiting request. A changed high watermark alone waits for the next response.
+    /// Whether there is news that completes a waiting request. A changed high watermark alone waits
+    /// for the next response.
     fn should_respond(&self) -> bool {
         !self.ready.is_empty() || !self.responses.is_empty() || self.is_urgent
     }
@@ -164,8 +169,8 @@ impl ReplicaManager {
     /// Opens a new session for a follower's request, or continues its current one.
     ///
     /// # Errors
-    /// `NOT_LEADER_OR_FOLLOWER` before the metadata is current, `STALE_BROKER_EPOCH`, `FETCH_SESSION_ID_NOT_FOUND` or
-    /// `INVALID_FETCH_SESSION_EPOCH`.
+    /// `NOT_LEADER_OR_FOLLOWER` before the metadata is current, `STALE_BROKER_EPOCH`,
+    /// `FETCH_SESSION_ID_NOT_FOUND` or `INVALID_FETCH_SESSION_EPOCH`.
     fn open_follower_session(
         &mut self,
         cx: &mut Ctx,
@@ -177,7 +182,8 @@ impl ReplicaManager {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
 
-        // The request may be from before the follower's restart, which the metadata or its session already shows (KIP-903).
+        // The request may be from before the follower's restart, which the metadata or its session
+        // already shows (KIP-903).
         let registered = env.image.brokers.get(&from).map_or(-1, |broker| broker.broker_epoch);
         let known = self.follower_sessions.get(&from).map_or(-1, |session| session.broker_epoch);
         if request.broker_epoch < registered.max(known) {
@@ -217,7 +223,8 @@ impl ReplicaManager {
         correlation_id: u64,
         request: ReplicaFetchRequest,
     ) {
-        // A request that was waiting is answered first: it does not know of the positions in this one.
+        // A request that was waiting is answered first: it does not know of the positions in this
+        // one.
         self.respond_to_follower(cx, from);
 
         let requested = request.partitions.iter().map(|partition| &partition.partition);
@@ -281,7 +288,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Metadata of a partition was applied: uses the positions that faster followers have already sent.
+    /// Metadata of a partition was applied: uses the positions that faster followers have already
+    /// sent.
     pub(super) fn apply_early_positions(
         &mut self,
         cx: &mut Ctx,
@@ -301,7 +309,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Records a follower's position in a partition if it is valid (`Partition.fetchRecords` with `updateFetchState`).
+    /// Records a follower's position in a partition if it is valid (`Partition.fetchRecords` with
+    /// `updateFetchState`).
     ///
     /// # Errors
     /// The response for an invalid one: an error, or the epoch at which the logs diverge.
@@ -401,7 +410,8 @@ impl ReplicaManager {
         self.raise_high_watermark(cx, env, position.partition);
     }
 
-    /// Records a valid position: it counts for the high watermark and the ISR, and the partition is active in the session.
+    /// Records a valid position: it counts for the high watermark and the ISR, and the partition is
+    /// active in the session.
     fn record_follower_position(
         &mut self,
         cx: &mut Ctx,
@@ -462,7 +472,8 @@ impl ReplicaManager {
         }
     }
 
-    /// A follower gets nothing more of a partition, and its fetches no longer count as being caught up there.
+    /// A follower gets nothing more of a partition, and its fetches no longer count as being caught
+    /// up there.
     fn deactivate_for_follower(&mut self, id: PartitionId, follower: BrokerId) {
         if let Some(session) = self.follower_sessions.get_mut(&follower) {
             session.deactivate_partition(id);
@@ -481,7 +492,8 @@ impl ReplicaManager {
         self.partitions.get_mut(&id)?.as_leader_mut()?.followers.get_mut(&follower)
     }
 
-    /// Removes a follower's session. Its waiting request gets no response, because the follower has given it up.
+    /// Removes a follower's session. Its waiting request gets no response, because the follower has
+    /// given it up.
     fn close_follower_session(&mut self, follower: BrokerId) {
         let Some(session) = self.follower_sessions.remove(&follower) else { return };
         for id in session.active.into_keys() {
@@ -492,7 +504,8 @@ impl ReplicaManager {
         }
     }
 
-    /// A log start has moved. A leader notifies its followers, whose next positions confirm that theirs has too. A follower notifies its leader.
+    /// A log start has moved. A leader notifies its followers, whose next positions confirm that
+    /// theirs has too. A follower notifies its leader.
     pub(crate) fn notify_log_start(&mut self, cx: &Ctx, id: PartitionId) {
         let Some(leader) = self.partitions.get(&id).and_then(|replica| replica.as_leader()) else {
             if !cx.has_mutant(Mutant::OwnStartNotTold) {
@@ -537,7 +550,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Answers a follower's waiting request, if it has one: with errors, records and changed offsets.
+    /// Answers a follower's waiting request, if it has one: with errors, records and changed
+    /// offsets.
     fn respond_to_follower(&mut self, cx: &mut Ctx, follower: BrokerId) {
         // The session is taken out while the manager is borrowed for the reads.
         let Some(mut session) = self.follower_sessions.remove(&follower) else { return };
@@ -567,7 +581,8 @@ impl ReplicaManager {
         );
     }
 
-    /// Adds the partitions without records whose high watermark or log start the follower does not know yet.
+    /// Adds the partitions without records whose high watermark or log start the follower does not
+    /// know yet.
     fn add_changed_offsets(
         &mut self,
         follower: BrokerId,
@@ -605,7 +620,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Records for the partitions that have some, in turns, up to the limit; the first always gets a complete batch.
+    /// Records for the partitions that have some, in turns, up to the limit; the first always gets
+    /// a complete batch.
     fn read_ready_partitions(
         &mut self,
         cx: &mut Ctx,
@@ -634,7 +650,8 @@ impl ReplicaManager {
             let partition_max = u64::from(slot.max_bytes).min(rate.unwrap_or(u64::MAX));
             let limit = bytes_left.min(usize::try_from(partition_max).unwrap_or(usize::MAX));
             let (error, batches) = if slot.offset < replica.log.start_offset() {
-                // Deleted since the follower sent its position. After a response without records it would wait, and never send it again.
+                // Deleted since the follower sent its position. After a response without records it
+                // would wait, and never send it again.
                 (ErrorCode::OffsetOutOfRange, Vec::new())
             } else {
                 match replica.log.read(
@@ -648,7 +665,8 @@ impl ReplicaManager {
                 }
             };
             if error == ErrorCode::None && batches.is_empty() {
-                // The log ends in a gap that compaction left. The follower stays active, and receives what is written after it.
+                // The log ends in a gap that compaction left. The follower stays active, and
+                // receives what is written after it.
                 session.ready.remove(&id);
                 continue;
             }
@@ -719,7 +737,8 @@ fn round_robin_order(set: &BTreeSet<PartitionId>, next: Option<PartitionId>) -> 
     }
 }
 
-/// A partition's result without records or offsets. It names the leader if the follower has asked the wrong one.
+/// A partition's result without records or offsets. It names the leader if the follower has asked
+/// the wrong one.
 fn error_response(
     env: &ReplicaManagerContext,
     id: PartitionId,

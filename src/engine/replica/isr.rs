@@ -1,9 +1,10 @@
-//! Changes of the ISR: the leader asks the controller (AlterPartition, KIP-497). A broker has one request in flight,
-//! with all pending changes (Kafka's `AlterPartitionManager`), and a partition has one change in flight.
+//! Changes of the ISR: the leader asks the controller (AlterPartition, KIP-497). A broker has one
+//! request in flight, with all pending changes (Kafka's `AlterPartitionManager`), and a partition
+//! has one change in flight.
 //!
-//! Invariants: a replica counts as in sync from the moment when it is proposed, and until its removal is decided. A
-//! proposal stays until the controller's response or newer metadata replaces it, because a lost response may have been
-//! a success.
+//! Invariants: a replica counts as in sync from the moment when it is proposed, and until its
+//! removal is decided. A proposal stays until the controller's response or newer metadata replaces
+//! it, because a lost response may have been a success.
 
 use super::leader::ProposedIsrMember;
 use super::partition::ReplicaRoleState;
@@ -25,8 +26,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct AlterPartitionManager {
     /// Partitions with a proposal that has to be sent (again).
     queue: BTreeSet<PartitionId>,
-    /// Partitions in the pending request, with the partition epoch that was sent: a response applies only to that
-    /// state.
+    /// Partitions in the pending request, with the partition epoch that was sent: a response
+    /// applies only to that state.
     sent: BTreeMap<PartitionId, i32>,
     in_flight: InFlightAlterPartition,
     is_backing_off: bool,
@@ -60,7 +61,8 @@ impl AlterPartitionManager {
 }
 
 impl ReplicaManager {
-    /// The request for this broker's own controller, once. Its response goes to [`ReplicaManager::on_local_isr_response`].
+    /// The request for this broker's own controller, once. Its response goes to
+    /// [`ReplicaManager::on_local_isr_response`].
     pub(crate) fn take_local_alter_partition(&mut self) -> Option<AlterPartitionRequest> {
         match std::mem::take(&mut self.isr_changes.in_flight) {
             InFlightAlterPartition::Local(request) => {
@@ -126,14 +128,16 @@ impl ReplicaManager {
             }
         }
 
-        // Without a result the controller may have decided or not, so the proposal stays and is sent again.
+        // Without a result the controller may have decided or not, so the proposal stays and is
+        // sent again.
         if !unhandled.is_empty() {
             self.isr_changes.queue.extend(unhandled.into_keys());
             self.back_off_isr_changes(cx, env);
         }
     }
 
-    /// The result for one partition (`Partition.handleAlterPartitionUpdate` and `handleAlterPartitionError`).
+    /// The result for one partition (`Partition.handleAlterPartitionUpdate` and
+    /// `handleAlterPartitionError`).
     fn handle_partition_isr_result(
         &mut self,
         cx: &mut Ctx,
@@ -156,8 +160,8 @@ impl ReplicaManager {
                 self.apply_isr(cx, env, id, response.partition_epoch, &response.isr);
             }
             ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted => {
-                // The proposal has certainly failed, so the high watermark no longer waits for the replicas that were
-                // to join.
+                // The proposal has certainly failed, so the high watermark no longer waits for the
+                // replicas that were to join.
                 leader.pending_isr = None;
                 self.timers.set(
                     cx.now.plus_millis(env.config.replica_fetch_backoff_ms),
@@ -165,8 +169,8 @@ impl ReplicaManager {
                 );
                 self.raise_high_watermark(cx, env, id);
             }
-            // Fenced, outdated, unknown: newer metadata will arrive. It is safe to ask again: the epochs in the request
-            // limit it to one state of the partition.
+            // Fenced, outdated, unknown: newer metadata will arrive. It is safe to ask again: the
+            // epochs in the request limit it to one state of the partition.
             _ => {
                 self.isr_changes.queue.insert(id);
                 self.back_off_isr_changes(cx, env);
@@ -174,8 +178,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Adopts an ISR that the controller decided in this leader epoch, from its response or the metadata, whichever
-    /// comes first.
+    /// Adopts an ISR that the controller decided in this leader epoch, from its response or the
+    /// metadata, whichever comes first.
     pub(super) fn apply_isr(
         &mut self,
         cx: &mut Ctx,
@@ -217,8 +221,9 @@ impl ReplicaManager {
         self.schedule_lag_check(cx, env, id);
     }
 
-    /// Proposes replicas that have caught up (`Partition.maybeExpandIsr`). While the proposal waits to be sent, others
-    /// that catch up join it: brokers that start together cost one change per partition.
+    /// Proposes replicas that have caught up (`Partition.maybeExpandIsr`). While the proposal waits
+    /// to be sent, others that catch up join it: brokers that start together cost one change per
+    /// partition.
     pub(super) fn maybe_expand_isr(
         &mut self,
         cx: &Ctx,
@@ -357,8 +362,8 @@ impl ReplicaManager {
         };
     }
 
-    /// A proposal, which counts as sent from now on: each member with the broker epoch it had fetched under when it was proposed, −1 if it had
-    /// not fetched yet (KIP-903).
+    /// A proposal, which counts as sent from now on: each member with the broker epoch it had
+    /// fetched under when it was proposed, −1 if it had not fetched yet (KIP-903).
     fn build_isr_proposal(
         &mut self,
         env: &ReplicaManagerContext,

@@ -1,8 +1,10 @@
-//! A leader's state of its followers, and the resulting high watermark (Kafka's `Partition` and `Replica`).
+//! A leader's state of its followers, and the resulting high watermark (Kafka's `Partition` and
+//! `Replica`).
 //!
-//! Invariants: the maximal ISR has every replica that the controller may count as in sync, now or after a request in
-//! flight. The high watermark never exceeds what any of them has persisted. It does not advance while the committed ISR
-//! is below `min.insync.replicas` (strict min ISR, KIP-966). Requests are sent by `isr.rs`.
+//! Invariants: the maximal ISR has every replica that the controller may count as in sync, now or
+//! after a request in flight. The high watermark never exceeds what any of them has persisted. It
+//! does not advance while the committed ISR is below `min.insync.replicas` (strict min ISR,
+//! KIP-966). Requests are sent by `isr.rs`.
 
 use crate::controller::image::MetadataImage;
 use kafkarium_base::config::TopicConfig;
@@ -25,8 +27,8 @@ pub(crate) struct FollowerProgress {
     pub last_fetch_leader_end: i64,
     /// When it last sent its position.
     pub position_sent_at: Option<Instant>,
-    /// It receives new records without sending its position again: the time of its session's last fetch counts as its
-    /// own.
+    /// It receives new records without sending its position again: the time of its session's last
+    /// fetch counts as its own.
     pub is_active_in_session: bool,
     /// Until when consumers that were sent there may read from it (KIP-392).
     pub has_readers_until: Option<Instant>,
@@ -47,8 +49,8 @@ impl FollowerProgress {
         if offset >= leader_end {
             self.caught_up_at = Some(now);
         } else if self.position_sent_at.is_some() && offset >= self.last_fetch_leader_end {
-            // It has all that the leader had at its previous fetch, so it was caught up then. Otherwise a follower of a
-            // busy leader would never count as caught up.
+            // It has all that the leader had at its previous fetch, so it was caught up then.
+            // Otherwise a follower of a busy leader would never count as caught up.
             self.caught_up_at = self.caught_up_at.max(self.position_sent_at);
         }
 
@@ -59,13 +61,15 @@ impl FollowerProgress {
         self.position_sent_at = Some(now);
     }
 
-    /// Whether consumers wait there for a high watermark that it does not know: it is sent at once, and not with the next records.
+    /// Whether consumers wait there for a high watermark that it does not know: it is sent at once,
+    /// and not with the next records.
     pub(crate) fn needs_high_watermark(&self, now: Instant, high_watermark: i64) -> bool {
         self.has_readers_until.is_some_and(|until| until > now)
             && self.sent_high_watermark < high_watermark
     }
 
-    /// The leader's log is about to grow beyond `end`: a follower with all of it was caught up at its last fetch.
+    /// The leader's log is about to grow beyond `end`: a follower with all of it was caught up at
+    /// its last fetch.
     pub(crate) fn update_caught_up_time(&mut self, end: i64, last_fetch_at: Option<Instant>) {
         if self.is_active_in_session && self.offset == Some(end) {
             self.caught_up_at = self.caught_up_at.max(last_fetch_at);
@@ -84,8 +88,9 @@ impl FollowerProgress {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ProposedIsrMember {
     pub broker: BrokerId,
-    /// The broker epoch of its fetches when it was proposed (KIP-903, `Partition.prepareIsrExpand`): a position from
-    /// before a restart does not count after it. `None` for the leader, and before a follower's first fetch.
+    /// The broker epoch of its fetches when it was proposed (KIP-903,
+    /// `Partition.prepareIsrExpand`): a position from before a restart does not count after it.
+    /// `None` for the leader, and before a follower's first fetch.
     pub broker_epoch: Option<i64>,
 }
 
@@ -136,8 +141,8 @@ pub(crate) struct PartitionLeaderState {
 }
 
 impl PartitionLeaderState {
-    /// A leader at the start of its epoch: it knows nothing of its followers, and the in-sync ones have the lag time to
-    /// fetch.
+    /// A leader at the start of its epoch: it knows nothing of its followers, and the in-sync ones
+    /// have the lag time to fetch.
     pub(crate) fn new(
         epoch_start: i64,
         me: BrokerId,
@@ -203,8 +208,8 @@ impl PartitionLeaderState {
         }
     }
 
-    /// How many in-sync replicas a write needs: `min.insync.replicas`, but never more than there are replicas
-    /// (`Partition.effectiveMinIsr`).
+    /// How many in-sync replicas a write needs: `min.insync.replicas`, but never more than there
+    /// are replicas (`Partition.effectiveMinIsr`).
     pub(crate) fn min_isr(&self, config: &TopicConfig) -> usize {
         usize::try_from(config.min_insync_replicas).unwrap_or(1).clamp(1, self.followers.len() + 1)
     }
@@ -214,9 +219,9 @@ impl PartitionLeaderState {
         self.isr.len() < self.min_isr(config)
     }
 
-    /// The highest possible high watermark (`Partition.maybeIncrementLeaderHW`); `None` while it is unknown or the ISR
-    /// is too small. It also waits for replicas outside the ISR that keep up and may join, or they would never catch up
-    /// with a busy leader.
+    /// The highest possible high watermark (`Partition.maybeIncrementLeaderHW`); `None` while it is
+    /// unknown or the ISR is too small. It also waits for replicas outside the ISR that keep up and
+    /// may join, or they would never catch up with a busy leader.
     pub(crate) fn compute_high_watermark(
         &self,
         persisted_end: i64,
@@ -245,9 +250,9 @@ impl PartitionLeaderState {
         Some(lowest)
     }
 
-    /// Followers that have caught up and may join the ISR (KIP-841, KIP-903): at the high watermark at least, in this
-    /// epoch, and not so far behind that they would have to leave again at once (as they could while the high watermark
-    /// does not rise).
+    /// Followers that have caught up and may join the ISR (KIP-841, KIP-903): at the high watermark
+    /// at least, in this epoch, and not so far behind that they would have to leave again at once
+    /// (as they could while the high watermark does not rise).
     pub(crate) fn replicas_to_add(
         &self,
         high_watermark: i64,
@@ -292,8 +297,8 @@ impl PartitionLeaderState {
             .collect()
     }
 
-    /// When the next follower's lag time runs out; `None` while every follower has all records or has lagged for longer
-    /// already.
+    /// When the next follower's lag time runs out; `None` while every follower has all records or
+    /// has lagged for longer already.
     pub(crate) fn next_lag_check(
         &self,
         log_end: i64,
@@ -309,8 +314,8 @@ impl PartitionLeaderState {
             .min()
     }
 
-    /// The smallest log start among the in-sync replicas, this one included (`Partition.lowWatermarkIfLeader`); −1
-    /// while one of them has not fetched.
+    /// The smallest log start among the in-sync replicas, this one included
+    /// (`Partition.lowWatermarkIfLeader`); −1 while one of them has not fetched.
     pub(crate) fn low_watermark(&self, own_start: i64) -> i64 {
         let in_sync = self.followers.iter().filter(|(broker, _)| self.isr.contains(broker));
         in_sync
@@ -332,8 +337,8 @@ pub(crate) struct IsrCheckContext<'a> {
 }
 
 impl IsrCheckContext<'_> {
-    /// Whether a follower may be in the ISR: unfenced, not stopping, and fetching with the broker epoch that the
-    /// controller knows (KIP-903).
+    /// Whether a follower may be in the ISR: unfenced, not stopping, and fetching with the broker
+    /// epoch that the controller knows (KIP-903).
     fn is_eligible(&self, broker: BrokerId, progress: &FollowerProgress) -> bool {
         let is_active = self.image.is_broker_active(broker)
             || self.mutant == Some(Mutant::FencedReplicaJoinsIsr);

@@ -1,4 +1,5 @@
-//! The log directories of a broker (`log.dirs`): the directory and the id of each new log (`LogManager.getOrCreateLog`).
+//! The log directories of a broker (`log.dirs`): the directory and the id of each new log
+//! (`LogManager.getOrCreateLog`).
 //!
 //! Invariant: the id of a log is never reused, also after its deletion.
 //!
@@ -70,7 +71,8 @@ impl LogDirAllocator {
 }
 
 impl ReplicaManager {
-    /// Before a log is deleted: writes the number of the last one. If that one is deleted, a restart would assign its number again.
+    /// Before a log is deleted: writes the number of the last one. If that one is deleted, a
+    /// restart would assign its number again.
     pub(super) fn prepare_log_deletion(&mut self, cx: &mut Ctx, log: LogId) {
         let index = log.dir().index();
         self.dirs.log_counts[index] = self.dirs.log_counts[index].saturating_sub(1);

@@ -1,7 +1,9 @@
-//! Regular work on logs: retention, checkpoints, expired producers, and the choice of logs for compaction.
+//! Regular work on logs: retention, checkpoints, expired producers, and the choice of logs for
+//! compaction.
 //!
-//! Invariants: a change of a log, its high watermark or its settings marks it, and a round handles only marked logs and
-//! those whose time has come, so idle partitions cost nothing. A step handles a limited number of them.
+//! Invariants: a change of a log, its high watermark or its settings marks it, and a round handles
+//! only marked logs and those whose time has come, so idle partitions cost nothing. A step handles
+//! a limited number of them.
 
 use super::partition::{LogCleanupDeadlines, Replica, RetentionDeadline};
 use super::timers::ReplicaManagerTimer;
@@ -13,17 +15,20 @@ use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-/// How often changed logs write their checkpoints, in milliseconds: recovery after a crash reads what was written since.
+/// How often changed logs write their checkpoints, in milliseconds: recovery after a crash reads
+/// what was written since.
 pub(super) const LOG_CHECKPOINT_INTERVAL_MS: u64 = 30_000;
 /// A store above its limit deletes more than the excess: its deletable bytes, divided by this.
 const EXTRA_DELETION_DIVISOR: u64 = 16;
 
-/// The logs that are due for retention, compaction, a checkpoint or the expiry of producers, now or later.
+/// The logs that are due for retention, compaction, a checkpoint or the expiry of producers, now or
+/// later.
 #[derive(Debug, Clone, Default)]
 pub(super) struct LogMaintenanceSchedule {
     /// Logs that were touched since the last check, each once.
     touched: Vec<PartitionId>,
-    /// By the time at which old records expire: of topics with a retention of their own, and of the others.
+    /// By the time at which old records expire: of topics with a retention of their own, and of the
+    /// others.
     own_retention: BTreeSet<(i64, PartitionId)>,
     retention: BTreeSet<(i64, PartitionId)>,
     /// Logs that are worth cleaning, the one that needs it most last.
@@ -37,7 +42,8 @@ pub(super) struct LogMaintenanceSchedule {
 }
 
 impl LogMaintenanceSchedule {
-    /// The logs by the time at which records expire: of topics with a retention of their own, or of the others.
+    /// The logs by the time at which records expire: of topics with a retention of their own, or of
+    /// the others.
     fn retention_queue(&mut self, is_own: bool) -> &mut BTreeSet<(i64, PartitionId)> {
         if is_own { &mut self.own_retention } else { &mut self.retention }
     }
@@ -106,7 +112,8 @@ impl Replica {
         }
     }
 
-    /// The offset after the oldest batches that together have at least `bytes`, but not beyond the high watermark.
+    /// The offset after the oldest batches that together have at least `bytes`, but not beyond the
+    /// high watermark.
     fn offset_after_oldest_bytes(&self, cx: &Ctx, bytes: u128) -> Result<i64, LogReadError> {
         let mut skipped = 0_u128;
         let mut offset = self.log.start_offset();
@@ -162,8 +169,8 @@ impl ReplicaManager {
             .set(if is_done { now.plus_millis(interval_ms) } else { now.just_after() }, timer);
     }
 
-    /// Deletes old records (`LogManager.cleanupLogs`) on leaders and followers, each by itself. One round is for topics with a retention of their own, another
-    /// for the rest.
+    /// Deletes old records (`LogManager.cleanupLogs`) on leaders and followers, each by itself. One
+    /// round is for topics with a retention of their own, another for the rest.
     pub(super) fn run_retention(
         &mut self,
         cx: &mut Ctx,
@@ -203,8 +210,9 @@ impl ReplicaManager {
         }
     }
 
-    /// A store with a limit (`--memory-limit`) is too full: deletes the oldest records below the high watermark, from each log by its size, and a sixteenth of
-    /// all more than necessary, so that this is rare.
+    /// A store with a limit (`--memory-limit`) is too full: deletes the oldest records below the
+    /// high watermark, from each log by its size, and a sixteenth of all more than necessary, so
+    /// that this is rare.
     pub(super) fn enforce_memory_limit(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         let excess = cx.log_reader().bytes_over_limit();
         // Until the metadata is current, compacted topics are not known.

@@ -1,5 +1,5 @@
-//! Transaction markers that a partition leader writes: they are appended like a coordinator's records, and acknowledged
-//! when the high watermark has passed them.
+//! Transaction markers that a partition leader writes: they are appended like a coordinator's
+//! records, and acknowledged when the high watermark has passed them.
 
 use super::purgatory::{
     DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex,
@@ -20,8 +20,9 @@ impl ReplicaManager {
     /// Writes a marker; [`ReplicaManager::take_marker_results`] returns the result.
     ///
     /// # Errors
-    /// If it cannot be written: `UNKNOWN_TOPIC_OR_PARTITION`, `NOT_LEADER_OR_FOLLOWER`, `NOT_ENOUGH_REPLICAS`,
-    /// `INVALID_PRODUCER_EPOCH`, `TRANSACTION_COORDINATOR_FENCED`, or why the log refuses.
+    /// If it cannot be written: `UNKNOWN_TOPIC_OR_PARTITION`, `NOT_LEADER_OR_FOLLOWER`,
+    /// `NOT_ENOUGH_REPLICAS`, `INVALID_PRODUCER_EPOCH`, `TRANSACTION_COORDINATOR_FENCED`, or why
+    /// the log refuses.
     pub(crate) fn write_marker(
         &mut self,
         cx: &mut Ctx,
@@ -68,8 +69,9 @@ impl ReplicaManager {
             self.find_serving_replica(env, id, NO_LEADER_EPOCH, RequiredReplicaRole::Leader)?;
         let leader_epoch = replica.leader_epoch;
 
-        // Version 2 bumps the epoch before the marker: one in the epoch of an open transaction is late, and must not
-        // end a later one (KIP-890). Without an open transaction it is a repetition (KAFKA-19999).
+        // Version 2 bumps the epoch before the marker: one in the epoch of an open transaction is
+        // late, and must not end a later one (KIP-890). Without an open transaction it is a
+        // repetition (KAFKA-19999).
         let is_late = marker.transaction_version >= EPOCH_BUMP_VERSION
             && replica.log.has_open_transaction(marker.producer_id, marker.producer_epoch);
         let is_known = |known: DescribedProducerState| {

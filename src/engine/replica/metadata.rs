@@ -1,9 +1,10 @@
-//! Applies new metadata to the replicas: creates and deletes logs, and makes replicas leaders or followers (Kafka's
-//! `ReplicaManager.applyDelta`, `Partition.makeLeader` and `makeFollower`).
+//! Applies new metadata to the replicas: creates and deletes logs, and makes replicas leaders or
+//! followers (Kafka's `ReplicaManager.applyDelta`, `Partition.makeLeader` and `makeFollower`).
 //!
-//! Invariants: epochs only rise. A new leader adds its epoch to the log, also without records (KAFKA-7415), keeps its
-//! own high watermark, and never truncates its log to it (KIP-101). A log is deleted only by metadata that includes
-//! this broker's present registration. A step changes a limited number of partitions.
+//! Invariants: epochs only rise. A new leader adds its epoch to the log, also without records
+//! (KAFKA-7415), keeps its own high watermark, and never truncates its log to it (KIP-101). A log
+//! is deleted only by metadata that includes this broker's present registration. A step changes a
+//! limited number of partitions.
 
 use super::leader::PartitionLeaderState;
 use super::partition::{Replica, ReplicaRoleState};
@@ -22,7 +23,8 @@ use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How much more work it is to create a log or to change a role than to handle a position or a decision.
+/// How much more work it is to create a log or to change a role than to handle a position or a
+/// decision.
 const ROLE_WEIGHT: usize = 4;
 
 /// The name and the settings of a topic, which its replicas share.
@@ -35,8 +37,9 @@ struct ResolvedTopic {
 /// The configurations of topics, resolved once per portion.
 type TopicConfigCache = BTreeMap<TopicId, ResolvedTopic>;
 
-/// Partitions whose replicas have not applied all metadata. Usually the step that receives it applies it all. After a start, or the loss of another broker,
-/// there are thousands, and other work must not wait.
+/// Partitions whose replicas have not applied all metadata. Usually the step that receives it
+/// applies it all. After a start, or the loss of another broker, there are thousands, and other
+/// work must not wait.
 #[derive(Debug, Clone, Default)]
 pub(super) struct PartitionsAwaitingMetadataUpdate {
     /// The next ones, and whether to check the settings of their topic too.
@@ -63,8 +66,8 @@ impl PartitionsAwaitingMetadataUpdate {
         self.advance_queue_if_empty();
     }
 
-    /// Once the current queue is done, its metadata counts as applied, and the next queue takes its place. With two
-    /// queues, `applied_end` also advances while new metadata keeps arriving.
+    /// Once the current queue is done, its metadata counts as applied, and the next queue takes its
+    /// place. With two queues, `applied_end` also advances while new metadata keeps arriving.
     fn advance_queue_if_empty(&mut self) {
         if self.queue.is_empty() {
             self.applied_end = self.queue_end;
@@ -134,7 +137,8 @@ impl ReplicaManager {
         if self.is_metadata_current { self.backlog.applied_end } else { image.end_offset }
     }
 
-    /// Compares all replicas with the complete image: after the start, and when a snapshot has replaced the image.
+    /// Compares all replicas with the complete image: after the start, and when a snapshot has
+    /// replaced the image.
     pub(super) fn apply_full_image(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         self.reconcile_store_damage(cx, env);
 
@@ -180,7 +184,8 @@ impl ReplicaManager {
         }
 
         if !delta.brokers.is_empty() {
-            // Brokers joined, left, or may be in sync again: leaders with such a follower check their ISR.
+            // Brokers joined, left, or may be in sync again: leaders with such a follower check
+            // their ISR.
             let has_changed_follower = |leader: &PartitionLeaderState| {
                 leader.followers.keys().any(|follower| delta.brokers.contains(follower))
             };
@@ -224,8 +229,9 @@ impl ReplicaManager {
         self.apply_backlog(cx, env);
     }
 
-    /// Applies the metadata of a partition, new settings before a new leader: with old settings, or with a recovered log's defaults, a new leader would commit
-    /// records that too few replicas have.
+    /// Applies the metadata of a partition, new settings before a new leader: with old settings, or
+    /// with a recovered log's defaults, a new leader would commit records that too few replicas
+    /// have.
     fn apply_backlog_entry(
         &mut self,
         cx: &mut Ctx,
@@ -249,8 +255,8 @@ impl ReplicaManager {
         self.maybe_expand_isr(cx, env, id);
     }
 
-    /// Applies leader, replicas and ISR to an existing replica. A new leader epoch gives it a new role, and a state
-    /// that is older than its own changes neither.
+    /// Applies leader, replicas and ISR to an existing replica. A new leader epoch gives it a new
+    /// role, and a state that is older than its own changes neither.
     fn apply_partition_state(
         &mut self,
         cx: &mut Ctx,
@@ -271,7 +277,8 @@ impl ReplicaManager {
         {
             let is_newer = state.partition_epoch > replica.partition_epoch;
             if let ReplicaRoleState::Leader(leader) = &mut replica.role {
-                // The ISR may be known already from the controller's response, which does not have the replicas.
+                // The ISR may be known already from the controller's response, which does not have
+                // the replicas.
                 leader.set_replicas(env.broker, &state.replicas, cx.now);
                 if is_newer {
                     self.apply_isr(cx, env, id, state.partition_epoch, &state.isr);
@@ -318,8 +325,8 @@ impl ReplicaManager {
         self.mark_for_maintenance(id);
     }
 
-    /// This broker leads a partition in a new epoch. If it led before, waiting requests continue to wait: their records
-    /// stay.
+    /// This broker leads a partition in a new epoch. If it led before, waiting requests continue to
+    /// wait: their records stay.
     fn become_leader(
         &mut self,
         cx: &mut Ctx,

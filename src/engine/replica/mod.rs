@@ -1,13 +1,17 @@
-//! The replicas on a broker: leaders and followers, the high watermark, ISR changes, and the requests that wait for them (Kafka's `ReplicaManager`).
+//! The replicas on a broker: leaders and followers, the high watermark, ISR changes, and the
+//! requests that wait for them (Kafka's `ReplicaManager`).
 //!
 //! Invariants:
-//! - After a restart, the broker uses its logs only when it has applied metadata that contains its new registration. Older metadata can name leaders,
-//!   ISRs and replicas that no longer exist.
-//! - The high watermark, a follower's fetch position and every response that guarantees something use persisted offsets.
-//! - A step costs as much as it changes: sets of touched partitions and of timers select the work, never a scan of all partitions (`replica_map.rs` counts).
-//!   Only when a broker joins or leaves, all partitions are scanned, and processed in portions.
+//! - After a restart, the broker uses its logs only when it has applied metadata that contains its
+//!   new registration. Older metadata can name leaders, ISRs and replicas that no longer exist.
+//! - The high watermark, a follower's fetch position and every response that guarantees something
+//!   use persisted offsets.
+//! - A step costs as much as it changes: sets of touched partitions and of timers select the work,
+//!   never a scan of all partitions (`replica_map.rs` counts). Only when a broker joins or leaves,
+//!   all partitions are scanned, and processed in portions.
 //!
-//! Not here: the choice of leaders and ISRs (the controller decides), and the records (in the logs).
+//! Not here: the choice of leaders and ISRs (the controller decides), and the records (in the
+//! logs).
 
 pub(crate) mod append;
 mod change_notifications;
@@ -66,7 +70,8 @@ const PRODUCER_CHECK_INTERVAL_MS: u64 = 600_000;
 /// The longest time until old records are first looked for (`log.initial.task.delay.ms`).
 const FIRST_RETENTION_CHECK_MS: u64 = 30_000;
 
-/// The state of the broker that the replica manager reads: configuration, epoch, metadata and controller.
+/// The state of the broker that the replica manager reads: configuration, epoch, metadata and
+/// controller.
 pub struct ReplicaManagerContext<'a> {
     /// What all brokers have in common.
     pub config: &'a ClusterConfig,
@@ -89,7 +94,8 @@ struct UnpersistedWrite {
     partition: PartitionId,
 }
 
-/// All replicas on a broker, with their fetchers, fetch sessions and waiting requests (Kafka's `ReplicaManager`).
+/// All replicas on a broker, with their fetchers, fetch sessions and waiting requests (Kafka's
+/// `ReplicaManager`).
 #[derive(Debug, Clone, Default)]
 pub struct ReplicaManager {
     partitions: replica_map::LocalReplicaMap,
@@ -141,7 +147,8 @@ pub(crate) enum RequiredReplicaRole {
 }
 
 impl ReplicaManager {
-    /// Loads the replicas whose logs a store has, with their losses. They stay idle until the metadata gives them a role.
+    /// Loads the replicas whose logs a store has, with their losses. They stay idle until the
+    /// metadata gives them a role.
     ///
     /// # Errors
     /// If the store cannot be read. A damaged log is no error.
@@ -176,7 +183,8 @@ impl ReplicaManager {
         Ok(replicas)
     }
 
-    /// Lets a request change replicas, and then handles the consequences: responses, requests to other brokers, timers.
+    /// Lets a request change replicas, and then handles the consequences: responses, requests to
+    /// other brokers, timers.
     pub(crate) fn with_step(
         &mut self,
         cx: &mut Ctx,
@@ -264,7 +272,8 @@ impl ReplicaManager {
         self.timers.next_wake()
     }
 
-    /// In a controlled shutdown: writes all checkpoints now, so that the next start has nothing to read again.
+    /// In a controlled shutdown: writes all checkpoints now, so that the next start has nothing to
+    /// read again.
     pub(crate) fn on_shutdown(&mut self, cx: &mut Ctx) {
         self.checkpoint_high_watermarks(cx);
         self.write_log_checkpoints(cx, usize::MAX);
@@ -281,7 +290,8 @@ impl ReplicaManager {
         self.is_metadata_current
     }
 
-    /// A client has disconnected: removes its waiting requests. Its fetch sessions stay, as in Kafka.
+    /// A client has disconnected: removes its waiting requests. Its fetch sessions stay, as in
+    /// Kafka.
     pub fn on_connection_closed(&mut self, connection: ConnectionId) {
         for parked in self.purgatory.request_ids_for(connection) {
             self.cancel_parked_request(parked);
@@ -336,7 +346,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Before every input: checks whether the metadata has become current, and whether the controller has changed.
+    /// Before every input: checks whether the metadata has become current, and whether the
+    /// controller has changed.
     fn begin_step(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         if self.controller != env.controller {
             self.controller = env.controller;
@@ -369,7 +380,8 @@ impl ReplicaManager {
         }
     }
 
-    /// After every input: handles what was touched, in an order in which each step sees the previous ones.
+    /// After every input: handles what was touched, in an order in which each step sees the
+    /// previous ones.
     fn finish_step(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.complete_ready_client_fetches(cx, env);
         self.respond_to_ready_followers(cx);
@@ -393,7 +405,8 @@ impl ReplicaManager {
         }
     }
 
-    /// The store could not read a log. If a part of it is damaged, this replica leaves the ISR; otherwise the broker stops.
+    /// The store could not read a log. If a part of it is damaged, this replica leaves the ISR;
+    /// otherwise the broker stops.
     pub(crate) fn on_read_error(cx: &mut Ctx, error: &LogReadError) -> ErrorCode {
         match error.damaged {
             Some(_) => cx.record_damaged_read(error.clone()),
@@ -402,12 +415,12 @@ impl ReplicaManager {
         ErrorCode::KafkaStorageError
     }
 
-    /// The replica that may answer a request, by Kafka's order of checks (`Partition.checkCurrentLeaderEpoch`, then
-    /// leadership).
+    /// The replica that may answer a request, by Kafka's order of checks
+    /// (`Partition.checkCurrentLeaderEpoch`, then leadership).
     ///
     /// # Errors
-    /// `UNKNOWN_TOPIC_OR_PARTITION`, `NOT_LEADER_OR_FOLLOWER`, `FENCED_LEADER_EPOCH` or `UNKNOWN_LEADER_EPOCH`; `KAFKA_STORAGE_ERROR` of a
-    /// follower that lacks records.
+    /// `UNKNOWN_TOPIC_OR_PARTITION`, `NOT_LEADER_OR_FOLLOWER`, `FENCED_LEADER_EPOCH` or
+    /// `UNKNOWN_LEADER_EPOCH`; `KAFKA_STORAGE_ERROR` of a follower that lacks records.
     pub(crate) fn find_serving_replica(
         &self,
         env: &ReplicaManagerContext,
@@ -515,8 +528,8 @@ pub(crate) fn resolve_topic_id(
     if image.topics.contains_key(&id) { Ok(id) } else { Err(ErrorCode::UnknownTopicId) }
 }
 
-/// The leader of a partition, for an error after which a client would ask for it (KIP-951); `None` if the metadata does
-/// not have the partition.
+/// The leader of a partition, for an error after which a client would ask for it (KIP-951); `None`
+/// if the metadata does not have the partition.
 pub(crate) fn leader_hint(image: &MetadataImage, id: PartitionId) -> Option<CurrentLeaderHint> {
     image
         .partition(id)

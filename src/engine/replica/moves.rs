@@ -1,16 +1,20 @@
-//! Moves replicas between the log directories of their broker (KIP-113; Kafka's `ReplicaAlterLogDirsThread`): a future log
-//! in the other directory gets the batches of the current one, and takes its place when it has all of them.
+//! Moves replicas between the log directories of their broker (KIP-113; Kafka's
+//! `ReplicaAlterLogDirsThread`): a future log in the other directory gets the batches of the
+//! current one, and takes its place when it has all of them.
 //!
 //! Invariants:
-//! - A future log has a mark in its directory, a named value that is written before the log. Of several logs of a
-//!   partition without a mark, the latest is the current one.
-//! - The future log has the same batches as the current one, up to its end. What is truncated in one is truncated in the
-//!   other before more is copied. Meanwhile the log is not compacted (`LogManager.abortAndPauseCleaning`).
-//! - The last batches are copied in the step in which the future log takes its place, with the state of the old log. The
-//!   old log is deleted when that step is synced, because a power loss can cost only one of the directories its last writes.
+//! - A future log has a mark in its directory, a named value that is written before the log. Of
+//!   several logs of a partition without a mark, the latest is the current one.
+//! - The future log has the same batches as the current one, up to its end. What is truncated in
+//!   one is truncated in the other before more is copied. Meanwhile the log is not compacted
+//!   (`LogManager.abortAndPauseCleaning`).
+//! - The last batches are copied in the step in which the future log takes its place, with the
+//!   state of the old log. The old log is deleted when that step is synced, because a power loss
+//!   can cost only one of the directories its last writes.
 //! - A step copies a small part, with a pause after it, so that requests of clients do not wait.
 //!
-//! After a restart the logs are compared first, because a crash can cost the current one records that the future one has.
+//! After a restart the logs are compared first, because a crash can cost the current one records
+//! that the future one has.
 
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
@@ -32,7 +36,8 @@ const FUTURE_PREFIX: &str = "future/";
 const SLICE_BYTES: u32 = 128 * 1024;
 /// How much more a step compares than it copies.
 const COMPARED_FACTOR: u64 = 16;
-/// The setting that limits the copies of a broker, in bytes per second. `kafka-reassign-partitions` sets it.
+/// The setting that limits the copies of a broker, in bytes per second. `kafka-reassign-partitions`
+/// sets it.
 const RATE_CONFIG: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 /// How often a changed limit is noticed, in milliseconds.
 const RATE_CHECK_MS: u64 = 1_000;
@@ -76,8 +81,8 @@ impl FutureLog {
         }
     }
 
-    /// Removes what the current log has lost from `changed_from` on. The copy starts again if that is before its start, or if
-    /// the current log now starts after its end.
+    /// Removes what the current log has lost from `changed_from` on. The copy starts again if that
+    /// is before its start, or if the current log now starts after its end.
     fn truncate(
         &mut self,
         cx: &mut Ctx,
@@ -108,8 +113,8 @@ impl FutureLog {
         Ok(())
     }
 
-    /// Compares the next batches with those of the current log, by their headers and up to a size. The first difference ends the future log. Returns whether
-    /// there is more to compare.
+    /// Compares the next batches with those of the current log, by their headers and up to a size.
+    /// The first difference ends the future log. Returns whether there is more to compare.
     fn verify_next_batches(
         &mut self,
         cx: &mut Ctx,
@@ -178,7 +183,8 @@ fn batch_size(header: &BatchHeader) -> u64 {
 
 /// The result of a step.
 enum LogDirCopyOutcome {
-    /// There is nothing to copy, although the logs do not end at the same offset: the current one ends in a gap.
+    /// There is nothing to copy, although the logs do not end at the same offset: the current one
+    /// ends in a gap.
     Nothing,
     /// Batches were copied or compared, and more follow.
     Some,
@@ -203,7 +209,8 @@ pub(crate) struct LogDirMoves {
     last: Option<PartitionId>,
     /// Logs to delete when a step is persisted.
     replaced: VecDeque<ReplacedLog>,
-    /// The directories of replicas that this broker does not have yet (`LogManager.preferredLogDirs`).
+    /// The directories of replicas that this broker does not have yet
+    /// (`LogManager.preferredLogDirs`).
     pub(super) preferred: BTreeMap<PartitionId, LogDirNumber>,
     is_scheduled: bool,
     /// When the last step copied something.
@@ -240,7 +247,8 @@ pub fn current_logs(read: &dyn LogReader) -> Vec<StoreLogSummary> {
     let logs = read.log_summaries();
     let future_ids = future_log_ids(read);
 
-    // Numbers rise, so of several logs of a partition the one with the highest has replaced the others.
+    // Numbers rise, so of several logs of a partition the one with the highest has replaced the
+    // others.
     let mut latest: BTreeMap<PartitionId, LogId> = BTreeMap::new();
     for info in logs.iter().filter(|info| !future_ids.contains(&info.log)) {
         let log = latest.entry(info.partition).or_insert(info.log);
@@ -399,8 +407,8 @@ impl ReplicaManager {
         self.schedule_moves(cx, pause_ms);
     }
 
-    /// How long the rate limit delays the next step; `None` if it does not. A long delay is split, so that a new limit
-    /// is noticed.
+    /// How long the rate limit delays the next step; `None` if it does not. A long delay is split,
+    /// so that a new limit is noticed.
     fn log_move_delay_ms(&self, cx: &Ctx, env: &ReplicaManagerContext) -> Option<u64> {
         let rate: u64 = broker_config_value(env.image, env.config, env.broker, RATE_CONFIG)?
             .trim()
@@ -512,7 +520,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Deletes a future log before its mark: without the mark, a start would take it for the current log.
+    /// Deletes a future log before its mark: without the mark, a start would take it for the
+    /// current log.
     fn delete_future_log(&mut self, cx: &mut Ctx, log: LogId) {
         self.prepare_log_deletion(cx, log);
         cx.write(StorageOp::DeleteLog { log });

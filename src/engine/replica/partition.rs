@@ -1,8 +1,8 @@
 //! One replica: its log, its role, and the metadata that was applied to it.
 //!
-//! Invariants: `log start <= high watermark <= log end`. The high watermark decreases only with a truncation below it.
-//! The leader epoch never decreases. Decisions are in `leader.rs` and `isr.rs` for leaders, and in `follower.rs` for
-//! followers.
+//! Invariants: `log start <= high watermark <= log end`. The high watermark decreases only with a
+//! truncation below it. The leader epoch never decreases. Decisions are in `leader.rs` and `isr.rs`
+//! for leaders, and in `follower.rs` for followers.
 
 use super::NO_LEADER_EPOCH;
 use super::leader::PartitionLeaderState;
@@ -46,7 +46,8 @@ impl VerificationGuards {
         self.open.is_empty()
     }
 
-    /// Removes those without a request since the last call: their producers were refused, or have gone.
+    /// Removes those without a request since the last call: their producers were refused, or have
+    /// gone.
     pub(crate) fn remove_idle(&mut self) {
         self.open.retain(|_, open| open.round == self.round);
         self.round += 1;
@@ -109,13 +110,14 @@ pub(crate) struct Replica {
     pub guards: VerificationGuards,
     /// When its log is checked again.
     pub deadlines: LogCleanupDeadlines,
-    /// The last step that wrote to the log, by its persist sequence number: a step records each replica once.
+    /// The last step that wrote to the log, by its persist sequence number: a step records each
+    /// replica once.
     pub last_write_seq: u64,
 }
 
 impl Replica {
-    /// A replica without a role. The high watermark is moved into the log's range, because its checkpoint is written
-    /// apart from the log.
+    /// A replica without a role. The high watermark is moved into the log's range, because its
+    /// checkpoint is written apart from the log.
     pub(crate) fn new(
         log: PartitionLog,
         topic: Arc<str>,
@@ -173,7 +175,8 @@ impl Replica {
         }
     }
 
-    /// Where consumers stop: at the high watermark, or at the last stable offset for readers of committed transactions.
+    /// Where consumers stop: at the high watermark, or at the last stable offset for readers of
+    /// committed transactions.
     pub(crate) fn readable_end(&self, read_committed: bool) -> i64 {
         if read_committed {
             self.log.last_stable_offset(self.high_watermark)

@@ -1,9 +1,10 @@
-//! Waiting requests: Produce for replication or for the disk, DeleteRecords for followers (Kafka's `DelayedProduce` and
-//! `DelayedDeleteRecords`), and transaction markers for replication. The partitions store the waiting offsets in order;
-//! this module stores the requests.
+//! Waiting requests: Produce for replication or for the disk, DeleteRecords for followers (Kafka's
+//! `DelayedProduce` and `DelayedDeleteRecords`), and transaction markers for replication. The
+//! partitions store the waiting offsets in order; this module stores the requests.
 //!
-//! Invariant: a request gets one response: when its last partition is complete, or after its timeout; none if its
-//! client has disconnected. Nothing is polled: the code that completes a partition calls this module.
+//! Invariant: a request gets one response: when its last partition is complete, or after its
+//! timeout; none if its client has disconnected. Nothing is polled: the code that completes a
+//! partition calls this module.
 
 use super::leader::{PartitionLeaderState, PartitionOffsetWaiter};
 use super::timers::ReplicaManagerTimer;
@@ -144,8 +145,8 @@ impl PartitionLeaderState {
 }
 
 impl ReplicaManager {
-    /// Parks a request until each of its partitions is done, and returns its id. Without partitions, it responds at
-    /// once and returns `None`.
+    /// Parks a request until each of its partitions is done, and returns its id. Without
+    /// partitions, it responds at once and returns `None`.
     pub(crate) fn park_client_request(
         &mut self,
         cx: &mut Ctx,
@@ -164,8 +165,8 @@ impl ReplicaManager {
         )
     }
 
-    /// Parks a client's request, or a marker without a client, as [`ReplicaManager::park_client_request`] does. This
-    /// broker has to lead all of the partitions.
+    /// Parks a client's request, or a marker without a client, as
+    /// [`ReplicaManager::park_client_request`] does. This broker has to lead all of the partitions.
     pub(crate) fn park_request(
         &mut self,
         cx: &mut Ctx,
@@ -208,8 +209,8 @@ impl ReplicaManager {
         Some(parked)
     }
 
-    /// One partition of a parked request is done: sets its result, and responds if it was the last. The caller has
-    /// removed `wait` from the leader's waiters.
+    /// One partition of a parked request is done: sets its result, and responds if it was the last.
+    /// The caller has removed `wait` from the leader's waiters.
     pub(crate) fn complete_partition_wait(
         &mut self,
         cx: &mut Ctx,
@@ -310,7 +311,8 @@ impl ReplicaManager {
         self.send_pending_response(cx, done.client, done.pending);
     }
 
-    /// Sends a response to its client. The result of a marker waits for [`ReplicaManager::take_marker_results`] instead.
+    /// Sends a response to its client. The result of a marker waits for
+    /// [`ReplicaManager::take_marker_results`] instead.
     fn send_pending_response(
         &mut self,
         cx: &mut Ctx,
@@ -331,7 +333,8 @@ impl ReplicaManager {
     }
 }
 
-/// Writes an error (or none) into a parked response, with the leader if the client would have to ask for it.
+/// Writes an error (or none) into a parked response, with the leader if the client would have to
+/// ask for it.
 pub(crate) fn set_partition_error(
     pending: &mut DelayedOperationResponse,
     at: ResponseIndex,

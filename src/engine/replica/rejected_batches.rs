@@ -1,14 +1,16 @@
-//! Remembers batches of idempotent producers that a leader has refused with a retriable error, so that the batches
-//! behind them get the same error.
+//! Remembers batches of idempotent producers that a leader has refused with a retriable error, so
+//! that the batches behind them get the same error.
 //!
-//! Invariants: a batch is refused only because of an earlier one with the same producer id and epoch, and only for
-//! [`REMEMBERED_MS`] after that one was last refused. The retry of the earlier batch is never refused for this reason.
+//! Invariants: a batch is refused only because of an earlier one with the same producer id and
+//! epoch, and only for [`REMEMBERED_MS`] after that one was last refused. The retry of the earlier
+//! batch is never refused for this reason.
 //!
-//! A producer has up to five requests in flight. If the first is refused because there is no leader or too few replicas
-//! are in sync, and the second arrives after that has ended, the second would be out of order. A client takes this for
-//! lost records: it starts a new epoch, and sends records again that an earlier leader may already have. With the same
-//! retriable error it simply sends both again, in order. Kafka returns OUT_OF_ORDER_SEQUENCE_NUMBER for the second one,
-//! or, for an unknown producer, accepts it before the first.
+//! A producer has up to five requests in flight. If the first is refused because there is no leader
+//! or too few replicas are in sync, and the second arrives after that has ended, the second would
+//! be out of order. A client takes this for lost records: it starts a new epoch, and sends records
+//! again that an earlier leader may already have. With the same retriable error it simply sends
+//! both again, in order. Kafka returns OUT_OF_ORDER_SEQUENCE_NUMBER for the second one, or, for an
+//! unknown producer, accepts it before the first.
 
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::batch::BatchHeader;
@@ -16,8 +18,8 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 
-/// How long a refused batch is remembered, in milliseconds: longer than a producer's requests in flight are apart, shorter than a client waits after it has
-/// given up a batch.
+/// How long a refused batch is remembered, in milliseconds: longer than a producer's requests in
+/// flight are apart, shorter than a client waits after it has given up a batch.
 const REMEMBERED_MS: u64 = 1_000;
 /// How many batches are remembered.
 const REMEMBERED_MAX: usize = 10_000;
@@ -30,7 +32,8 @@ struct RejectedBatch {
     until: Instant,
 }
 
-/// The batches that a leader has recently rejected with a retriable error, by partition and producer id.
+/// The batches that a leader has recently rejected with a retriable error, by partition and
+/// producer id.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RetriableBatchRejections {
     batches: BTreeMap<(PartitionId, i64), RejectedBatch>,
@@ -56,7 +59,8 @@ impl RetriableBatchRejections {
         (follows && now < entry.until).then_some(entry.code)
     }
 
-    /// Remembers a batch that was refused with a retriable error, unless an earlier one of its producer is remembered.
+    /// Remembers a batch that was refused with a retriable error, unless an earlier one of its
+    /// producer is remembered.
     pub(crate) fn record(
         &mut self,
         now: Instant,
@@ -68,7 +72,8 @@ impl RetriableBatchRejections {
             return;
         }
 
-        // At the limit, expired entries make space. If none has expired, the batch is not remembered.
+        // At the limit, expired entries make space. If none has expired, the batch is not
+        // remembered.
         if self.batches.len() >= REMEMBERED_MAX {
             self.batches.retain(|_, entry| now < entry.until);
         }

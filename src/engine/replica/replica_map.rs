@@ -1,4 +1,5 @@
-//! The replicas by partition. In tests it counts the accesses, to prove that idle partitions cost nothing.
+//! The replicas by partition. In tests it counts the accesses, to prove that idle partitions cost
+//! nothing.
 
 use super::partition::Replica;
 use kafkarium_protocol::ids::PartitionId;

@@ -1,10 +1,12 @@
-//! Fetches of consumers: sessions, so that a request need not name every partition (KIP-227; Kafka's `FetchSession`),
-//! and requests that wait for records (`DelayedFetch`).
+//! Fetches of consumers: sessions, so that a request need not name every partition (KIP-227;
+//! Kafka's `FetchSession`), and requests that wait for records (`DelayedFetch`).
 //!
-//! Invariants: a partition in a session is marked when it may have new data, and only marked ones are read. Every
-//! change of a partition marks its sessions, so no readable record is missed. `api/fetch.rs` creates the responses.
+//! Invariants: a partition in a session is marked when it may have new data, and only marked ones
+//! are read. Every change of a partition marks its sessions, so no readable record is missed.
+//! `api/fetch.rs` creates the responses.
 //!
-//! Deviation from Kafka: a client with limited access can use or close only the sessions of its own principal.
+//! Deviation from Kafka: a client with limited access can use or close only the sessions of its own
+//! principal.
 
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
@@ -30,7 +32,8 @@ pub(super) const INITIAL_SESSION_EPOCH: i32 = 0;
 const FINAL_SESSION_EPOCH: i32 = -1;
 /// The first version of Fetch with topic ids.
 pub(crate) const FETCH_TOPIC_IDS_VERSION: i16 = 13;
-/// A session that was used within this time is not given up for another (`MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`).
+/// A session that was used within this time is not given up for another
+/// (`MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`).
 const MIN_EVICTION_AGE_MS: u64 = 120_000;
 
 /// The session epoch after this one. It wraps around to 1, because 0 would open a new session.
@@ -43,7 +46,8 @@ pub(super) fn random_session_id(rng: &mut Prng) -> i32 {
     i32::try_from(rng.next_between(1, 0x7FFF_FFFF)).expect("31 bits")
 }
 
-/// Whether a request names all of its partitions. Otherwise it continues a session, and has only changes.
+/// Whether a request names all of its partitions. Otherwise it continues a session, and has only
+/// changes.
 fn is_full_fetch(request: &FetchRequest) -> bool {
     matches!(request.session_epoch, INITIAL_SESSION_EPOCH | FINAL_SESSION_EPOCH)
 }
@@ -208,7 +212,8 @@ struct FetchPartitionKey {
 pub(crate) struct FetchSession {
     /// The client that opened it, if its access is limited.
     owner: Option<Arc<ClientPrincipalAndHost>>,
-    /// The ACLs at its last request. A change of ACLs moves them to another address (`Arc::make_mut`).
+    /// The ACLs at its last request. A change of ACLs moves them to another address
+    /// (`Arc::make_mut`).
     acls: Weak<SecurityImage>,
     next_epoch: i32,
     /// Whether its requests name topics by id. That cannot change within a session.
@@ -222,14 +227,16 @@ pub(crate) struct FetchSession {
 }
 
 impl FetchSession {
-    /// Whether a client may use it. Its responses contain names of topics that the request does not contain.
+    /// Whether a client may use it. Its responses contain names of topics that the request does not
+    /// contain.
     fn is_usable_by(&self, client: Option<&Arc<ClientPrincipalAndHost>>) -> bool {
         client.is_none_or(|client| {
             self.owner.as_ref().is_some_and(|owner| owner.principal == client.principal)
         })
     }
 
-    /// Marks all partitions after a change of ACLs, so that those without new records are authorized again too.
+    /// Marks all partitions after a change of ACLs, so that those without new records are
+    /// authorized again too.
     fn mark_dirty_if_acls_changed(&mut self, acls: &Arc<SecurityImage>) {
         if self.acls.as_ptr() != Arc::as_ptr(acls) {
             self.acls = Arc::downgrade(acls);
@@ -240,7 +247,8 @@ impl FetchSession {
     /// Applies what a request adds, changes and forgets. Returns the removed slots.
     fn update(&mut self, request: &FetchRequest) -> Vec<(u32, CachedFetchPartition)> {
         for topic in &request.topics {
-            // The name is copied: a slice of the request would keep all of it in memory as long as the session lives.
+            // The name is copied: a slice of the request would keep all of it in memory as long as
+            // the session lives.
             let name =
                 TopicName(kafka_protocol::protocol::StrBytes::from_string(topic.topic.to_string()));
             for requested in &topic.partitions {
@@ -355,7 +363,8 @@ impl BrokerFetchSessionManager {
         self.sessions.get_mut(&id)
     }
 
-    /// Adds a session, if there is capacity or an old one can be evicted (`FetchSessionCacheShard.tryEvict`).
+    /// Adds a session, if there is capacity or an old one can be evicted
+    /// (`FetchSessionCacheShard.tryEvict`).
     fn try_add_session(
         &mut self,
         rng: &mut Prng,
@@ -408,10 +417,12 @@ impl BrokerFetchSessionManager {
 }
 
 impl ReplicaManager {
-    /// Finds the partitions of a fetch: by a new session, an old one, or none (`FetchManager.newContext`).
+    /// Finds the partitions of a fetch: by a new session, an old one, or none
+    /// (`FetchManager.newContext`).
     ///
     /// # Errors
-    /// `FETCH_SESSION_ID_NOT_FOUND`, `INVALID_FETCH_SESSION_EPOCH` or `FETCH_SESSION_TOPIC_ID_ERROR`.
+    /// `FETCH_SESSION_ID_NOT_FOUND`, `INVALID_FETCH_SESSION_EPOCH` or
+    /// `FETCH_SESSION_TOPIC_ID_ERROR`.
     pub(crate) fn new_fetch_context(
         &mut self,
         cx: &mut Ctx,
@@ -459,7 +470,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Applies an incremental fetch to its session. The errors are those of [`ReplicaManager::new_fetch_context`].
+    /// Applies an incremental fetch to its session. The errors are those of
+    /// [`ReplicaManager::new_fetch_context`].
     fn continue_fetch_session(
         &mut self,
         cx: &mut Ctx,
@@ -479,7 +491,8 @@ impl ReplicaManager {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
 
-        // A session has one waiting request. An earlier one is answered before the partitions change.
+        // A session has one waiting request. An earlier one is answered before the partitions
+        // change.
         if let Some(earlier) = session.parked.take() {
             self.finish_client_fetch(cx, env, earlier);
         }
@@ -508,7 +521,8 @@ impl ReplicaManager {
         Ok(FetchContext::Session { id, is_full: false })
     }
 
-    /// Whether a fetch reads a topic that matches by name and id: one that it names, or one that stays in its session.
+    /// Whether a fetch reads a topic that matches by name and id: one that it names, or one that
+    /// stays in its session.
     pub(crate) fn fetch_reads_topic(
         &self,
         request: &FetchRequest,
@@ -596,8 +610,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Removes the readers of a deleted session. This scans all replicas, because it happens at most once in two
-    /// minutes.
+    /// Removes the readers of a deleted session. This scans all replicas, because it happens at
+    /// most once in two minutes.
     fn remove_watchers(&mut self, readers: &[PartitionChangeSubscriber]) {
         if readers.is_empty() {
             return;
@@ -643,8 +657,8 @@ impl ReplicaManager {
                 session.parked = Some(parked);
             }
             FetchContext::Request(set) => {
-                // The slots of a session stay readers between requests. A fetch without one is a reader only while it
-                // waits.
+                // The slots of a session stay readers between requests. A fetch without one is a
+                // reader only while it waits.
                 for slot in set.slot_indexes() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
                     if let Some(replica) =

@@ -66,7 +66,8 @@ impl ReplicaManager {
             batches.clear();
         }
 
-        // Producers with an open transaction come first, and then those that wrote last, so the limit drops the others.
+        // Producers with an open transaction come first, and then those that wrote last, so the
+        // limit drops the others.
         let mut producers: Vec<ProducerStateDetail> = log.producer_details().collect();
         let producer_count = producers.len();
         producers.sort_by_key(|producer| {
@@ -85,7 +86,8 @@ impl ReplicaManager {
         })
     }
 
-    /// The offset below which retention or compaction may have removed records of a partition, if this broker leads it.
+    /// The offset below which retention or compaction may have removed records of a partition, if
+    /// this broker leads it.
     pub(crate) fn leader_cleanup_progress(
         &self,
         id: PartitionId,

@@ -1,9 +1,12 @@
-//! Limits the bytes per second that a leader sends to replicas that are not in sync, while partitions move (KIP-73).
+//! Limits the bytes per second that a leader sends to replicas that are not in sync, while
+//! partitions move (KIP-73).
 //!
-//! Invariants: in-sync replicas are never throttled, so no write waits for a move. A batch is never split, and a longer
-//! pause follows if it exceeds the limit. The rate applies to all partitions of the broker together.
+//! Invariants: in-sync replicas are never throttled, so no write waits for a move. A batch is never
+//! split, and a longer pause follows if it exceeds the limit. The rate applies to all partitions of
+//! the broker together.
 //!
-//! Not here: the followers' throttle, `follower.replication.throttled.rate`, which would have no further effect.
+//! Not here: the followers' throttle, `follower.replication.throttled.rate`, which would have no
+//! further effect.
 
 use super::ReplicaManager;
 use super::timers::ReplicaManagerTimer;
@@ -36,7 +39,8 @@ impl ReplicaManager {
         (is_throttled && !is_in_sync).then_some(throttle.rate)
     }
 
-    /// Whether nothing may be sent to throttled replicas now. If so, the follower is checked again later.
+    /// Whether nothing may be sent to throttled replicas now. If so, the follower is checked again
+    /// later.
     pub(super) fn defer_if_throttled(&mut self, cx: &Ctx, follower: BrokerId) -> bool {
         let is_exceeded = self.throttle.throttled_until > cx.now;
         if is_exceeded {

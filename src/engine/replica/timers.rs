@@ -1,5 +1,5 @@
-//! The timers of all replicas in one ordered set, so that finding the next one does not depend on the number of
-//! partitions. An obsolete timer expires without an effect.
+//! The timers of all replicas in one ordered set, so that finding the next one does not depend on
+//! the number of partitions. An obsolete timer expires without an effect.
 
 use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};

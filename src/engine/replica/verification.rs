@@ -1,8 +1,10 @@
-//! A leader's state of transactions that are about to start in its partition, between the request to their coordinator
-//! and the first record (KIP-890; Kafka's `VerificationGuard` and `VerificationStateEntry`).
+//! A leader's state of transactions that are about to start in its partition, between the request
+//! to their coordinator and the first record (KIP-890; Kafka's `VerificationGuard` and
+//! `VerificationStateEntry`).
 //!
-//! Invariant: the first record of a transaction is accepted only with the guard that was created before the request to
-//! its coordinator. A marker in between ends the guard, so no record can follow the marker of its own transaction.
+//! Invariant: the first record of a transaction is accepted only with the guard that was created
+//! before the request to its coordinator. A marker in between ends the guard, so no record can
+//! follow the marker of its own transaction.
 //!
 //! Guards are not stored: a leader that dies has sent no response yet.
 
@@ -25,8 +27,8 @@ const TRANSACTION_ABORTABLE_MIN_VERSION: i16 = 11;
 /// From this version on Produce adds partitions to the transaction.
 pub(crate) const PRODUCE_TXN_V2_VERSION: i16 = 12;
 
-/// Identifies one verification. The first record of a transaction is accepted only with the guard that was created
-/// before the request to its coordinator.
+/// Identifies one verification. The first record of a transaction is accepted only with the guard
+/// that was created before the request to its coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct VerificationGuard {
     number: u64,
@@ -57,7 +59,8 @@ impl Replica {
     ) -> VerificationGuard {
         let open = self.guards.open.get(&producer_id);
         if open.is_some_and(|open| open.epoch > epoch) {
-            // A fenced producer does not replace the guard of the current one (`VerificationStateEntry`): its own is invalid.
+            // A fenced producer does not replace the guard of the current one
+            // (`VerificationStateEntry`): its own is invalid.
             self.guards.last += 1;
             return VerificationGuard {
                 number: self.guards.last,
@@ -66,7 +69,8 @@ impl Replica {
             };
         }
 
-        // Concurrent requests of one producer share a guard, so the second does not invalidate the first.
+        // Concurrent requests of one producer share a guard, so the second does not invalidate the
+        // first.
         let known = open.filter(|open| open.epoch == epoch);
         let number = known.map_or(self.guards.last + 1, |open| open.number);
         self.guards.last = self.guards.last.max(number);
@@ -80,8 +84,9 @@ impl Replica {
     /// Whether a producer's batch of a transaction may be written.
     ///
     /// # Errors
-    /// `INVALID_TXN_STATE` if it was not verified, `NOT_LEADER_OR_FOLLOWER` if the leader epoch has changed since then,
-    /// `OUT_OF_ORDER_SEQUENCE_NUMBER` for a client of version 2 that is new here and does not start with 0.
+    /// `INVALID_TXN_STATE` if it was not verified, `NOT_LEADER_OR_FOLLOWER` if the leader epoch has
+    /// changed since then, `OUT_OF_ORDER_SEQUENCE_NUMBER` for a client of version 2 that is new
+    /// here and does not start with 0.
     pub(crate) fn check_verified(
         &self,
         header: &BatchHeader,
@@ -116,7 +121,8 @@ impl Replica {
 }
 
 impl ReplicaManager {
-    /// Whether a producer's offsets may be written to a partition of the offsets topic; they start its transaction there if none is open.
+    /// Whether a producer's offsets may be written to a partition of the offsets topic; they start
+    /// its transaction there if none is open.
     ///
     /// # Errors
     /// As [`Replica::check_verified`].
@@ -178,7 +184,8 @@ impl ReplicaManager {
                     )
                 });
                 if let Err(error) = found {
-                    // This broker may become the leader before the response, but has not verified this partition.
+                    // This broker may become the leader before the response, but has not verified
+                    // this partition.
                     refused.push((topic.name.clone(), partition, error));
                     continue;
                 }
@@ -213,8 +220,10 @@ impl ReplicaManager {
         })
     }
 
-    /// Renews the guards before a request is repeated, as in Kafka (`ReplicaManager.handleProduceAppend`): while the coordinator was busy, the marker of the
-    /// previous transaction may have ended them. Only the next response counts, so the new guards are as safe as the old ones.
+    /// Renews the guards before a request is repeated, as in Kafka
+    /// (`ReplicaManager.handleProduceAppend`): while the coordinator was busy, the marker of the
+    /// previous transaction may have ended them. Only the next response counts, so the new guards
+    /// are as safe as the old ones.
     pub(crate) fn renew_verification_guards(&mut self, request: &mut TxnVerificationRequest) {
         let (producer_id, epoch) = request.producer;
         for (_, id, guard) in &mut request.partitions {
@@ -225,7 +234,8 @@ impl ReplicaManager {
         }
     }
 
-    /// The request to a coordinator for one partition of the offsets topic, which the group coordinator writes to.
+    /// The request to a coordinator for one partition of the offsets topic, which the group
+    /// coordinator writes to.
     pub(crate) fn begin_offsets_verification(
         &mut self,
         env: &ReplicaManagerContext,

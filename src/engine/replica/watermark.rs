@@ -1,7 +1,8 @@
-//! Advances the high watermark, and completes the requests that waited for it. Also handles new records in a leader's
-//! log.
+//! Advances the high watermark, and completes the requests that waited for it. Also handles new
+//! records in a leader's log.
 //!
-//! Invariant: the high watermark never decreases here. Only a truncation below it lowers it (`follower.rs`).
+//! Invariant: the high watermark never decreases here. Only a truncation below it lowers it
+//! (`follower.rs`).
 
 use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
@@ -13,8 +14,8 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 
 impl ReplicaManager {
-    /// Computes a leader's high watermark again: after a follower's position, a persisted write, a change of the ISR,
-    /// or time.
+    /// Computes a leader's high watermark again: after a follower's position, a persisted write, a
+    /// change of the ISR, or time.
     pub(crate) fn raise_high_watermark(
         &mut self,
         cx: &mut Ctx,
@@ -57,8 +58,8 @@ impl ReplicaManager {
         self.complete_replicated_waits(cx, env, id);
     }
 
-    /// Answers the requests whose write is now on every in-sync replica, and checks that enough of these are left
-    /// (`acks=all`).
+    /// Answers the requests whose write is now on every in-sync replica, and checks that enough of
+    /// these are left (`acks=all`).
     pub(crate) fn complete_replicated_waits(
         &mut self,
         cx: &mut Ctx,

@@ -1,5 +1,5 @@
-//! Records for members of share groups (Kafka's `DelayedShareFetch`): whole batches from the log, with the offsets that
-//! the member has acquired.
+//! Records for members of share groups (Kafka's `DelayedShareFetch`): whole batches from the log,
+//! with the offsets that the member has acquired.
 //!
 //! Deviation from Kafka: the acknowledgements in a fetch are stored before it returns new records.
 
@@ -80,7 +80,8 @@ impl SharePartitionManager {
                 }
             }
         }
-        // A partition without the right stays in the session. If it ended the wait for others, the client would spin.
+        // A partition without the right stays in the session. If it ended the wait for others, the
+        // client would spin.
         let is_urgent = |found: &ShareFetchResult| {
             found.error != ErrorCode::TopicAuthorizationFailed || results.len() == order.len()
         };

@@ -1,10 +1,12 @@
-//! The share partitions that a broker leads, and their waiting requests (Kafka's `SharePartitionManager`).
+//! The share partitions that a broker leads, and their waiting requests (Kafka's
+//! `SharePartitionManager`).
 //!
-//! The acknowledgements of a request are stored first. Then it fetches, at once or when there are records, and gets its
-//! response.
+//! The acknowledgements of a request are stored first. Then it fetches, at once or when there are
+//! records, and gets its response.
 //!
-//! Invariants: a request gets one response, unless its connection has closed. A waiting fetch is checked again when
-//! something changes that it waits for. The client's right to read a topic is checked each time a partition is used.
+//! Invariants: a request gets one response, unless its connection has closed. A waiting fetch is
+//! checked again when something changes that it waits for. The client's right to read a topic is
+//! checked each time a partition is used.
 
 use crate::coordinator::{CoordinatorContext, TimerQueue};
 use crate::io::Ctx;
@@ -39,7 +41,8 @@ enum ShareTimer {
     Locks(SharePartitionKey),
 }
 
-/// The share partitions that a broker leads, with the sessions and waiting requests of their members.
+/// The share partitions that a broker leads, with the sessions and waiting requests of their
+/// members.
 #[derive(Debug, Clone, Default)]
 pub struct SharePartitionManager {
     pub(super) partitions: BTreeMap<SharePartitionKey, SharePartition>,

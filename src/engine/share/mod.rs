@@ -1,15 +1,17 @@
-//! Share groups (KIP-932), as far as they concern records: their members read the same partitions, each record is
-//! given to one of them at a time, and each record is acknowledged on its own. Group membership is in
-//! `group/share/`.
+//! Share groups (KIP-932), as far as they concern records: their members read the same partitions,
+//! each record is given to one of them at a time, and each record is acknowledged on its own. Group
+//! membership is in `group/share/`.
 //!
-//! - [`in_flight`], `partition`, `session`, `request`, `leader`, `fetch`: the leader of a partition gives its
-//!   records out and takes acknowledgements.
-//! - [`record`], [`shard`]: the coordinator of a share partition stores in `__share_group_state` the states of its
-//!   records. There is one [`shard::ShareCoordinatorShard`] per partition of that topic, hosted by `engine/coordinator/`.
-//! - `state_client`, `state_operations`: leaders, group coordinators and administrators send requests to these coordinators.
+//! - [`in_flight`], `partition`, `session`, `request`, `leader`, `fetch`: the leader of a partition
+//!   gives its records out and takes acknowledgements.
+//! - [`record`], [`shard`]: the coordinator of a share partition stores in `__share_group_state`
+//!   the states of its records. There is one [`shard::ShareCoordinatorShard`] per partition of that
+//!   topic, hosted by `engine/coordinator/`.
+//! - `state_client`, `state_operations`: leaders, group coordinators and administrators send
+//!   requests to these coordinators.
 //!
-//! Invariants: an acknowledgement gets its response when its coordinator has it committed. A leader in an older epoch, or one
-//! that knows an older state, cannot write.
+//! Invariants: an acknowledgement gets its response when its coordinator has it committed. A leader
+//! in an older epoch, or one that knows an older state, cannot write.
 
 pub(crate) mod fetch;
 pub(crate) mod in_flight;

@@ -1,9 +1,9 @@
-//! One share partition in the leader of its partition (Kafka's `SharePartition`). Its stored state is read first, and
-//! written after every change.
+//! One share partition in the leader of its partition (Kafka's `SharePartition`). Its stored state
+//! is read first, and written after every change.
 //!
-//! Invariants: one write is in flight at a time, and each contains the whole state. So acknowledgements that arrive
-//! meanwhile are part of the next one, and repeated or failed writes do no harm. No record is delivered before the
-//! start offset of the group is stored.
+//! Invariants: one write is in flight at a time, and each contains the whole state. So
+//! acknowledgements that arrive meanwhile are part of the next one, and repeated or failed writes
+//! do no harm. No record is delivered before the start offset of the group is stored.
 
 use crate::share::in_flight::ShareInFlightRecords;
 use kafkarium_protocol::error::ErrorCode;
@@ -119,7 +119,8 @@ impl SharePartition {
             && !self.in_flight.has_locks()
     }
 
-    /// Takes over the stored state. Without a start offset in it, the group's start has to be stored first.
+    /// Takes over the stored state. Without a start offset in it, the group's start has to be
+    /// stored first.
     pub(crate) fn initialize(
         &mut self,
         stored: &ShareStateResponse,
@@ -136,7 +137,8 @@ impl SharePartition {
     }
 }
 
-/// The error for clients when the coordinator returns an error (`SharePartition.fetchPersisterError`).
+/// The error for clients when the coordinator returns an error
+/// (`SharePartition.fetchPersisterError`).
 pub(crate) fn to_client_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => {

@@ -1,8 +1,9 @@
-//! The records of `__share_group_state`, byte for byte as Kafka writes its snapshots (`ShareSnapshotKey`,
-//! `ShareSnapshotValue`).
+//! The records of `__share_group_state`, byte for byte as Kafka writes its snapshots
+//! (`ShareSnapshotKey`, `ShareSnapshotValue`).
 //!
-//! Deviation from Kafka: every record is a complete snapshot, and the topic is compacted. Kafka also writes changes
-//! between snapshots, and deletes records before the oldest snapshot that is still needed.
+//! Deviation from Kafka: every record is a complete snapshot, and the topic is compacted. Kafka
+//! also writes changes between snapshots, and deletes records before the oldest snapshot that is
+//! still needed.
 
 use crate::coordinator::fields::{
     CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_length, put_legacy_string,

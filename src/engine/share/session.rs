@@ -1,5 +1,6 @@
-//! Share sessions: the partitions that a member reads from a broker, so that it need not name them in every request
-//! (Kafka's `ShareSession`). A session ends with its connection, which releases the member's records.
+//! Share sessions: the partitions that a member reads from a broker, so that it need not name them
+//! in every request (Kafka's `ShareSession`). A session ends with its connection, which releases
+//! the member's records.
 
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{ConnectionId, PartitionId};
@@ -10,10 +11,12 @@ pub(crate) const INITIAL_EPOCH: i32 = 0;
 /// The epoch that ends a session.
 pub(crate) const FINAL_EPOCH: i32 = -1;
 
-/// The partitions that a member of a share group reads from this broker, and the epoch of its next request.
+/// The partitions that a member of a share group reads from this broker, and the epoch of its next
+/// request.
 #[derive(Debug, Clone)]
 pub(crate) struct ShareSession {
-    /// The connection that it began on. Some clients acknowledge on another one, and close that when it is idle.
+    /// The connection that it began on. Some clients acknowledge on another one, and close that
+    /// when it is idle.
     pub connection: ConnectionId,
     next_epoch: i32,
     partitions: BTreeSet<PartitionId>,

@@ -1,4 +1,5 @@
-//! The settings of a share group: its own, else the brokers' (`GroupConfigManager`, `ShareGroupConfig`).
+//! The settings of a share group: its own, else the brokers' (`GroupConfigManager`,
+//! `ShareGroupConfig`).
 
 use crate::controller::configs::GroupHeartbeatTimeouts;
 use crate::controller::image::MetadataImage;

@@ -1,9 +1,10 @@
 //! The coordinator of one partition of `__share_group_state`, on the broker that leads it (Kafka's
 //! `ShareCoordinatorShard`).
 //!
-//! Invariants: a decision is appended first, and applied then. A response is sent when everything that it depends on is
-//! committed, including the writes of an earlier coordinator. The epochs of a share partition only rise. A partition
-//! has no state unless the metadata of its coordinator had the partition when the state began.
+//! Invariants: a decision is appended first, and applied then. A response is sent when everything
+//! that it depends on is committed, including the writes of an earlier coordinator. The epochs of a
+//! share partition only rise. A partition has no state unless the metadata of its coordinator had
+//! the partition when the state began.
 
 use crate::coordinator::deferred_response::map_write_error;
 use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};
@@ -46,7 +47,8 @@ pub struct ShareCoordinatorResponseQueue {
     pub ready: Vec<OutgoingShareResponse>,
 }
 
-/// The share coordinator of one partition of `__share_group_state`, with the stored states of its share partitions.
+/// The share coordinator of one partition of `__share_group_state`, with the stored states of its
+/// share partitions.
 #[derive(Debug, Clone)]
 pub struct ShareCoordinatorShard {
     partition: CoordinatorPartition<OutgoingShareResponse>,
@@ -74,7 +76,8 @@ impl ShareCoordinators {
         states.map(to_progress).collect()
     }
 
-    /// Handles a request about a share partition. [`ShareCoordinatorResponseQueue`] gets the response, at once or after the commit.
+    /// Handles a request about a share partition. [`ShareCoordinatorResponseQueue`] gets the
+    /// response, at once or after the commit.
     pub(crate) fn operation(
         &mut self,
         cx: &mut Ctx,
@@ -119,7 +122,8 @@ impl ShareCoordinatorShard {
             requester,
             response: ShareStateResponse::from_error(api_name, error),
         };
-        // The sender may know a new topic before this broker, which would remove its state as that of a deleted topic.
+        // The sender may know a new topic before this broker, which would remove its state as that
+        // of a deleted topic.
         let begins = matches!(request.op, ShareStateOperation::Initialize { .. });
         if begins && context.env.image.partition(key.partition).is_none() {
             return self.ready.push(error_response(ErrorCode::UnknownTopicOrPartition));
@@ -180,7 +184,8 @@ impl ShareCoordinatorShard {
         Ok(())
     }
 
-    /// Applies a record. Only this changes a state: in an active coordinator, while one loads, and after a failover.
+    /// Applies a record. Only this changes a state: in an active coordinator, while one loads, and
+    /// after a failover.
     fn apply(&mut self, record: ShareStateRecord) {
         match record.value {
             Some(state) => self.states.insert(record.key, state),
@@ -260,7 +265,8 @@ fn state_change_for_request(
                 return Err(ErrorCode::InvalidRequest);
             }
             let number = number.unwrap_or(before.snapshot_epoch.wrapping_add(1));
-            // Each write contains the whole state, so late or repeated ones are ignored. The numbers wrap around.
+            // Each write contains the whole state, so late or repeated ones are ignored. The
+            // numbers wrap around.
             if number.wrapping_sub(before.snapshot_epoch) <= 0 {
                 return Ok(None);
             }

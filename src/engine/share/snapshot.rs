@@ -37,7 +37,8 @@ pub struct SharePartitionSnapshot {
     pub ranges: Vec<ShareRecordRange>,
 }
 
-/// The progress of a share group in a partition, as its coordinator has stored it. A leader forgets a partition without members.
+/// The progress of a share group in a partition, as its coordinator has stored it. A leader forgets
+/// a partition without members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SharePartitionProgressSnapshot {
     pub group: Arc<str>,

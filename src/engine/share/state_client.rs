@@ -1,5 +1,5 @@
-//! The pending requests from a broker to the coordinators of share partitions, and the operations that wait for several
-//! of them. `state_operations.rs` sends the requests.
+//! The pending requests from a broker to the coordinators of share partitions, and the operations
+//! that wait for several of them. `state_operations.rs` sends the requests.
 
 use crate::io::RequestToken;
 use kafka_protocol::messages as m;

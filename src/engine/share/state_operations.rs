@@ -1,11 +1,11 @@
-//! Requests from a broker to the coordinators of share partitions, on other brokers and on itself (Kafka's
-//! `PersisterStateManager`), and the responses to requests of other brokers.
+//! Requests from a broker to the coordinators of share partitions, on other brokers and on itself
+//! (Kafka's `PersisterStateManager`), and the responses to requests of other brokers.
 //!
-//! Invariant: a request gets one response. While a partition of `__share_group_state` has no coordinator, or one that
-//! is loading, the request is repeated for some time.
+//! Invariant: a request gets one response. While a partition of `__share_group_state` has no
+//! coordinator, or one that is loading, the request is repeated for some time.
 //!
-//! Also work that needs responses of several share coordinators: states that a group coordinator creates or deletes,
-//! and requests of clients about them.
+//! Also work that needs responses of several share coordinators: states that a group coordinator
+//! creates or deletes, and requests of clients about them.
 
 use crate::api::{share_group_offsets, share_group_state};
 use crate::broker::Broker;
@@ -309,7 +309,8 @@ impl Broker {
         let Some(call) = self.share_state_client.pending.get(&number) else { return };
         let error =
             response.as_ref().map_or(ErrorCode::NetworkException, |response| response.error);
-        // A partition without a leader has an unknown lag, and does not delay the offsets of the others.
+        // A partition without a leader has an unknown lag, and does not delay the offsets of the
+        // others.
         let may_retry = call.request.op != ShareStateOperation::HighWatermark;
         if may_retry && is_retriable(error) && cx.now < call.deadline {
             self.share_state_client.retries.insert((cx.now.plus_millis(RETRY_MS), number));
@@ -330,8 +331,8 @@ impl Broker {
         }
     }
 
-    /// Ends each step of a broker: notifies the leaders of share partitions of changes, and sends requests and
-    /// responses. False if there was nothing to do.
+    /// Ends each step of a broker: notifies the leaders of share partitions of changes, and sends
+    /// requests and responses. False if there was nothing to do.
     pub(crate) fn finish_share_step(&mut self, cx: &mut Ctx) -> bool {
         let changed = self.replicas.take_changed_share_partitions();
         if !changed.is_empty() {

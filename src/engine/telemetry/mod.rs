@@ -1,9 +1,10 @@
-//! Metrics that clients push to the broker (KIP-714; `ClientMetricsManager`): subscriptions, and checks of pushes.
+//! Metrics that clients push to the broker (KIP-714; `ClientMetricsManager`): subscriptions, and
+//! checks of pushes.
 //!
 //! Invariants: at most `INSTANCES_MAX` clients are known; a push that is refused is not read.
 //!
-//! Deviations from Kafka: after UNKNOWN_SUBSCRIPTION_ID a client may ask again at once, as KIP-714 has it; patterns about `client_source_port` match no
-//! client.
+//! Deviations from Kafka: after UNKNOWN_SUBSCRIPTION_ID a client may ask again at once, as KIP-714
+//! has it; patterns about `client_source_port` match no client.
 //!
 //! Not here: what is made of the metrics (`observer`).
 
@@ -28,13 +29,15 @@ use std::collections::BTreeMap;
 use subscriptions::RequestedMetrics;
 use uuid::Uuid;
 
-/// The maximum number of known clients (`CACHE_MAX_SIZE`). The least recently active ones are dropped first.
+/// The maximum number of known clients (`CACHE_MAX_SIZE`). The least recently active ones are
+/// dropped first.
 const INSTANCES_MAX: usize = 16_384;
 /// The codecs that clients may use, in order of preference.
 const CODECS: [Compression; 4] =
     [Compression::Zstd, Compression::Lz4, Compression::Gzip, Compression::Snappy];
 
-/// The maximum length of a client's software name or version, in bytes, because a client can send them before its login.
+/// The maximum length of a client's software name or version, in bytes, because a client can send
+/// them before its login.
 const SOFTWARE_MAX: usize = 128;
 
 /// The name and version of a client's software; `None` if they are missing or too long.

@@ -1,8 +1,9 @@
-//! Subscriptions of client metrics: the configurations of CLIENT_METRICS resources (`ClientMetricsConfigs`), and their
-//! meaning for a client.
+//! Subscriptions of client metrics: the configurations of CLIENT_METRICS resources
+//! (`ClientMetricsConfigs`), and their meaning for a client.
 //!
-//! The subscription [`BUILT_IN_SUBSCRIPTION`] always exists, and requests the metrics that the console shows. Its settings can be changed
-//! like any others; with an empty list of `metrics` it requests nothing.
+//! The subscription [`BUILT_IN_SUBSCRIPTION`] always exists, and requests the metrics that the
+//! console shows. Its settings can be changed like any others; with an empty list of `metrics` it
+//! requests nothing.
 
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;

@@ -1,9 +1,10 @@
-//! Transaction markers that this broker writes to the partitions it leads, for a coordinator or an administrator
-//! (Kafka's `handleWriteTxnMarkersRequest`): the requests in progress.
+//! Transaction markers that this broker writes to the partitions it leads, for a coordinator or an
+//! administrator (Kafka's `handleWriteTxnMarkersRequest`): the requests in progress.
 //! `api/write_txn_markers.rs` executes them.
 //!
-//! Invariant: each marker of a request has one result, and the response is sent when all have one. A written marker is
-//! below the high watermark, and if it ends offsets of groups, these are valid (KAFKA-17507).
+//! Invariant: each marker of a request has one result, and the response is sent when all have one.
+//! A written marker is below the high watermark, and if it ends offsets of groups, these are valid
+//! (KAFKA-17507).
 
 use crate::io::RequestToken;
 use kafkarium_protocol::batch::Batch;

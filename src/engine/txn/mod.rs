@@ -1,12 +1,14 @@
-//! Transaction coordination (KIP-98, KIP-360, KIP-890): a broker coordinates the transactional ids whose partition of `__transaction_state` it leads.
-//! There is one [`TxnCoordinatorShard`] per partition, hosted by `engine/coordinator/`. Related: markers that are written for coordinators (`markers.rs`), and
-//! requests from leaders whether a partition is in a transaction (`verification.rs`).
+//! Transaction coordination (KIP-98, KIP-360, KIP-890): a broker coordinates the transactional ids
+//! whose partition of `__transaction_state` it leads. There is one [`TxnCoordinatorShard`] per
+//! partition, hosted by `engine/coordinator/`. Related: markers that are written for coordinators
+//! (`markers.rs`), and requests from leaders whether a partition is in a transaction
+//! (`verification.rs`).
 //!
-//! As for groups, a decision creates records, which go through the replicated log and are executed when they are committed. `metadata.rs` has the
-//! rules.
+//! As for groups, a decision creates records, which go through the replicated log and are executed
+//! when they are committed. `metadata.rs` has the rules.
 //!
-//! Not here: transactions in the log of a partition (`log/transactions.rs`), offsets in transactions (`group/`), and external two-phase commit
-//! (KIP-939).
+//! Not here: transactions in the log of a partition (`log/transactions.rs`), offsets in
+//! transactions (`group/`), and external two-phase commit (KIP-939).
 
 pub(crate) mod markers;
 pub mod metadata;

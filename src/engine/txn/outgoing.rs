@@ -11,7 +11,8 @@ use kafkarium_protocol::peer::{
 };
 
 impl Broker {
-    /// Sends the requests of coordinators, and passes on the results of markers. False if there were none.
+    /// Sends the requests of coordinators, and passes on the results of markers. False if there
+    /// were none.
     pub(crate) fn send_transaction_messages(&mut self, cx: &mut Ctx) -> bool {
         let mut results = self.replicas.take_marker_results();
         results.append(&mut self.groups.shared.marker_results);
@@ -89,7 +90,8 @@ impl Broker {
         });
     }
 
-    /// Handles a coordinator's response to a leader's verification request; `None` if there was none.
+    /// Handles a coordinator's response to a leader's verification request; `None` if there was
+    /// none.
     pub(crate) fn on_verification_response(
         &mut self,
         cx: &mut Ctx,

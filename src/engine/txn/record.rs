@@ -1,8 +1,9 @@
 //! The records of `__transaction_state`, byte for byte as Kafka writes them (`TransactionLogKey`,
 //! `TransactionLogValue`).
 //!
-//! Values are written in version 1, the first flexible one (as `transaction.version` 1 and 2 do); both versions are
-//! read. An unknown type of key is no error, because a later broker may have written it.
+//! Values are written in version 1, the first flexible one (as `transaction.version` 1 and 2 do);
+//! both versions are read. An unknown type of key is no error, because a later broker may have
+//! written it.
 
 use crate::coordinator::fields::{
     CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_length, put_compact_string,

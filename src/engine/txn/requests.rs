@@ -1,5 +1,5 @@
-//! The shared state of a broker's transaction coordinators: AddPartitionsToTxn requests for several of them, and their
-//! outgoing requests.
+//! The shared state of a broker's transaction coordinators: AddPartitionsToTxn requests for several
+//! of them, and their outgoing requests.
 
 use crate::io::RequestToken;
 use crate::txn::metadata::TopicPartition;
@@ -67,8 +67,8 @@ pub(super) struct InFlightTxnMarkers {
     pub markers: Vec<(Arc<str>, TxnMarker)>,
 }
 
-/// The state that a broker's transaction coordinators share: pending AddPartitionsToTxn requests, sent markers, and
-/// outgoing messages.
+/// The state that a broker's transaction coordinators share: pending AddPartitionsToTxn requests,
+/// sent markers, and outgoing messages.
 #[derive(Debug, Clone, Default)]
 pub struct CrossShardTxnState {
     adds: BTreeMap<u64, PendingAddPartitions>,
@@ -105,7 +105,8 @@ impl CrossShardTxnState {
         self.sent.retain(|_, sent| sent.shard != shard);
     }
 
-    /// Registers an AddPartitionsToTxn and returns its number. It is done with its last transaction.
+    /// Registers an AddPartitionsToTxn and returns its number. It is done with its last
+    /// transaction.
     pub(crate) fn begin_add_partitions(
         &mut self,
         requester: AddPartitionsRequestOrigin,

@@ -2,10 +2,10 @@
 //! `TransactionStateManager` and `TransactionMarkerChannelManager`).
 //!
 //! Invariants:
-//! - A decision is appended, and counts when the high watermark has passed it. Until then other requests for the same
-//!   transactional id get CONCURRENT_TRANSACTIONS.
-//! - Markers are sent only when the end of a transaction is committed, and it is complete only when all are written. A
-//!   new coordinator continues from the state in the log.
+//! - A decision is appended, and counts when the high watermark has passed it. Until then other
+//!   requests for the same transactional id get CONCURRENT_TRANSACTIONS.
+//! - Markers are sent only when the end of a transaction is committed, and it is complete only when
+//!   all are written. A new coordinator continues from the state in the log.
 
 use crate::coordinator::deferred_response::map_write_error;
 use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};
@@ -36,7 +36,8 @@ struct PendingTxnMarkers {
     unsent: BTreeSet<TopicPartition>,
     /// Sent, without a response yet.
     in_flight: BTreeSet<TopicPartition>,
-    /// When the `unsent` ones are sent again. There is one timer for all: with one per response, each refusal would double the requests.
+    /// When the `unsent` ones are sent again. There is one timer for all: with one per response,
+    /// each refusal would double the requests.
     retry_at: Option<Instant>,
     /// It has been reported that a marker waits for a leader.
     has_reported_wait: bool,
@@ -47,16 +48,19 @@ struct PendingTxnMarkers {
 struct TransactionalIdEntry {
     /// The state from the log; `None` after it was removed.
     state: Option<TransactionMetadata>,
-    /// If the state is uncommitted: the high watermark that commits it, and the last committed state.
+    /// If the state is uncommitted: the high watermark that commits it, and the last committed
+    /// state.
     pending: Option<(i64, Option<TransactionMetadata>)>,
     markers: Option<PendingTxnMarkers>,
-    /// A start time in the future, from a broker with a wrong clock, and the time from which the transaction counts as open.
+    /// A start time in the future, from a broker with a wrong clock, and the time from which the
+    /// transaction counts as open.
     future_start: Option<(i64, i64)>,
 }
 
 impl TransactionalIdEntry {
-    /// Whether its transaction has exceeded its timeout. If its start time is in the future, the time since that was noticed counts. Otherwise
-    /// the transaction would stay open for as long as the previous coordinator's clock was ahead.
+    /// Whether its transaction has exceeded its timeout. If its start time is in the future, the
+    /// time since that was noticed counts. Otherwise the transaction would stay open for as long as
+    /// the previous coordinator's clock was ahead.
     fn has_timed_out(&mut self, now_ms: i64) -> bool {
         let Some(state) = &self.state else { return false };
         let started_at_ms = state.started_at_ms;
@@ -73,7 +77,8 @@ impl TransactionalIdEntry {
 /// The markers for each broker, with their transactional ids.
 type MarkersByBroker = BTreeMap<BrokerId, Vec<(Arc<str>, TxnMarker)>>;
 
-/// The transaction coordinator of one partition of `__transaction_state`, with the states of its transactional ids.
+/// The transaction coordinator of one partition of `__transaction_state`, with the states of its
+/// transactional ids.
 #[derive(Debug, Clone)]
 pub struct TxnCoordinatorShard {
     partition: CoordinatorPartition<TxnWriteFollowUp>,
@@ -150,12 +155,14 @@ impl TxnCoordinatorShard {
         self.settled_state(id)?.ok_or(ErrorCode::InvalidProducerIdMapping)
     }
 
-    /// The state with which leaders verify that partitions are in a transaction. It is the committed one, even if a new one is being
-    /// written (`TransactionCoordinator.handleVerifyPartitionsInTransaction`; the partition's guard detects an end in the meantime).
+    /// The state with which leaders verify that partitions are in a transaction. It is the
+    /// committed one, even if a new one is being written
+    /// (`TransactionCoordinator.handleVerifyPartitionsInTransaction`; the partition's guard detects
+    /// an end in the meantime).
     ///
     /// # Errors
-    /// `INVALID_PRODUCER_ID_MAPPING` if the id is unknown; `COORDINATOR_LOAD_IN_PROGRESS` while it is not certain that
-    /// an earlier coordinator's write is committed.
+    /// `INVALID_PRODUCER_ID_MAPPING` if the id is unknown; `COORDINATOR_LOAD_IN_PROGRESS` while it
+    /// is not certain that an earlier coordinator's write is committed.
     pub(crate) fn state_for_verification(
         &self,
         id: &str,
@@ -167,7 +174,8 @@ impl TxnCoordinatorShard {
         self.committed_state(id).ok_or(ErrorCode::InvalidProducerIdMapping)
     }
 
-    /// Applies a state, in an active coordinator and while one loads. Only this changes a transactional id.
+    /// Applies a state, in an active coordinator and while one loads. Only this changes a
+    /// transactional id.
     fn apply(&mut self, end: i64, id: &Arc<str>, state: Option<TransactionMetadata>) {
         let entry = self.entries.entry(Arc::clone(id)).or_default();
         let before = match entry.pending.take() {
@@ -180,8 +188,8 @@ impl TxnCoordinatorShard {
         self.uncommitted.push_back((end, Arc::clone(id)));
     }
 
-    /// The markers to send now, by the leaders of their partitions. Deleted partitions need none. Completes
-    /// transactions that wait for no marker.
+    /// The markers to send now, by the leaders of their partitions. Deleted partitions need none.
+    /// Completes transactions that wait for no marker.
     fn take_markers(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) -> MarkersByBroker {
         let mut by_broker = MarkersByBroker::new();
         for id in std::mem::take(&mut self.to_send) {
@@ -278,7 +286,8 @@ impl TxnCoordinatorShard {
         let results = results.iter().copied().chain(std::iter::repeat(ErrorCode::NetworkException));
         for (partition, result) in marker.partitions.iter().zip(results) {
             match result {
-                // The partition has a later epoch of the producer, so the transaction has ended there.
+                // The partition has a later epoch of the producer, so the transaction has ended
+                // there.
                 ErrorCode::InvalidProducerEpoch
                     if cx.has_mutant(Mutant::MarkerRepetitionRefused) =>
                 {
@@ -290,7 +299,8 @@ impl TxnCoordinatorShard {
                 | ErrorCode::InvalidProducerEpoch => {
                     markers.in_flight.remove(partition);
                 }
-                // Also if there is a newer coordinator: this broker soon learns that, or becomes it again.
+                // Also if there is a newer coordinator: this broker soon learns that, or becomes it
+                // again.
                 _ => {
                     markers.in_flight.remove(partition);
                     markers.unsent.insert(partition.clone());
@@ -334,7 +344,8 @@ impl TxnCoordinatorShard {
         }
     }
 
-    /// Aborts the open transaction of a transactional id, and fences its producer. Returns whether that has begun.
+    /// Aborts the open transaction of a transactional id, and fences its producer. Returns whether
+    /// that has begun.
     fn abort_if_ongoing(
         &mut self,
         cx: &mut Ctx,
@@ -358,10 +369,12 @@ impl TxnCoordinatorShard {
         self.write_state(cx, context, id, Some(fenced), TxnWriteFollowUp::Nothing)
     }
 
-    /// Takes its epoch from a producer, and aborts its transaction. Succeeds if the committed state has another one.
+    /// Takes its epoch from a producer, and aborts its transaction. Succeeds if the committed state
+    /// has another one.
     ///
     /// # Errors
-    /// `CONCURRENT_TRANSACTIONS` or `COORDINATOR_LOAD_IN_PROGRESS` until then: the caller repeats the request.
+    /// `CONCURRENT_TRANSACTIONS` or `COORDINATOR_LOAD_IN_PROGRESS` until then: the caller repeats
+    /// the request.
     pub(crate) fn fence_producer(
         &mut self,
         cx: &mut Ctx,
@@ -384,8 +397,8 @@ impl TxnCoordinatorShard {
         Err(ErrorCode::ConcurrentTransactions)
     }
 
-    /// Appends a state, or a tombstone, of a transactional id, and returns whether that succeeded. `after` waits for
-    /// the commit.
+    /// Appends a state, or a tombstone, of a transactional id, and returns whether that succeeded.
+    /// `after` waits for the commit.
     pub(crate) fn write_state(
         &mut self,
         cx: &mut Ctx,

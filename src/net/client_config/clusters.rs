@@ -1,9 +1,10 @@
-//! `clusters.toml`: the names of clusters, with a table for each. Its keys are those of Kafka's clients and a few
-//! others: `config` names a client configuration with the other settings, `read-only` allows or forbids changes,
-//! `node-command` stops and starts its nodes, and a password can have the suffix `.env`, `.file` or `.command`.
+//! `clusters.toml`: the names of clusters, with a table for each. Its keys are those of Kafka's
+//! clients and a few others: `config` names a client configuration with the other settings,
+//! `read-only` allows or forbids changes, `node-command` stops and starts its nodes, and a password
+//! can have the suffix `.env`, `.file` or `.command`.
 //!
-//! Invariants: a change keeps everything else in the file, comments included. Other users cannot read a file that is
-//! created here.
+//! Invariants: a change keeps everything else in the file, comments included. Other users cannot
+//! read a file that is created here.
 //!
 //! Not here: the meaning of client settings (`client_config`).
 

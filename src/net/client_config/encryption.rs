@@ -1,7 +1,7 @@
 //! Decrypts keys and parts of stores with a password, in the schemes of OpenSSL and Java.
 //!
-//! Ciphers, hashes and the key derivations of PBES2 and PKCS12 come from RustCrypto. This module combines them for the
-//! older schemes, because no maintained crate decrypts those.
+//! Ciphers, hashes and the key derivations of PBES2 and PKCS12 come from RustCrypto. This module
+//! combines them for the older schemes, because no maintained crate decrypts those.
 //!
 //! Invariants: the work for a key derivation has a limit. No error contains a password or a key.
 //!
@@ -192,7 +192,8 @@ pub(crate) fn decrypt_legacy_pem(
     })
 }
 
-/// About one wrong password in 256 gives a valid padding, so the result also has to be one value in DER.
+/// About one wrong password in 256 gives a valid padding, so the result also has to be one value in
+/// DER.
 fn require_der(decrypted: Option<Vec<u8>>) -> Result<Vec<u8>, KeyStoreDecryptionError> {
     decrypted
         .filter(|bytes| AnyRef::from_der(bytes).is_ok())

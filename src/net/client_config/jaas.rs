@@ -1,8 +1,9 @@
-//! `sasl.jaas.config`: the login of a Java client or broker in one line, `MODULE required NAME="VALUE" …;`. A JAAS file
-//! has such logins in sections: `KafkaServer { … };`.
+//! `sasl.jaas.config`: the login of a Java client or broker in one line,
+//! `MODULE required NAME="VALUE" …;`. A JAAS file has such logins in sections:
+//! `KafkaServer { … };`.
 //!
-//! Values can be in single or double quotes, where a backslash escapes, as in Kafka's `JaasConfig`. A missing semicolon
-//! is accepted, unlike in Kafka.
+//! Values can be in single or double quotes, where a backslash escapes, as in Kafka's `JaasConfig`.
+//! A missing semicolon is accepted, unlike in Kafka.
 
 use kafkarium_client::secret::Secret;
 use std::collections::BTreeMap;

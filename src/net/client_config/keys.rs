@@ -94,7 +94,8 @@ const SUPPORTED_KEYS: &[&str] = &[
     "ssl.truststore.type",
 ];
 
-/// Their values may come from another source, by a suffix: `.env` names a variable, `.file` a file, and `.command` a command that prints the value.
+/// Their values may come from another source, by a suffix: `.env` names a variable, `.file` a file,
+/// and `.command` a command that prints the value.
 pub(crate) const SECRET_KEYS: &[&str] = &[
     "basic.auth.user.info",
     "bearer.auth.token",
@@ -109,9 +110,10 @@ pub(crate) const SECRET_KEYS: &[&str] = &[
     "ssl.truststore.password",
 ];
 
-/// Settings about security that cannot make our connections less secure: Kerberos is only for GSSAPI, which is refused; logins are renewed in
-/// time without settings; the brokers check the claims of a token; some are settings of brokers, which no client reads; the rest
-/// configures Java.
+/// Settings about security that cannot make our connections less secure: Kerberos is only for
+/// GSSAPI, which is refused; logins are renewed in time without settings; the brokers check the
+/// claims of a token; some are settings of brokers, which no client reads; the rest configures
+/// Java.
 const IGNORED_SECURITY_PREFIXES: &[&str] = &[
     "sasl.enabled.mechanisms",
     "sasl.kerberos.",

@@ -1,10 +1,11 @@
-//! Reads certificates and keys from PEM, PKCS12, Java's JKS and JCEKS, or DER files. JKS and JCEKS are
-//! parsed here, because the one crate for them is young.
+//! Reads certificates and keys from PEM, PKCS12, Java's JKS and JCEKS, or DER files. JKS and JCEKS
+//! are parsed here, because the one crate for them is young.
 //!
-//! The first bytes determine the type, because since Java 9 a file named `truststore.jks` is often PKCS12.
+//! The first bytes determine the type, because since Java 9 a file named `truststore.jks` is often
+//! PKCS12.
 //!
-//! Invariants: no error contains a password or the content of a store. An unreadable store is an error, never an empty
-//! list.
+//! Invariants: no error contains a password or the content of a store. An unreadable store is an
+//! error, never an empty list.
 //!
 //! Not here: which file is used, and for what.
 
@@ -122,7 +123,8 @@ pub fn parse_client_identity(
     }
 }
 
-/// `ring` needs the public half of an elliptic-curve key, which Java omits: it comes from the certificate.
+/// `ring` needs the public half of an elliptic-curve key, which Java omits: it comes from the
+/// certificate.
 fn identity_with_public_key(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
@@ -151,7 +153,8 @@ fn identity_with_public_key(
 }
 
 fn parse_pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    // Only the sections of certificates are parsed: `pki_types` fails on the headers of an encrypted key between them.
+    // Only the sections of certificates are parsed: `pki_types` fails on the headers of an
+    // encrypted key between them.
     let starts_line = |at: usize| at == 0 || matches!(text[at - 1], b'\n' | b'\r');
     let starts = (0..text.len())
         .filter(|at| starts_line(*at) && text[*at..].starts_with(b"-----BEGIN CERTIFICATE-----"));
@@ -315,8 +318,8 @@ fn sha1(parts: &[&[u8]]) -> [u8; SHA1_BYTES] {
     context.finish().as_ref().try_into().expect("SHA-1 has 20 bytes")
 }
 
-/// Reads a JKS or JCEKS (`sun.security.provider.JavaKeyStore`). Without a password, the certificates are not checked against their hash, as in
-/// Java.
+/// Reads a JKS or JCEKS (`sun.security.provider.JavaKeyStore`). Without a password, the
+/// certificates are not checked against their hash, as in Java.
 fn parse_jks(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<JksEntry>, String> {
     let broken = || "it is damaged".to_owned();
     let (contents, hash) =
@@ -337,7 +340,8 @@ fn parse_jks(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<JksEntry>, S
     })
 }
 
-/// Decrypts a key of a JCEKS, or of a JKS (`sun.security.provider.KeyProtector`): XOR with repeated hashes of password and salt.
+/// Decrypts a key of a JCEKS, or of a JKS (`sun.security.provider.KeyProtector`): XOR with repeated
+/// hashes of password and salt.
 fn decrypt_jks_key(
     encrypted: &[u8],
     password: &Secret,
@@ -410,7 +414,8 @@ mod tests {
         );
     }
 
-    /// Includes PKCS12 with the ciphers and hashes of OpenSSL 1 (3DES, RC2) and of OpenSSL 3 (AES, SHA-512).
+    /// Includes PKCS12 with the ciphers and hashes of OpenSSL 1 (3DES, RC2) and of OpenSSL 3 (AES,
+    /// SHA-512).
     #[test]
     fn a_key_is_found_with_its_certificate() {
         let changeit = password("changeit");
@@ -440,7 +445,8 @@ mod tests {
             .expect(name)
     }
 
-    /// Reads a key store or a key of `formats/`, and loads it for TLS. Returns the length of its chain.
+    /// Reads a key store or a key of `formats/`, and loads it for TLS. Returns the length of its
+    /// chain.
     fn load(name: &str, bytes: &[u8], secret: &str) -> Result<usize, String> {
         let found = if name.ends_with(".pem") {
             parse_pem_identity(&fixture("x509/v1.pem"), bytes, password(secret).as_ref())?

@@ -1,5 +1,5 @@
-//! The login of a client configuration: Java's `sasl.jaas.config`, or the settings of librdkafka, which `clusters.toml`
-//! uses too.
+//! The login of a client configuration: Java's `sasl.jaas.config`, or the settings of librdkafka,
+//! which `clusters.toml` uses too.
 
 use super::jaas::{self, JaasConfig};
 use super::{ClientProperties, unsecured_jwt};
@@ -22,7 +22,8 @@ const TOKEN_COMMAND: &str = "sasl.oauthbearer.token.command";
 const UNSECURED: &str = "enable.sasl.oauthbearer.unsecure.jwt";
 const UNSECURED_CONFIG: &str = "sasl.oauthbearer.config";
 
-/// Whether a host is a broker of Google's managed Kafka: `bootstrap.CLUSTER.REGION.managedkafka.PROJECT.cloud.goog`.
+/// Whether a host is a broker of Google's managed Kafka:
+/// `bootstrap.CLUSTER.REGION.managedkafka.PROJECT.cloud.goog`.
 fn is_google_broker(host: &str) -> bool {
     host.contains(".managedkafka.") && host.trim_end_matches('.').ends_with(".cloud.goog")
 }
@@ -188,7 +189,8 @@ impl ClientProperties {
         Ok(OAuthTokenProvider::new(OAuthTokenSource::TokenEndpoint(Arc::new(endpoint)), extensions))
     }
 
-    /// Checks that the classes with which Java's clients get a token do the same as this program: ask the endpoint, or read a file.
+    /// Checks that the classes with which Java's clients get a token do the same as this program:
+    /// ask the endpoint, or read a file.
     fn check_oauth_classes(&self) -> Result<(), String> {
         let known = [
             (
@@ -224,7 +226,8 @@ impl ClientProperties {
         Ok(())
     }
 
-    /// The account of a Google token, from this setting or from the environment variable of Google's own tools.
+    /// The account of a Google token, from this setting or from the environment variable of
+    /// Google's own tools.
     fn google_account_name(&self) -> Option<String> {
         let configured =
             self.get("sasl.username").filter(|name| !name.is_empty()).map(str::to_owned);

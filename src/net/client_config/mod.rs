@@ -1,7 +1,9 @@
-//! Connection settings from a file: a configuration of Kafka's clients, or an entry of `clusters.toml` with the same names.
+//! Connection settings from a file: a configuration of Kafka's clients, or an entry of
+//! `clusters.toml` with the same names.
 //!
-//! Invariants: an unknown setting about security is an error, because the connection could be less secure without it. Any other unknown setting is a
-//! warning with its line. Error messages never contain a value that may be secret.
+//! Invariants: an unknown setting about security is an error, because the connection could be less
+//! secure without it. Any other unknown setting is a warning with its line. Error messages never
+//! contain a value that may be secret.
 //!
 //! Not here: connections (`net`).
 
@@ -248,7 +250,8 @@ impl ClientProperties {
         }
     }
 
-    /// The file that a setting names: relative to the current folder, as for Kafka's clients, or else to the configuration.
+    /// The file that a setting names: relative to the current folder, as for Kafka's clients, or
+    /// else to the configuration.
     fn resolve_path(&self, key: &str) -> Option<PathBuf> {
         let named = self.get(key).filter(|path| !path.is_empty())?;
         let home =
@@ -426,7 +429,8 @@ impl ClientProperties {
         }
     }
 
-    /// The trusted authorities; `None`: those of the system. `prefix` is the prefix of the settings.
+    /// The trusted authorities; `None`: those of the system. `prefix` is the prefix of the
+    /// settings.
     ///
     /// # Errors
     /// Which store cannot be read, and why.

@@ -1,10 +1,12 @@
 //! Opens PKCS12 stores (RFC 7292) with `p12-keystore`.
 //!
-//! The library refuses some stores of OpenSSL and Java: those with PBMAC1, MD5, two-key 3DES, RC2 of 128 bits, more than a
-//! million iterations, a key with its own password, or a password with an emoji. This module checks and decrypts such a
-//! store, and passes it to the library without its protection.
+//! The library refuses some stores of OpenSSL and Java: those with PBMAC1, MD5, two-key 3DES, RC2
+//! of 128 bits, more than a million iterations, a key with its own password, or a password with an
+//! emoji. This module checks and decrypts such a store, and passes it to the library without its
+//! protection.
 //!
-//! Invariants: a store with a checksum opens only if the checksum matches. No error contains the content of a store.
+//! Invariants: a store with a checksum opens only if the checksum matches. No error contains the
+//! content of a store.
 //!
 //! Not here: other types of stores (`keystores.rs`), and ciphers (`encryption.rs`).
 
@@ -91,7 +93,8 @@ fn strip_mac_and_encryption(
     Ok(pfx.to_der()?)
 }
 
-/// The store with its checksum, and without encryption. Java reads such a trust store without a password.
+/// The store with its checksum, and without encryption. Java reads such a trust store without a
+/// password.
 ///
 /// # Errors
 /// See `KeyStoreDecryptionError`.

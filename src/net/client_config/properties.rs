@@ -1,8 +1,8 @@
 //! Parses client configurations of Java (`client.properties`), or of librdkafka and kcat.
 //!
-//! Both have lines of `KEY=VALUE`, and comments after `#`. In Java's format a backslash escapes a character or
-//! continues the line, and `:` or a space can replace `=` (`java.util.Properties`). In librdkafka's format a backslash
-//! is a normal character. The keys determine the format.
+//! Both have lines of `KEY=VALUE`, and comments after `#`. In Java's format a backslash escapes a
+//! character or continues the line, and `:` or a space can replace `=` (`java.util.Properties`). In
+//! librdkafka's format a backslash is a normal character. The keys determine the format.
 //!
 //! Invariants: unknown values are kept. A line that is no setting is an error with its number.
 //!
@@ -31,7 +31,8 @@ impl std::fmt::Debug for ClientPropertiesEntry {
     }
 }
 
-/// The text of a file: UTF-8, UTF-16 with a byte-order mark, or else Latin-1, as Java reads its own.
+/// The text of a file: UTF-8, UTF-16 with a byte-order mark, or else Latin-1, as Java reads its
+/// own.
 pub(crate) fn decode_text(bytes: &[u8]) -> String {
     let utf16 = |bytes: &[u8], word: fn([u8; 2]) -> u16| {
         let utf16: Vec<u16> = bytes.chunks_exact(2).map(|pair| word([pair[0], pair[1]])).collect();
@@ -115,7 +116,8 @@ fn parse_java(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
     Ok(settings)
 }
 
-/// The value that Java reads if this text is written after a key. `None` if it has an invalid `\u` escape.
+/// The value that Java reads if this text is written after a key. `None` if it has an invalid `\u`
+/// escape.
 pub fn unescape_property_value(text: &str) -> Option<String> {
     let lines = text
         .lines()
@@ -123,7 +125,8 @@ pub fn unescape_property_value(text: &str) -> Option<String> {
     unescape(&lines.collect::<Vec<_>>().join("\n"), 1).ok()
 }
 
-/// Key and value of a line in Java's format, separated by the first `=`, `:` or blank that is not escaped.
+/// Key and value of a line in Java's format, separated by the first `=`, `:` or blank that is not
+/// escaped.
 fn split_key_value(line: &str) -> (&str, &str) {
     let mut is_escaped = false;
     let end = line.find(|character: char| {

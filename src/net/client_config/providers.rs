@@ -1,8 +1,8 @@
 //! `config.providers` of Java's clients (KIP-297): references such as `${env:KAFKA_PASSWORD}` or
 //! `${file:/etc/kafka/secrets:password}`.
 //!
-//! Kafka's own providers are supported: variables, properties files, and folders with a file for each value. Others are
-//! Java classes, and cause an error.
+//! Kafka's own providers are supported: variables, properties files, and folders with a file for
+//! each value. Others are Java classes, and cause an error.
 
 use super::properties::{self, ClientPropertiesEntry};
 use super::read_text_file;
@@ -66,7 +66,8 @@ pub(crate) fn resolve_references(
 }
 
 impl ConfigProvider {
-    /// The value of a reference; `None` if there is none. The only error is a file that is too large.
+    /// The value of a reference; `None` if there is none. The only error is a file that is too
+    /// large.
     fn look_up(self, reference: &str) -> io::Result<Option<String>> {
         // A variable has no path, but the path may be present and empty.
         let (path, key) = reference.rsplit_once(':').unwrap_or(("", reference));

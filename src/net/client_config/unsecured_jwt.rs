@@ -1,5 +1,6 @@
-//! The settings for an OAUTHBEARER token without a signature: Java's `unsecuredLogin…` options of `sasl.jaas.config`
-//! (`OAuthBearerUnsecuredLoginCallbackHandler`), and librdkafka's `sasl.oauthbearer.config`.
+//! The settings for an OAUTHBEARER token without a signature: Java's `unsecuredLogin…` options of
+//! `sasl.jaas.config` (`OAuthBearerUnsecuredLoginCallbackHandler`), and librdkafka's
+//! `sasl.oauthbearer.config`.
 
 use super::jaas::JaasConfig;
 use crate::token::{OAuthTokenProvider, OAuthTokenSource, UnsecuredJwt};

@@ -1,7 +1,8 @@
-//! The fields of the selected message with their positions in its bytes, and the purpose of such a message.
+//! The fields of the selected message with their positions in its bytes, and the purpose of such a
+//! message.
 //!
-//! Invariants: the number of fields is at most [`DETAIL_FIELDS`]. Messages between brokers are never encoded, and are
-//! shown by their type.
+//! Invariants: the number of fields is at most [`DETAIL_FIELDS`]. Messages between brokers are
+//! never encoded, and are shown by their type.
 //!
 //! Not here: the columns of the list (`summary`).
 
@@ -177,7 +178,8 @@ fn format_batch_attributes(header: &BatchHeader) -> String {
     [compression].into_iter().chain(flags).collect::<Vec<_>>().join(", ")
 }
 
-/// Typed messages are never encoded: their fields are those of the Rust types, in Rust's debug format.
+/// Typed messages are never encoded: their fields are those of the Rust types, in Rust's debug
+/// format.
 fn peer_message_fields(message: &PeerMessage) -> (Vec<NetworkMessageField>, usize) {
     let text = match &message.body {
         PeerMessageBody::Request(request) => {

@@ -1,10 +1,13 @@
 //! A ring buffer of messages, with their sender and their fate. Both hosts record into one.
 //!
-//! Invariants: there are at most [`CAPTURED_MESSAGES_MAX`] messages, and `CAPACITY_OF_CLIENTS` older requests of clients, which heartbeats and fetches would
-//! otherwise displace within a second. Recording does not inspect a message, so it costs a few hundred nanoseconds. Size, description and errors are
-//! computed when a message is shown, once. Recording never changes the behaviour of the cluster.
+//! Invariants: there are at most [`CAPTURED_MESSAGES_MAX`] messages, and `CAPACITY_OF_CLIENTS`
+//! older requests of clients, which heartbeats and fetches would otherwise displace within a
+//! second. Recording does not inspect a message, so it costs a few hundred nanoseconds. Size,
+//! description and errors are computed when a message is shown, once. Recording never changes the
+//! behaviour of the cluster.
 //!
-//! Not here: when a host records (`sim/world/wire_capture.rs`, `live/wire_capture.rs`), and the descriptions of messages (`summary`).
+//! Not here: when a host records (`sim/world/wire_capture.rs`, `live/wire_capture.rs`), and the
+//! descriptions of messages (`summary`).
 
 mod fields;
 mod record_traffic;
@@ -231,7 +234,8 @@ impl MessageCaptureRing {
         self.next_id += 1;
     }
 
-    /// A message is in flight, and is expected to arrive at that time. False if the ring does not know it.
+    /// A message is in flight, and is expected to arrive at that time. False if the ring does not
+    /// know it.
     pub fn set_arrival_time(&mut self, key: InFlightMessageKey, at: Instant) -> bool {
         self.set_message_state(key, NetworkMessageState::InFlight(Some(to_micros(at)))).is_some()
     }
@@ -273,7 +277,8 @@ impl MessageCaptureRing {
         }
     }
 
-    /// Changes the state of a message in flight, and returns its id. `None` if the ring has lost it, or it is no longer in flight.
+    /// Changes the state of a message in flight, and returns its id. `None` if the ring has lost
+    /// it, or it is no longer in flight.
     fn set_message_state(
         &mut self,
         key: InFlightMessageKey,
@@ -324,10 +329,11 @@ impl MessageCaptureRing {
         self.message_by_id(id).is_some_and(matches_term)
     }
 
-    /// What was sent from one end to another (a broker, or the clients) in the last second and neither lost nor held, as far as the ring goes
-    /// back.
+    /// What was sent from one end to another (a broker, or the clients) in the last second and
+    /// neither lost nor held, as far as the ring goes back.
     pub fn link_traffic(&self, (from, to): Link, now: Instant) -> LinkTraffic {
-        // A full ring may have evicted messages of that second, so the window starts at its oldest message.
+        // A full ring may have evicted messages of that second, so the window starts at its oldest
+        // message.
         let second_ago = Instant(now.0.saturating_sub(Instant::from_millis(1_000).0));
         let oldest = self.entries.front().filter(|_| self.entries.len() == CAPTURED_MESSAGES_MAX);
         let window_start = oldest.map_or(second_ago, |entry| entry.sent.max(second_ago));
@@ -359,7 +365,8 @@ impl MessageCaptureRing {
         self.next_id
     }
 
-    /// The messages that the console requests. Without a selection it shows the details of the newest, or, while paused, of the next to arrive.
+    /// The messages that the console requests. Without a selection it shows the details of the
+    /// newest, or, while paused, of the next to arrive.
     pub fn messages_view(
         &self,
         request: &NetworkMessagesRequest,

@@ -1,7 +1,7 @@
 //! The size, summary and error of each message as text.
 //!
-//! Invariant: the summary uses only the first [`SUMMARY_FIELDS`] fields, so the time does not depend on the message's
-//! size.
+//! Invariant: the summary uses only the first [`SUMMARY_FIELDS`] fields, so the time does not
+//! depend on the message's size.
 //!
 //! Not here: the fields of the selected message (`fields`).
 
@@ -80,7 +80,8 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
     let found = CapturedMessageSummary::from_frame(&frame, tree.as_ref());
     let error = found.error.filter(|_| is_response);
 
-    // Heartbeats and fetches without records flow all the time, so the console hides them unless they fail.
+    // Heartbeats and fetches without records flow all the time, so the console hides them unless
+    // they fail.
     let is_heartbeat =
         matches!(api, "Heartbeat" | "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat");
     let is_routine =
@@ -127,7 +128,8 @@ impl CapturedMessageSummary {
         let mut offset = None;
         let mut group = None;
 
-        // The APIs name the same things differently. The first field of each kind describes the message.
+        // The APIs name the same things differently. The first field of each kind describes the
+        // message.
         for node in tree.iter().flat_map(|tree| &tree.nodes) {
             let text = || node.format_value(frame);
             match node.name {

@@ -1,4 +1,5 @@
-//! The active faults in the observer: their badges, the events that last as long as they do, and the state of links.
+//! The active faults in the observer: their badges, the events that last as long as they do, and
+//! the state of links.
 
 use super::timeline::{HostEventDescription, ObservedTimeline};
 use crate::meter::RateMeter;
@@ -115,7 +116,8 @@ impl ObservedFaults {
         })
     }
 
-    /// Replaces the active faults, and ends the events of all others. Returns whether they have changed.
+    /// Replaces the active faults, and ends the events of all others. Returns whether they have
+    /// changed.
     pub(crate) fn set_active(
         &mut self,
         faults: Vec<ActiveFault>,
@@ -133,7 +135,8 @@ impl ObservedFaults {
         has_changed
     }
 
-    /// Records the start of faults. The event lasts as long as one of them; without faults it has no duration.
+    /// Records the start of faults. The event lasts as long as one of them; without faults it has
+    /// no duration.
     pub(crate) fn record_start(
         &mut self,
         category: FaultCategory,

@@ -1,6 +1,7 @@
-//! Observes an attached cluster through client requests. Its brokers report no events, so an event is the difference
-//! between two responses and has a range of time. Bytes, votes and sessions are unknown, and rules of replication are
-//! not checked, because the responses are from different moments.
+//! Observes an attached cluster through client requests. Its brokers report no events, so an event
+//! is the difference between two responses and has a range of time. Bytes, votes and sessions are
+//! unknown, and rules of replication are not checked, because the responses are from different
+//! moments.
 //!
 //! Not here: the requests (`cluster/attached`).
 
@@ -45,14 +46,16 @@ impl Observer {
         }
     }
 
-    /// Sets the partitions that a broker leads by its own metadata, and that have another leader in a later epoch.
+    /// Sets the partitions that a broker leads by its own metadata, and that have another leader in
+    /// a later epoch.
     pub fn set_stale_leaderships(&mut self, broker: BrokerId, partitions: Vec<PartitionId>) {
         if self.brokers.set_stale_leaderships(broker, partitions) {
             self.changes.record_state_change();
         }
     }
 
-    /// Sets whether the brokers require all of `min.insync.replicas` even of a partition with fewer replicas, as Kafka does before 3.7.
+    /// Sets whether the brokers require all of `min.insync.replicas` even of a partition with fewer
+    /// replicas, as Kafka does before 3.7.
     pub fn set_unlimited_min_isr(&mut self, is_unlimited: bool) {
         if self.partitions.has_unlimited_min_isr != is_unlimited {
             self.partitions.has_unlimited_min_isr = is_unlimited;
@@ -65,7 +68,8 @@ impl Observer {
         self.partitions.set_poll_period_ms(period_ms);
     }
 
-    /// Sets when the offsets of the groups in the next snapshot were reported, in milliseconds, if that was before it.
+    /// Sets when the offsets of the groups in the next snapshot were reported, in milliseconds, if
+    /// that was before it.
     pub fn set_offsets_reported_at(&mut self, reported: BTreeMap<Arc<str>, u64>) {
         self.coordinators.set_offsets_reported_at(reported);
     }
@@ -87,7 +91,8 @@ impl Observer {
         self.apply_liveness_to_partitions();
     }
 
-    /// Sets a broker's port for clients. A node that looked like a controller while it was down may be a broker too.
+    /// Sets a broker's port for clients. A node that looked like a controller while it was down may
+    /// be a broker too.
     pub fn set_broker_port(&mut self, id: BrokerId, port: u16) {
         self.brokers.set_port(id, port);
     }
@@ -97,7 +102,8 @@ impl Observer {
         self.controller.record_missing(before, &mut self.timeline, &mut self.changes);
     }
 
-    /// The controller has decided something: there is one, even if it is not known which broker it is.
+    /// The controller has decided something: there is one, even if it is not known which broker it
+    /// is.
     pub fn on_controller_decision(&mut self) {
         self.controller.record_present(&mut self.timeline);
     }
@@ -112,7 +118,8 @@ impl Observer {
         self.coordinators.groups().names(limit)
     }
 
-    /// Whether a group has to be observed for longer: it has a lag, or a commit that may be beyond the end of a log.
+    /// Whether a group has to be observed for longer: it has a lag, or a commit that may be beyond
+    /// the end of a log.
     pub fn any_group_has_lag(&self) -> bool {
         self.coordinators.groups().has_lag()
             || ClientReader::new(self).has_unconfirmed_commit_ahead()
@@ -123,12 +130,14 @@ impl Observer {
         self.partitions.ids()
     }
 
-    /// The present users of a topic, a line each: groups that read it, and whether it is written to.
+    /// The present users of a topic, a line each: groups that read it, and whether it is written
+    /// to.
     pub fn describe_topic_usage(&self, topic: &str) -> Vec<String> {
         ClientReader::new(self).describe_topic_usage(topic)
     }
 
-    /// The partitions whose offsets to request now: all partitions of users if they are few, else those in view and the worst.
+    /// The partitions whose offsets to request now: all partitions of users if they are few, else
+    /// those in view and the worst.
     pub fn partitions_to_poll(&self) -> Vec<PartitionId> {
         let request = self.planner.last_request();
         let lookups = self.coordinators.group_lookups(
@@ -148,19 +157,22 @@ impl Observer {
         self.planner.partitions_to_poll(&self.partitions, group.as_deref(), scene.as_ref())
     }
 
-    /// The partitions with committed offsets of these groups: their lag depends on the ends of these.
+    /// The partitions with committed offsets of these groups: their lag depends on the ends of
+    /// these.
     pub fn partitions_read_by(&self, groups: &[Arc<str>]) -> Vec<PartitionId> {
         ClientReader::new(self).partitions_read_by(groups)
     }
 
-    /// The lag of a group. It is only known if its offsets are recent, and the end of every partition is known.
+    /// The lag of a group. It is only known if its offsets are recent, and the end of every
+    /// partition is known.
     pub fn group_lag(&self, group: &str) -> Measured {
         ClientReader::new(self).group_lag(group)
     }
 }
 
-/// A negative partition number of `__consumer_offsets`, for everything that a broker coordinates. An attached cluster reports the coordinator, but
-/// not always its partition: services hide that topic.
+/// A negative partition number of `__consumer_offsets`, for everything that a broker coordinates.
+/// An attached cluster reports the coordinator, but not always its partition: services hide that
+/// topic.
 pub fn coordinator_pseudo_partition(broker: BrokerId) -> i32 {
     -1 - broker.0
 }

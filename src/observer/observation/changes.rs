@@ -11,7 +11,8 @@ pub(crate) struct ChangeCounts {
     pub(crate) numbers: u64,
 }
 
-/// The changes so far, and those that the last view has shown. The event ring counts its own changes, which callers pass in.
+/// The changes so far, and those that the last view has shown. The event ring counts its own
+/// changes, which callers pass in.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ChangeTracker {
     current: ChangeCounts,

@@ -1,4 +1,5 @@
-//! Collects the observations that the assessment needs: outages, replicas that catch up, the worst partitions, and losses.
+//! Collects the observations that the assessment needs: outages, replicas that catch up, the worst
+//! partitions, and losses.
 //!
 //! Not here: the assessment (`view/assessment`), and the history of a finding (`explain`).
 
@@ -38,7 +39,8 @@ const RECENT_MS: u64 = 30_000;
 /// The most groups in a [`ClusterDiagnosisReport`].
 const REPORTED_GROUPS_MAX: usize = 20;
 
-/// A leader has learned that it is replaced within this time, unless it is cut off, in milliseconds.
+/// A leader has learned that it is replaced within this time, unless it is cut off, in
+/// milliseconds.
 const METADATA_DELAY_MS: u64 = 1_000;
 
 /// Collects the inputs of the assessment.
@@ -160,7 +162,8 @@ impl<'a> HealthReader<'a> {
             partition.state.leader.is_some_and(|leader| leader != broker.id)
         };
 
-        // The brokers of an attached cluster do not report their roles, but their metadata shows them.
+        // The brokers of an attached cluster do not report their roles, but their metadata shows
+        // them.
         if self.is_attached {
             return broker
                 .stale_leaderships
@@ -178,7 +181,8 @@ impl<'a> HealthReader<'a> {
                     .is_some_and(|report| report.role == ReplicaRole::Leader)
         };
 
-        // A broker stays unfenced if its heartbeats arrive, and the metadata does not. That is rare, so a few partitions decide it.
+        // A broker stays unfenced if its heartbeats arrive, and the metadata does not. That is
+        // rare, so a few partitions decide it.
         let is_zombie = broker.state != BrokerState::Running
             || self.partitions.worst_first().filter(is_replaced).any(|one| acts_as_leader(&one));
         if !is_zombie {
@@ -188,7 +192,8 @@ impl<'a> HealthReader<'a> {
         unhealthy.filter(is_replaced).filter(acts_as_leader).collect()
     }
 
-    /// The recent outage that matters most: one that still lasts first, then that of a broker before a controller's, then the newest.
+    /// The recent outage that matters most: one that still lasts first, then that of a broker
+    /// before a controller's, then the newest.
     fn last_outage(&self) -> Option<OutageSummary> {
         let outages =
             self.brokers.iter().filter_map(|broker| Some((broker, broker.outage.as_ref()?)));
@@ -215,7 +220,8 @@ impl<'a> HealthReader<'a> {
             .map(|(steps, _)| steps)
     }
 
-    /// The progress of a broker that is back from an outage; `None` if it has nothing to fetch, or cannot.
+    /// The progress of a broker that is back from an outage; `None` if it has nothing to fetch, or
+    /// cannot.
     fn catch_up_progress(&self, broker: &ObservedBroker) -> Option<BrokerCatchUpView> {
         if !broker.is_back || broker.state != BrokerState::Running {
             return None;
@@ -302,7 +308,8 @@ impl<'a> HealthReader<'a> {
         })
     }
 
-    /// The records of users that former leaders will truncate. A loss among them may be found only then.
+    /// The records of users that former leaders will truncate. A loss among them may be found only
+    /// then.
     fn diverged_records(&self) -> u64 {
         let unhealthy = self.partitions.unhealthy().filter_map(|id| self.partitions.get(id));
         let of_users = unhealthy.filter(|partition| !partition.name.is_internal());

@@ -55,7 +55,8 @@ impl HostInfo {
         &self.setup
     }
 
-    /// Whether the cluster is only observed through client requests: bytes and exact times are unknown, and no rules are checked.
+    /// Whether the cluster is only observed through client requests: bytes and exact times are
+    /// unknown, and no rules are checked.
     pub(crate) fn is_attached(&self) -> bool {
         self.is_attached
     }

@@ -48,7 +48,8 @@ impl ObservedLedger {
         self.loss_report().map_or(0, |report| report.counts.lost)
     }
 
-    /// The ledger's counts with the losses of both reports. `unknown_since_ms` is the time of the first gap in the events.
+    /// The ledger's counts with the losses of both reports. `unknown_since_ms` is the time of the
+    /// first gap in the events.
     pub(crate) fn view(&self, unknown_since_ms: Option<u64>) -> Option<LedgerView> {
         let counts = self.report.as_ref()?.counts;
         Some(LedgerView {

@@ -11,7 +11,8 @@ pub(super) fn link_view(observer: &Observer, link: Link) -> NetworkLinkView {
     let report = observer.faults.link_report(link);
     let faults = report.map_or(LinkFaults::default(), |report| report.faults);
 
-    // The plan of a simulation can cut links too: only the list of faults has those, and not the report of the link.
+    // The plan of a simulation can cut links too: only the list of faults has those, and not the
+    // report of the link.
     let active = observer.faults.active().iter().filter(|fault| fault.links.contains(&link));
     let is_cut = faults.is_cut || active.clone().any(|fault| fault.kind == FaultKind::LinkCut);
 

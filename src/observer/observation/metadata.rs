@@ -12,7 +12,8 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{TopicSummary, is_internal};
 use std::sync::Arc;
 
-/// A broker that is not the controller stops being the source after this time without a snapshot, in milliseconds.
+/// A broker that is not the controller stops being the source after this time without a snapshot,
+/// in milliseconds.
 const SOURCE_TIMEOUT_MS: u64 = 1_000;
 
 /// The newest metadata that was adopted.
@@ -39,12 +40,14 @@ impl ObservedMetadata {
         &self.image
     }
 
-    /// The broker whose snapshot had the image; `None` before the first one, and in an attached cluster.
+    /// The broker whose snapshot had the image; `None` before the first one, and in an attached
+    /// cluster.
     pub(crate) fn source(&self) -> Option<BrokerId> {
         self.source
     }
 
-    /// Whether to adopt the metadata of a snapshot: that of the active controller or, while there is none, the newest of any broker.
+    /// Whether to adopt the metadata of a snapshot: that of the active controller or, while there
+    /// is none, the newest of any broker.
     pub(crate) fn should_adopt(
         &self,
         snapshot: &BrokerSnapshot,
@@ -58,7 +61,8 @@ impl ObservedMetadata {
             return false;
         }
 
-        // Images of one broker share what has not changed, which makes the comparison cheap. So the source changes only for a reason.
+        // Images of one broker share what has not changed, which makes the comparison cheap. So the
+        // source changes only for a reason.
         let Some(source) = self.source.filter(|source| brokers.is_up(*source)) else { return true };
         let is_source_late = brokers.get(source).is_none_or(|broker| {
             broker.snapshot_at_ms + SOURCE_TIMEOUT_MS < now_ms && controller != Some(source)

@@ -1,13 +1,16 @@
 //! Turns snapshots and events of brokers, and the actions of the host, into what the console draws.
 //!
-//! A host owns one [`Observer`] and feeds it: the time ([`Observer::set_time`]) a few dozen times per second, a snapshot of each broker
-//! ([`Observer::apply_snapshot`]) a few times per second, every event ([`Observer::apply_event`]), and its own actions ([`Observer::set_broker_state`],
-//! [`Observer::record_host_event`], [`Observer::set_faults`]). It gets a [`ClusterView`] from [`Observer::view`], and also effects of commands, completions,
-//! conditions, and the brokers that an argument such as `leader of orders-0` means.
+//! A host owns one [`Observer`] and feeds it: the time ([`Observer::set_time`]) a few dozen times
+//! per second, a snapshot of each broker ([`Observer::apply_snapshot`]) a few times per second,
+//! every event ([`Observer::apply_event`]), and its own actions ([`Observer::set_broker_state`],
+//! [`Observer::record_host_event`], [`Observer::set_faults`]). It gets a [`ClusterView`] from
+//! [`Observer::view`], and also effects of commands, completions, conditions, and the brokers that
+//! an argument such as `leader of orders-0` means.
 //!
 //! # Parts
 //!
-//! Each part owns the state of one subject, and only its methods change it. The observer has no other state.
+//! Each part owns the state of one subject, and only its methods change it. The observer has no
+//! other state.
 //!
 //! | part | module | subject |
 //! |---|---|---|
@@ -27,17 +30,21 @@
 //! | `SnapshotPlanner` | `snapshot_planner` | what the next snapshots contain |
 //! | `ChangeTracker` | `changes` | what has changed since the last view |
 //!
-//! The observer's methods coordinate: `inputs`, `events/describe` and `attached` pass the host's reports to the parts, and `views` and `queries` answer
-//! it. `recording/stored_state` has the names that the parts' values have in a file.
+//! The observer's methods coordinate: `inputs`, `events/describe` and `attached` pass the host's
+//! reports to the parts, and `views` and `queries` answer it. `recording/stored_state` has the
+//! names that the parts' values have in a file.
 //!
 //! # Readers
 //!
-//! Code that combines several parts belongs to a reader: a struct of shared references to the parts that it needs, made for one call. So it cannot
-//! change anything, and its fields show what its results depend on. `Diagnoser` finds causes, `Explainer` lists the steps from a cause to its effect,
-//! and `Forecaster` predicts the effect of a command. The readers that build a piece of a view are named after it, such as `QuorumReader`.
+//! Code that combines several parts belongs to a reader: a struct of shared references to the parts
+//! that it needs, made for one call. So it cannot change anything, and its fields show what its
+//! results depend on. `Diagnoser` finds causes, `Explainer` lists the steps from a cause to its
+//! effect, and `Forecaster` predicts the effect of a command. The readers that build a piece of a
+//! view are named after it, such as `QuorumReader`.
 //!
-//! Invariants: snapshots determine what is shown; events add times and reasons. The cost of a view depends on its window, not on the size of the
-//! cluster. A dead broker keeps its last state, marked as old. Memory is bounded by ring buffers.
+//! Invariants: snapshots determine what is shown; events add times and reasons. The cost of a view
+//! depends on its window, not on the size of the cluster. A dead broker keeps its last state,
+//! marked as old. Memory is bounded by ring buffers.
 //!
 //! Not here: threads and clocks (the host passes the time), and drawing (`tui`).
 
@@ -100,8 +107,8 @@ use snapshot_planner::SnapshotPlanner;
 use std::sync::Arc;
 use timeline::ObservedTimeline;
 
-/// Builds the observed state of a cluster from the brokers' snapshots and events and the host's actions, and produces
-/// the console's views. A clone continues independently.
+/// Builds the observed state of a cluster from the brokers' snapshots and events and the host's
+/// actions, and produces the console's views. A clone continues independently.
 #[derive(Debug, Clone)]
 pub struct Observer {
     host: HostInfo,

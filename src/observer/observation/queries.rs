@@ -1,7 +1,8 @@
-//! Answers questions about the newest state: which brokers a BROKER argument means, whether a condition is true, which
-//! names exist.
+//! Answers questions about the newest state: which brokers a BROKER argument means, whether a
+//! condition is true, which names exist.
 //!
-//! Invariants: an unknown value is `None`, never a guess. A leader that does not answer counts as no leader.
+//! Invariants: an unknown value is `None`, never a guess. A leader that does not answer counts as
+//! no leader.
 //!
 //! Not here: waiting for a condition (the host asks again).
 

@@ -1,4 +1,5 @@
-//! The state of the whole cluster for programs: fills the report, and requests what it needs from the brokers.
+//! The state of the whole cluster for programs: fills the report, and requests what it needs from
+//! the brokers.
 //!
 //! Not here: the meaning of the fields (`cluster_api`).
 
@@ -98,7 +99,8 @@ impl<'a> ReportReader<'a> {
         }
     }
 
-    /// The required content of a broker's snapshot. The lag of a group needs the ends of the partitions that it reads.
+    /// The required content of a broker's snapshot. The lag of a group needs the ends of the
+    /// partitions that it reads.
     pub(crate) fn snapshot_scope_for_report(
         &self,
         scope: &ClusterReportScope,

@@ -1,7 +1,7 @@
 //! Checks the rules of replication against the brokers' reports.
 //!
-//! Invariant: after a gap in the reports the result is “unknown since then”, never “all hold”. A rule that was broken
-//! stays broken.
+//! Invariant: after a gap in the reports the result is “unknown since then”, never “all hold”. A
+//! rule that was broken stays broken.
 
 use super::timeline::{HostEventDescription, ObservedTimeline};
 use crate::rules::{InvariantViolation, ObservedInvariantCheckers};
@@ -84,7 +84,8 @@ impl RuleChecks {
         });
     }
 
-    /// Stores the result of a rule. Only the first violation counts: most of the others follow from it.
+    /// Stores the result of a rule. Only the first violation counts: most of the others follow from
+    /// it.
     pub(crate) fn record_result(
         &mut self,
         result: Result<(), InvariantViolation>,

@@ -1,7 +1,9 @@
-//! A sorted map whose copies share their unchanged parts, which makes four recorded states a second affordable.
+//! A sorted map whose copies share their unchanged parts, which makes four recorded states a second
+//! affordable.
 //!
-//! Invariants: keys are in strictly ascending order across the chunks. No chunk is empty or longer than [`CHUNK_MAX`].
-//! A copy costs a pointer per chunk, and a later change one chunk of pointers and the value.
+//! Invariants: keys are in strictly ascending order across the chunks. No chunk is empty or longer
+//! than [`CHUNK_MAX`]. A copy costs a pointer per chunk, and a later change one chunk of pointers
+//! and the value.
 //!
 //! Not here: the content (`partitions`, `topics`, `groups`), and how long it is kept (`recorder`).
 
@@ -203,7 +205,8 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
         self.iter().map(|(_, value)| value)
     }
 
-    /// Its size in memory, without the data that it shares with another. `bytes_of` returns the size of a value.
+    /// Its size in memory, without the data that it shares with another. `bytes_of` returns the
+    /// size of a value.
     pub(super) fn unshared_bytes(
         &self,
         other: &CowMap<K, V>,

@@ -1,6 +1,8 @@
-//! Decides what the next snapshot of a broker contains, and which offsets an attached cluster is asked for.
+//! Decides what the next snapshot of a broker contains, and which offsets an attached cluster is
+//! asked for.
 //!
-//! Invariant: the cost of a snapshot has a limit. In a large cluster it has what is in view, what needs attention, and the rest in turn.
+//! Invariant: the cost of a snapshot has a limit. In a large cluster it has what is in view, what
+//! needs attention, and the rest in turn.
 
 use super::coordinators::ObservedCoordinators;
 use super::groups::ObservedGroupLookups;
@@ -19,7 +21,8 @@ const FULL_SNAPSHOT_MAX: usize = 600;
 pub(super) const ATTENTION_MAX: usize = 200;
 /// With more partitions, every snapshot also has this many others, in turn.
 pub(super) const ROUND_ROBIN_PARTITIONS: usize = 1_000;
-/// Up to this many partitions of users' topics, an attached cluster is asked for all, in view or not.
+/// Up to this many partitions of users' topics, an attached cluster is asked for all, in view or
+/// not.
 const POLL_ALL_MAX: usize = 300;
 
 /// Whether every snapshot has all partitions.
@@ -84,8 +87,9 @@ impl SnapshotPlanner {
         Some(sorted_distinct(in_view.chain(worst).chain(in_turn).chain(in_detail)))
     }
 
-    /// The groups of a broker's next snapshot; `None`: all. If there are many, it has those in view, and from time to time all: the more there
-    /// are, the less often, so that the cost stays the same.
+    /// The groups of a broker's next snapshot; `None`: all. If there are many, it has those in
+    /// view, and from time to time all: the more there are, the less often, so that the cost stays
+    /// the same.
     pub(crate) fn next_groups(
         &mut self,
         broker: BrokerId,
@@ -107,7 +111,8 @@ impl SnapshotPlanner {
         Some(sorted_distinct(view.rows.into_iter().map(|row| row.name).chain(in_detail)))
     }
 
-    /// The partitions whose offsets to request from an attached cluster. `group` and `scene` are those of the last request.
+    /// The partitions whose offsets to request from an attached cluster. `group` and `scene` are
+    /// those of the last request.
     pub(crate) fn partitions_to_poll(
         &self,
         partitions: &ObservedPartitions,

@@ -1,6 +1,8 @@
-//! The time of a cluster, and what has happened in it: the events, and the strips of stalls and traffic.
+//! The time of a cluster, and what has happened in it: the events, and the strips of stalls and
+//! traffic.
 //!
-//! Invariant: a recorded state has only the ongoing events. A view of it borrows the history of the present.
+//! Invariant: a recorded state has only the ongoing events. A view of it borrows the history of the
+//! present.
 //!
 //! Not here: the storage and the texts of events (`events`).
 
@@ -119,7 +121,8 @@ impl ObservedTimeline {
         self.bytes_in.push(time.at_ms, bytes_in_per_s);
     }
 
-    /// Notes if the cluster's time has run differently from the wall clock. Called before [`Self::advance`].
+    /// Notes if the cluster's time has run differently from the wall clock. Called before
+    /// [`Self::advance`].
     pub(crate) fn track_wall_clock(&mut self, time: ClusterTime) {
         if self.wall_clock.has_changed(time) {
             Arc::make_mut(&mut self.wall_clock).record_change(time, self.time.at_ms);

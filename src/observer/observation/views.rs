@@ -148,7 +148,8 @@ impl Observer {
         HealthReader::new(self).diagnosis_report()
     }
 
-    /// The present state. For all partitions or groups it needs a pass over them: with a copy ([`Observer::clone_for_recording`]) no other reader waits.
+    /// The present state. For all partitions or groups it needs a pass over them: with a copy
+    /// ([`Observer::clone_for_recording`]) no other reader waits.
     pub fn cluster_report(&self, scope: &ClusterReportScope) -> ClusterReport {
         ReportReader::new(self).cluster_report(scope)
     }
@@ -163,8 +164,8 @@ impl Observer {
         self.timeline.events_after(after)
     }
 
-    /// The events that are kept, oldest first, as objects with `timestamp` in milliseconds since 1970 UTC, `kind`, `topic`, `partition`, `broker`,
-    /// `consumer_group` and `text`.
+    /// The events that are kept, oldest first, as objects with `timestamp` in milliseconds since
+    /// 1970 UTC, `kind`, `topic`, `partition`, `broker`, `consumer_group` and `text`.
     pub fn event_log_json(&self) -> Vec<serde_json::Value> {
         self.timeline.event_log_json()
     }

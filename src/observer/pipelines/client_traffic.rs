@@ -1,8 +1,9 @@
 //! Which clients write and read which topics, from the brokers' counts per connection
 //! ([`client_counters`](crate::client_counters)).
 //!
-//! Invariants: the connections of a client to all brokers count as one, so a client stays known when a broker dies. A
-//! client that was silent for [`CLIENT_EXPIRY_MS`] is forgotten. Rates fall to zero by themselves.
+//! Invariants: the connections of a client to all brokers count as one, so a client stays known
+//! when a broker dies. A client that was silent for [`CLIENT_EXPIRY_MS`] is forgotten. Rates fall
+//! to zero by themselves.
 //!
 //! Not here: how clients become applications (`graph`).
 
@@ -52,9 +53,11 @@ pub struct ObservedClient {
     pub groups: BTreeSet<Arc<str>>,
     /// The time of its last report.
     pub seen_ms: u64,
-    /// The topics that it writes and reads. Boxed, because a map has room for eleven values, and most clients have one.
+    /// The topics that it writes and reads. Boxed, because a map has room for eleven values, and
+    /// most clients have one.
     pub streams: BTreeMap<(TopicId, TopicTrafficDirection), Box<ClientTopicTraffic>>,
-    /// The time of the longest pause between a response with records and the next fetch, and its length.
+    /// The time of the longest pause between a response with records and the next fetch, and its
+    /// length.
     pause: Option<(u64, u64)>,
     /// The time of the longest throttling because of a quota, and its length.
     #[serde(default)]
@@ -62,7 +65,8 @@ pub struct ObservedClient {
     /// The metrics that it reports.
     #[serde(default)]
     measured: Option<ClientMetrics>,
-    /// The partitions that it reads from a follower, each with the epoch of the leader that chose the follower.
+    /// The partitions that it reads from a follower, each with the epoch of the leader that chose
+    /// the follower.
     #[serde(default)]
     followers: BTreeMap<PartitionId, (i32, BrokerId)>,
 }
@@ -76,7 +80,8 @@ pub struct ClientTopicTraffic {
     bytes_rate: RateMeter,
     #[serde(rename = "history")]
     rate_history: TimeSeriesRing<u64>,
-    /// The last two times at which records passed, each with the timestamp of one of them in milliseconds since 1970 UTC; the newest last.
+    /// The last two times at which records passed, each with the timestamp of one of them in
+    /// milliseconds since 1970 UTC; the newest last.
     marks: [Option<(u64, i64)>; 2],
 }
 
@@ -161,13 +166,15 @@ impl ObservedClient {
         self.throttle.map_or(0, |(_, throttle_ms)| throttle_ms)
     }
 
-    /// The same, unless it has not been throttled lately. A client that has ended sends no report that would replace the time.
+    /// The same, unless it has not been throttled lately. A client that has ended sends no report
+    /// that would replace the time.
     pub(crate) fn recent_throttle_ms(&self, now_ms: u64) -> Option<u64> {
         let (at_ms, throttle_ms) = self.throttle?;
         (throttle_ms > 0 && now_ms <= at_ms + PAUSE_RETENTION_MS).then_some(throttle_ms)
     }
 
-    /// The follower that it reads a partition from; `None`: the leader, as far as its present epoch has reported.
+    /// The follower that it reads a partition from; `None`: the leader, as far as its present epoch
+    /// has reported.
     pub(crate) fn follower_for(
         &self,
         partition: PartitionId,
@@ -238,7 +245,8 @@ fn update_recent_max(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
     }
 }
 
-/// The approximate memory of a B-tree with this many entries of a size. A node has room for eleven, and holds six after a split.
+/// The approximate memory of a B-tree with this many entries of a size. A node has room for eleven,
+/// and holds six after a split.
 fn map_bytes(len: usize, entry_bytes: usize) -> usize {
     len.div_ceil(6) * 11 * entry_bytes
 }
@@ -253,7 +261,8 @@ pub struct ObservedClientTraffic {
 }
 
 impl ObservedClientTraffic {
-    /// Applies the brokers' counts since the last call. `process_of` finds the process of a connection.
+    /// Applies the brokers' counts since the last call. `process_of` finds the process of a
+    /// connection.
     pub fn apply_counts(
         &mut self,
         connections: &[ConnectionTrafficReport],
@@ -285,7 +294,8 @@ impl ObservedClientTraffic {
         self.evict_oldest_clients();
     }
 
-    /// Samples the rates of all clients. Idle ones are not touched, so that recorded states keep sharing them.
+    /// Samples the rates of all clients. Idle ones are not touched, so that recorded states keep
+    /// sharing them.
     fn sample_rates(&mut self, at_ms: u64, follows_gap: bool) {
         for client in self.clients.values_mut() {
             if client.streams.values().all(|stream| stream.is_idle()) {
@@ -316,7 +326,8 @@ impl ObservedClientTraffic {
         self.clients.retain(|_, client| client.seen_ms > cutoff_ms);
     }
 
-    /// Drops the traffic of topics that the metadata does not have. Clients that share an id can keep one entry alive forever.
+    /// Drops the traffic of topics that the metadata does not have. Clients that share an id can
+    /// keep one entry alive forever.
     pub(crate) fn forget_deleted_topics(&mut self, image: &MetadataImage) {
         let exists = |topic: &TopicId| image.topics.contains_key(topic);
         for client in self.clients.values_mut() {
@@ -329,7 +340,8 @@ impl ObservedClientTraffic {
         }
     }
 
-    /// Drops the deleted groups of each client that names many more groups than the `group_count` that exist.
+    /// Drops the deleted groups of each client that names many more groups than the `group_count`
+    /// that exist.
     pub(crate) fn forget_deleted_groups(
         &mut self,
         group_count: usize,
@@ -349,7 +361,8 @@ impl ObservedClientTraffic {
         self.clients.iter().map(|(key, client)| (key, &**client))
     }
 
-    /// The clients with a client id and host. A client has an entry for each of its transactional ids.
+    /// The clients with a client id and host. A client has an entry for each of its transactional
+    /// ids.
     pub(crate) fn by_id_and_host(
         &self,
         client_id: &Arc<str>,
@@ -379,8 +392,8 @@ impl ObservedClientTraffic {
         streams.filter_map(|(_, traffic)| traffic.last_transfer_ms()).max()
     }
 
-    /// The timestamp of the last record of a topic that a member has fetched, in milliseconds since 1970 UTC. `None` also if its client
-    /// cannot be distinguished from that of another group.
+    /// The timestamp of the last record of a topic that a member has fetched, in milliseconds since
+    /// 1970 UTC. `None` also if its client cannot be distinguished from that of another group.
     pub(crate) fn last_fetched_timestamp_ms(
         &self,
         group: &str,
@@ -396,7 +409,8 @@ impl ObservedClientTraffic {
         marks.map(|(_, timestamp_ms)| timestamp_ms).min()
     }
 
-    /// The metrics of the clients with a client id and host. They can report them over any of their connections.
+    /// The metrics of the clients with a client id and host. They can report them over any of their
+    /// connections.
     pub(crate) fn client_metrics(&self, client_id: &Arc<str>, host: &Arc<str>) -> ClientMetrics {
         let reported = self.by_id_and_host(client_id, host).filter_map(|client| client.measured);
         reported.fold(ClientMetrics::default(), ClientMetrics::worst_of)
@@ -407,7 +421,8 @@ impl ObservedClientTraffic {
         self.by_id_and_host(client_id, host).map(ObservedClient::max_throttle_ms).max().unwrap_or(0)
     }
 
-    /// Since when clients are counted without a gap: rates are known a second later. `None`: they are not counted.
+    /// Since when clients are counted without a gap: rates are known a second later. `None`: they
+    /// are not counted.
     pub(crate) fn counted_since_ms(&self) -> Option<u64> {
         self.counted.map(|(since_ms, _)| since_ms)
     }

@@ -1,11 +1,13 @@
 //! Combines clients, groups and topics to applications and the data between them.
 //!
-//! A client belongs to the group that it names, in whose transactions it commits offsets, or that has a member with its
-//! client id and address. A client without a group belongs to the application of its name, or to the only application
-//! of its process. For programs that share a name, a producer belongs to a group only if it also reads for it.
+//! A client belongs to the group that it names, in whose transactions it commits offsets, or that
+//! has a member with its client id and address. A client without a group belongs to the application
+//! of its name, or to the only application of its process. For programs that share a name, a
+//! producer belongs to a group only if it also reads for it.
 //!
-//! Invariants: each counted record is on one edge. If several groups share the name of a client, the traffic is divided
-//! between them. Only what follows from a meaningless name is a guess, and marked as one.
+//! Invariants: each counted record is on one edge. If several groups share the name of a client,
+//! the traffic is divided between them. Only what follows from a meaningless name is a guess, and
+//! marked as one.
 //!
 //! Not here: the meaning of names (`names`).
 
@@ -30,7 +32,8 @@ use std::sync::Arc;
 
 /// A bottleneck has at least this many records waiting.
 const BOTTLENECK_LAG_MIN: u64 = 100;
-/// ... and more than are written in this time, in milliseconds: a batch may be in flight, and offsets are committed only every few seconds.
+/// ... and more than are written in this time, in milliseconds: a batch may be in flight, and
+/// offsets are committed only every few seconds.
 const BOTTLENECK_LAG_MS: u64 = 6_000;
 /// A bottleneck reads less than this part of what is written, in percent.
 const BOTTLENECK_RATE_PERCENT: u64 = 90;
@@ -93,7 +96,8 @@ impl PipelineConsumerGroup {
         }
     }
 
-    /// Adds the lag of a share group in partitions, each by its topic. Their leaders report it, not the coordinator.
+    /// Adds the lag of a share group in partitions, each by its topic. Their leaders report it, not
+    /// the coordinator.
     pub fn add_share_lags<'a>(&mut self, lags: impl Iterator<Item = (&'a Arc<str>, u64)>) {
         for (topic, lag) in lags {
             let records = &mut self.waiting.entry(Arc::clone(topic)).or_default().records;
@@ -189,7 +193,8 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
 
     input.groups.iter().for_each(|group| builder.add_group(group));
 
-    // A producer is assigned by the groups of its process, so those have to be known before any client is added.
+    // A producer is assigned by the groups of its process, so those have to be known before any
+    // client is added.
     for (key, client) in input.flows.clients() {
         let Some(process) = &key.process else { continue };
         // Other clients can have the client id of a member.
@@ -232,7 +237,8 @@ impl<'a> PipelineGraphBuilder<'a> {
         (!is_internal(&topic.name)).then(|| Arc::from(topic.name.as_str()))
     }
 
-    /// Adds a group to its application, with an edge for each topic that it reads. A group that no client uses is left out.
+    /// Adds a group to its application, with an edge for each topic that it reads. A group that no
+    /// client uses is left out.
     fn add_group(&mut self, group: &'a PipelineConsumerGroup) {
         let client_ids =
             self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
@@ -280,7 +286,8 @@ impl<'a> PipelineGraphBuilder<'a> {
         }
     }
 
-    /// Adds the lag of groups without members, whose clients only commit offsets, as Flink's readers do.
+    /// Adds the lag of groups without members, whose clients only commit offsets, as Flink's
+    /// readers do.
     fn add_memberless_lag(&mut self) {
         for group in self.input.groups.iter().filter(|group| group.members.is_empty()) {
             let draft = self
@@ -298,7 +305,8 @@ impl<'a> PipelineGraphBuilder<'a> {
         }
     }
 
-    /// Whether the producers of a group's application have known names: then others in its process are not part of it.
+    /// Whether the producers of a group's application have known names: then others in its process
+    /// are not part of it.
     fn is_streams_group(&self, group: &Arc<str>) -> bool {
         let draft =
             self.application_of_group.get(group).and_then(|name| self.applications.get(name));
@@ -456,7 +464,8 @@ impl<'a> PipelineGraphBuilder<'a> {
             1 => groups.first().and_then(|group| self.application_of_group.get(group)).cloned(),
             _ => None,
         };
-        // A transactional producer that commits offsets of a group belongs to it. A shared client id alone may belong to another program.
+        // A transactional producer that commits offsets of a group belongs to it. A shared client
+        // id alone may belong to another program.
         let read_for =
             groups.iter().filter(|group| self.is_group_reader(client, group)).cloned().collect();
         if let Some(name) = only(&read_for).filter(|_| {
@@ -465,7 +474,8 @@ impl<'a> PipelineGraphBuilder<'a> {
             return PipelineApplicationIdentity::from_known_name(&name);
         }
 
-        // Otherwise it is a guess: the only group that its process reads for, or else its client id.
+        // Otherwise it is a guess: the only group that its process reads for, or else its client
+        // id.
         let beside = key
             .process
             .as_ref()
@@ -519,7 +529,8 @@ impl<'a> PipelineGraphBuilder<'a> {
         }
     }
 
-    /// The draft of a client's application, after the client's software, process and measurements were added to it.
+    /// The draft of a client's application, after the client's software, process and measurements
+    /// were added to it.
     fn application_builder_for(
         &mut self,
         owner: PipelineApplicationIdentity,
@@ -599,7 +610,8 @@ struct TopicUsers {
     readers: BTreeSet<usize>,
 }
 
-/// Marks the edges to topics that are internal to their application, which the console folds into it.
+/// Marks the edges to topics that are internal to their application, which the console folds into
+/// it.
 fn mark_own_topics(applications: &mut [PipelineApplication], connect_topics: &BTreeSet<Arc<str>>) {
     let mut users: BTreeMap<Arc<str>, TopicUsers> = BTreeMap::new();
     for (index, application) in applications.iter().enumerate() {
@@ -668,7 +680,8 @@ impl<'a> PipelineApplicationBuilder<'a> {
             let of_topic = inputs.iter().filter(|(topic, _)| *topic == edge.topic);
             let last =
                 of_topic.filter_map(|(_, stream)| stream.last_transfer_before(u64::MAX)).max();
-            // Clients fetch ahead, so records of a group that lags are much older when it processes them.
+            // Clients fetch ahead, so records of a group that lags are much older when it processes
+            // them.
             let behind_ms = edge.age_ms.filter(|behind_ms| *behind_ms >= BOTTLENECK_LAG_MS);
             let fetched_ms = last.and_then(|(at_ms, timestamp_ms)| {
                 age_from_timestamp_ms(input.moment, at_ms, timestamp_ms)

@@ -1,8 +1,9 @@
 //! Derives applications from client ids: each framework names its clients by a pattern.
 //!
 //! Sources of the patterns: `StreamThread` and `KafkaStreams` (Kafka Streams), `ConnectorTaskId`,
-//! `SinkUtils.consumerGroupId` and the clients of `KafkaBasedLog` (Connect), `KafkaSourceProvider` (Spark),
-//! `KafkaSourceReader` and `TransactionalIdFactory` (Flink), the default client ids of the clients themselves.
+//! `SinkUtils.consumerGroupId` and the clients of `KafkaBasedLog` (Connect), `KafkaSourceProvider`
+//! (Spark), `KafkaSourceReader` and `TransactionalIdFactory` (Flink), the default client ids of the
+//! clients themselves.
 //!
 //! Not here: other relations between clients (`graph`).
 
@@ -71,7 +72,8 @@ pub(crate) fn application_of_client(client_id: &str) -> Option<DetectedApplicati
         .and_then(|name| application_if_nonempty(name, ApplicationFramework::Load))
 }
 
-/// The common prefix of the clients of one instance of Kafka Streams: its `client.id`, or `APP-UUID`.
+/// The common prefix of the clients of one instance of Kafka Streams: its `client.id`, or
+/// `APP-UUID`.
 pub(crate) fn streams_instance_prefix(client_id: &str) -> Option<&str> {
     let threads = ["-StreamThread-", "-StateUpdater-"];
     let of_thread = threads.iter().find_map(|thread| {
@@ -85,7 +87,8 @@ pub(crate) fn streams_instance_prefix(client_id: &str) -> Option<&str> {
         .filter(|instance| !instance.is_empty())
 }
 
-/// The worker of Kafka Connect that a client may belong to, and the internal topic that it is for; every worker has the first three.
+/// The worker of Kafka Connect that a client may belong to, and the internal topic that it is for;
+/// every worker has the first three.
 pub(crate) fn parse_connect_client_id(client_id: &str) -> Option<(&str, &'static str)> {
     const SUFFIXES: [&str; 4] = ["configs", "offsets", "statuses", "configs-leader"];
     SUFFIXES
@@ -102,8 +105,8 @@ pub(crate) fn application_of_transactional_id(id: &str) -> Option<DetectedApplic
         .flatten()
 }
 
-/// The application in a transactional id: `enrich-1` and `enrich-2` belong to `enrich`. Flink appends the numbers of the subtask and of the
-/// transaction (`enrich-0-112`).
+/// The application in a transactional id: `enrich-1` and `enrich-2` belong to `enrich`. Flink
+/// appends the numbers of the subtask and of the transaction (`enrich-0-112`).
 pub(crate) fn strip_counter_suffixes(id: &str) -> &str {
     let without_uuid =
         split_at_uuid(id).filter(|(_, rest)| rest.is_empty()).map_or(id, |(name, _)| name);
@@ -143,18 +146,21 @@ pub(crate) fn application_of_group<'a>(
     }
 }
 
-/// Whether a client id is one of Flink's, which commits in a group without being a member: `GROUP-0` is the first subtask.
+/// Whether a client id is one of Flink's, which commits in a group without being a member:
+/// `GROUP-0` is the first subtask.
 pub(crate) fn is_flink_subtask(client_id: &str, group: &str) -> bool {
     client_id.strip_prefix(group).and_then(|rest| rest.strip_prefix('-')).is_some_and(is_number)
 }
 
-/// Whether a topic is internal to an application of Kafka Streams: a changelog or repartition topic.
+/// Whether a topic is internal to an application of Kafka Streams: a changelog or repartition
+/// topic.
 pub(crate) fn is_streams_internal_topic(topic: &str, application: &str) -> bool {
     let rest = topic.strip_prefix(application).and_then(|rest| rest.strip_prefix('-'));
     rest.is_some_and(|rest| rest.ends_with("-changelog") || rest.ends_with("-repartition"))
 }
 
-/// The default client id of a client's software, if it has no other: it does not identify the client.
+/// The default client id of a client's software, if it has no other: it does not identify the
+/// client.
 pub(crate) fn match_default_client_id(client_id: &str) -> Option<&str> {
     const DEFAULTS: [&str; 7] =
         ["", "rdkafka", "sarama", "kgo", "kafkajs", "console-producer", "console-consumer"];
@@ -176,17 +182,20 @@ pub(crate) fn match_default_client_id(client_id: &str) -> Option<&str> {
     numbered.or_else(|| DEFAULTS.contains(&client_id).then_some(client_id))
 }
 
-/// Whether a client id is the default of the client's software, so that it does not identify the client.
+/// Whether a client id is the default of the client's software, so that it does not identify the
+/// client.
 pub(crate) fn is_default_client_id(client_id: &str) -> bool {
     match_default_client_id(client_id).is_some()
 }
 
-/// Whether many programs share a client id: it is the default of a software, or that of every command of kafkarium.
+/// Whether many programs share a client id: it is the default of a software, or that of every
+/// command of kafkarium.
 pub(crate) fn is_shared_client_id(client_id: &str) -> bool {
     is_default_client_id(client_id) || client_id == "kafkarium"
 }
 
-/// Whether a client only observes: the console, or the consumer that reads a load's records for the ledger.
+/// Whether a client only observes: the console, or the consumer that reads a load's records for the
+/// ledger.
 pub(crate) fn is_observer_client(client_id: &str) -> bool {
     client_id == "kafkarium"
         || client_id.starts_with("kafkarium-") && client_id.ends_with("-reader")

@@ -1,5 +1,5 @@
-//! ElectionSafety: an epoch has at most one leader, in the metadata quorum and in every partition (Raft, figure 3;
-//! `NeverTwoLeadersInSameEpoch` of the KRaft models).
+//! ElectionSafety: an epoch has at most one leader, in the metadata quorum and in every partition
+//! (Raft, figure 3; `NeverTwoLeadersInSameEpoch` of the KRaft models).
 
 use super::{InvariantViolation, forget_old_epochs, retain_existing_topics};
 use kafkarium_engine::controller::image::MetadataImage;

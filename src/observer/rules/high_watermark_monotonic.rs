@@ -1,5 +1,5 @@
-//! HighWatermarkMonotonic: within a leader epoch the high watermark never decreases, and it never exceeds the log end
-//! offset, on a leader or on a follower.
+//! HighWatermarkMonotonic: within a leader epoch the high watermark never decreases, and it never
+//! exceeds the log end offset, on a leader or on a follower.
 
 use super::{InvariantViolation, forget_old_epochs, retain_existing_topics};
 use kafkarium_engine::controller::image::MetadataImage;

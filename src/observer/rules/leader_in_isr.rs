@@ -1,5 +1,5 @@
-//! LeaderInIsr: the leader of a partition is in its ISR (`LeaderInIsr` of the Kafka replication model), and neither its
-//! leader epoch nor its partition epoch ever decreases.
+//! LeaderInIsr: the leader of a partition is in its ISR (`LeaderInIsr` of the Kafka replication
+//! model), and neither its leader epoch nor its partition epoch ever decreases.
 
 use super::InvariantViolation;
 use kafkarium_engine::controller::record::PartitionState;

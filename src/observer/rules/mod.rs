@@ -1,11 +1,11 @@
-//! Rules for what a cluster reports. The same code checks each step of a simulated run, and the events, decisions and snapshots of a live cluster in
-//! the console.
+//! Rules for what a cluster reports. The same code checks each step of a simulated run, and the
+//! events, decisions and snapshots of a live cluster in the console.
 //!
-//! Invariants: only observed data can break a rule, never missing data. Memory is bounded by the number of partitions, not by time. Nothing is done
-//! per record or request.
+//! Invariants: only observed data can break a rule, never missing data. Memory is bounded by the
+//! number of partitions, not by time. Nothing is done per record or request.
 //!
-//! Not here: rules that need more than brokers report (disks, messages, guarantees to clients), which only the simulator can check (`sim/check`), and
-//! the fate of records (`ledger`).
+//! Not here: rules that need more than brokers report (disks, messages, guarantees to clients),
+//! which only the simulator can check (`sim/check`), and the fate of records (`ledger`).
 
 pub mod election_safety;
 pub mod high_watermark_monotonic;

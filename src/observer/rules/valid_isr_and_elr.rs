@@ -1,5 +1,6 @@
-//! ValidIsrAndElr: ISR and ELR are disjoint and have only replicas; the ELR is empty while the ISR is large enough; no
-//! fenced broker is in an ISR (`ValidControllerIsrAndElr` and `ValidControllerState` of the KIP-966 model, KIP-841).
+//! ValidIsrAndElr: ISR and ELR are disjoint and have only replicas; the ELR is empty while the ISR
+//! is large enough; no fenced broker is in an ISR (`ValidControllerIsrAndElr` and
+//! `ValidControllerState` of the KIP-966 model, KIP-841).
 
 use super::InvariantViolation;
 use kafkarium_base::config::ClusterConfig;

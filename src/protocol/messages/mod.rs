@@ -1,12 +1,13 @@
-//! Every message of Kafka that is served or requested, by its name: those of the crate `kafka-protocol`, and here, a file for each family, those that
-//! it does not have. Such a message is written down as in Kafka's definitions (`common/message/*.json`), with `message!`: the fields in their order,
-//! each with its type. It has one version, in the flexible encoding (KIP-482).
+//! Every message of Kafka that is served or requested, by its name: those of the crate
+//! `kafka-protocol`, and here, a file for each family, those that it does not have. Such a message
+//! is written down as in Kafka's definitions (`common/message/*.json`), with `message!`: the fields
+//! in their order, each with its type. It has one version, in the flexible encoding (KIP-482).
 //!
-//! To add one: declare it here, name its structures in a file, and put it into `own_messages!`. The table of APIs (`protocol/api.rs`) names it as
-//! any other.
+//! To add one: declare it here, name its structures in a file, and put it into `own_messages!`. The
+//! table of APIs (`protocol/api.rs`) names it as any other.
 //!
-//! Invariant: as for the crate, requests were walked before they are read here (`protocol/walk.rs`). Responses of other clusters may be truncated, and
-//! are refused then.
+//! Invariant: as for the crate, requests were walked before they are read here
+//! (`protocol/walk.rs`). Responses of other clusters may be truncated, and are refused then.
 
 pub mod streams;
 

@@ -1,5 +1,6 @@
-//! The messages of Streams groups (KIP-1071): StreamsGroupHeartbeat (key 88) and StreamsGroupDescribe (key 89), both in version 0. The topology has
-//! the same bytes in the record of `__consumer_offsets` (`StreamsGroupTopologyValue`).
+//! The messages of Streams groups (KIP-1071): StreamsGroupHeartbeat (key 88) and
+//! StreamsGroupDescribe (key 89), both in version 0. The topology has the same bytes in the record
+//! of `__consumer_offsets` (`StreamsGroupTopologyValue`).
 
 use super::message;
 use kafka_protocol::protocol::StrBytes;

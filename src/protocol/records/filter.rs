@@ -1,8 +1,8 @@
 //! Removes records from a batch, for compaction (Kafka's `MemoryRecords.filterTo`, KIP-534).
 //!
-//! Invariants: base offset, last offset delta, leader epoch, producer and sequence numbers stay, so offsets and the
-//! state of producers do not change. A remaining record keeps its bytes, except its timestamp delta. Unlike in Kafka, a
-//! batch is compressed again with the codec's default level.
+//! Invariants: base offset, last offset delta, leader epoch, producer and sequence numbers stay, so
+//! offsets and the state of producers do not change. A remaining record keeps its bytes, except its
+//! timestamp delta. Unlike in Kafka, a batch is compressed again with the codec's default level.
 
 use super::{
     BatchBodyError, Record, decode_record, iter_records, put_length, put_varint,
@@ -24,8 +24,8 @@ pub enum BatchAfterFiltering {
     Empty,
 }
 
-/// Keeps the wanted records. A `delete_horizon_ms` is when compaction may remove the tombstones. It replaces the base
-/// timestamp (KIP-534).
+/// Keeps the wanted records. A `delete_horizon_ms` is when compaction may remove the tombstones. It
+/// replaces the base timestamp (KIP-534).
 ///
 /// # Errors
 /// If the body does not match the header.

@@ -1,7 +1,9 @@
-//! The records in a batch: encodes and decodes them for the metadata log, our own clients and tests. For produce requests a broker only checks them
-//! in place (`scan`), and for fetch requests not even that.
+//! The records in a batch: encodes and decodes them for the metadata log, our own clients and
+//! tests. For produce requests a broker only checks them in place (`scan`), and for fetch requests
+//! not even that.
 //!
-//! The encoder of the crate `kafka-protocol` is not used: it starts a new batch whenever offset and sequence number diverge.
+//! The encoder of the crate `kafka-protocol` is not used: it starts a new batch whenever offset and
+//! sequence number diverge.
 
 use crate::batch::{Batch, BatchHeader};
 use crate::varint::{self, put_i64 as put_varint};

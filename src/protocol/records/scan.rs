@@ -1,11 +1,12 @@
-//! Checks the records of a batch in place: as strict as any decoder, without decoding or copying keys, values and
-//! headers. And it renumbers readable records with wrong offsets.
+//! Checks the records of a batch in place: as strict as any decoder, without decoding or copying
+//! keys, values and headers. And it renumbers readable records with wrong offsets.
 //!
-//! Invariant: [`decode`](super::decode) and every client can read what passes, except the names of headers: each length
-//! is within its record, the records fill the body, and no timestamp or offset overflows. Names of headers need not be
-//! UTF-8, as in Kafka.
+//! Invariant: [`decode`](super::decode) and every client can read what passes, except the names of
+//! headers: each length is within its record, the records fill the body, and no timestamp or offset
+//! overflows. Names of headers need not be UTF-8, as in Kafka.
 //!
-//! The order of fields is that of `DefaultRecord`; lengths, counts and offsets have 32 bits there, times 64.
+//! The order of fields is that of `DefaultRecord`; lengths, counts and offsets have 32 bits there,
+//! times 64.
 
 use super::{
     BatchBodyError, Compression, iter_records, put_length, put_varint, take_nullable_bytes,
@@ -30,7 +31,8 @@ pub struct ValidatedRecordSummary {
 /// Checks the records of a batch in order; `visit` can stop that.
 ///
 /// # Errors
-/// If the body cannot be decompressed, or does not have exactly the header's number of readable records.
+/// If the body cannot be decompressed, or does not have exactly the header's number of readable
+/// records.
 pub fn scan_records(
     batch: &Batch,
     visit: impl FnMut(ValidatedRecordSummary) -> ControlFlow<()>,
@@ -41,8 +43,8 @@ pub fn scan_records(
     compression.with_decompressed(batch.body(), |plain| scan_body(&batch.header, plain, visit))?
 }
 
-/// The batch with its records numbered from 0 without gaps, as a log needs them. It is compressed again with the
-/// codec's default level.
+/// The batch with its records numbered from 0 without gaps, as a log needs them. It is compressed
+/// again with the codec's default level.
 ///
 /// # Errors
 /// If the body does not match the header, or the codec fails.
@@ -82,7 +84,8 @@ fn scan_body(
     if rest.0.is_empty() { Ok(()) } else { Err(BatchBodyError::TrailingBytes(rest.0.len())) }
 }
 
-// `scan_body` is compiled in the crate that calls it, which could not inline this and the methods of `RecordWireFormatReader` otherwise.
+// `scan_body` is compiled in the crate that calls it, which could not inline this and the methods
+// of `RecordWireFormatReader` otherwise.
 #[inline]
 fn scan_record(
     base_timestamp: i64,
@@ -252,7 +255,8 @@ mod tests {
         }
     }
 
-    /// The body of an uncompressed batch whose deltas fit one byte, with another delta in each record.
+    /// The body of an uncompressed batch whose deltas fit one byte, with another delta in each
+    /// record.
     fn body_with_offset_delta(batch: &Batch, delta: i64) -> Bytes {
         let mut records = batch.body().clone();
         let mut body = BytesMut::new();

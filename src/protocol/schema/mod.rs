@@ -1,8 +1,10 @@
 //! The structure of every supported message: names, types and versions of fields, as tables.
 //!
-//! The tables in `schema/` are generated from Kafka's message definitions by `examples/generate_schema.rs`, whose header has the command; their own
-//! headers name the Kafka release. Run it again after a change of `api.rs`. The tables only describe where a field starts and ends: `walk.rs` uses
-//! them to check bytes before `kafka-protocol` decodes them, and `field_tree.rs` to name fields. Nothing here encodes a message.
+//! The tables in `schema/` are generated from Kafka's message definitions by
+//! `examples/generate_schema.rs`, whose header has the command; their own headers name the Kafka
+//! release. Run it again after a change of `api.rs`. The tables only describe where a field starts
+//! and ends: `walk.rs` uses them to check bytes before `kafka-protocol` decodes them, and
+//! `field_tree.rs` to name fields. Nothing here encodes a message.
 
 mod requests;
 mod responses;
@@ -14,7 +16,8 @@ use crate::api::ApiKey;
 pub struct Schema {
     /// Kafka's name, such as `FetchRequest`.
     pub name: &'static str,
-    /// The first version with compact lengths and tagged fields (KIP-482); `i16::MAX` if there is none.
+    /// The first version with compact lengths and tagged fields (KIP-482); `i16::MAX` if there is
+    /// none.
     pub flexible_from: i16,
     /// Its fields, in the order of the wire; tagged ones stand among them.
     pub fields: &'static [Field],

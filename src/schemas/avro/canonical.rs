@@ -1,5 +1,6 @@
-//! The canonical text of a schema, which identifies it: that of Java's `Schema.toString`. White space, the order of
-//! known fields and the notation of names do not matter; documentation, aliases and custom properties do.
+//! The canonical text of a schema, which identifies it: that of Java's `Schema.toString`. White
+//! space, the order of known fields and the notation of names do not matter; documentation, aliases
+//! and custom properties do.
 
 use super::super::json::Json;
 use super::{AvroSchema, full_name, namespace_of, primitive_type};
@@ -22,7 +23,8 @@ const TYPE_ATTRIBUTES: [&str; 11] = [
 const FIELD_ATTRIBUTES: [&str; 6] = ["name", "type", "doc", "default", "order", "aliases"];
 
 impl AvroSchema {
-    /// The canonical text of a parsed schema. With `normalize` the order of its unknown fields does not count either (`normalize`).
+    /// The canonical text of a parsed schema. With `normalize` the order of its unknown fields does
+    /// not count either (`normalize`).
     pub(crate) fn canonical_text(schema: &Json, normalize: bool) -> String {
         canonical_type(schema, "", normalize).to_string()
     }

@@ -1,7 +1,8 @@
-//! Checks whether a schema can read the records of another one. The rules and the names of incompatibilities are those
-//! of Java's `SchemaCompatibility`.
+//! Checks whether a schema can read the records of another one. The rules and the names of
+//! incompatibilities are those of Java's `SchemaCompatibility`.
 //!
-//! Invariant: each pair of named types is compared once, also in recursive records. Work and depth are limited.
+//! Invariant: each pair of named types is compared once, also in recursive records. Work and depth
+//! are limited.
 
 use super::super::limits::{self, SchemaLimit};
 use super::super::{SchemaCompatibilityOptions, SchemaIncompatibility};
@@ -15,14 +16,16 @@ const NAMED_TYPE_LEVELS: usize = 2;
 /// A reader's and a writer's type.
 type ReaderWriterTypes<'a> = (&'a AvroType, &'a AvroType);
 
-/// The types of a reader's union by the names that they can read: full names, simple names and aliases. Types without a name have the empty one.
+/// The types of a reader's union by the names that they can read: full names, simple names and
+/// aliases. Types without a name have the empty one.
 type UnionIndex<'a> = HashMap<&'a str, Vec<&'a AvroType>>;
 
 struct AvroCompatChecker<'a> {
     reader: &'a AvroSchema,
     writer: &'a AvroSchema,
     context: SchemaCompatibilityOptions<'a>,
-    /// Pairs of named types that were compared, or are being compared, with the first incompatibility.
+    /// Pairs of named types that were compared, or are being compared, with the first
+    /// incompatibility.
     visited: HashMap<(usize, usize), Option<SchemaIncompatibility>>,
     incompatibilities: Vec<SchemaIncompatibility>,
     /// The reader's unions, by their addresses.
@@ -105,7 +108,8 @@ impl<'a> AvroCompatChecker<'a> {
         self.exceeded.is_none()
     }
 
-    /// Whether a type of the reader's union reads a type that is no union. It tries only those with a matching name.
+    /// Whether a type of the reader's union reads a type that is no union. It tries only those with
+    /// a matching name.
     fn union_reads(&mut self, branches: &'a [AvroType], writer: &'a AvroType) -> bool {
         let reader = self.reader;
         if let Entry::Vacant(entry) = self.unions.entry(branches.as_ptr()) {

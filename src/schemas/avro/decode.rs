@@ -1,7 +1,8 @@
 //! Decodes an Avro record to JSON.
 //!
-//! The value of a union is written without its type, unlike in Avro's own JSON: `{"city":"Bern"}`. Only if types of the
-//! union look alike, such as two records, the value names its type: `{"shop.Card":{…}}`.
+//! The value of a union is written without its type, unlike in Avro's own JSON: `{"city":"Bern"}`.
+//! Only if types of the union look alike, such as two records, the value names its type:
+//! `{"shop.Card":{…}}`.
 //!
 //! Invariant: the length of the text and the depth of the stack are bounded for any input.
 
@@ -153,7 +154,8 @@ impl<'a> AvroDecoder<'a> {
         Ok(())
     }
 
-    /// Arrays and maps come in blocks, each after its count; a negative count is followed by the size of the block.
+    /// Arrays and maps come in blocks, each after its count; a negative count is followed by the
+    /// size of the block.
     fn decode_blocks(
         &mut self,
         [open, close]: [char; 2],

@@ -1,7 +1,8 @@
-//! Encodes JSON as an Avro record. It accepts the output of `decode`, and Avro's own JSON with the type of a union
-//! around its value.
+//! Encodes JSON as an Avro record. It accepts the output of `decode`, and Avro's own JSON with the
+//! type of a union around its value.
 //!
-//! Invariants: the type of a union is chosen without trying to encode the others. The work for defaults, which can contain defaults, is limited.
+//! Invariants: the type of a union is chosen without trying to encode the others. The work for
+//! defaults, which can contain defaults, is limited.
 
 use super::super::SchemaMismatchError;
 use super::super::json::Json;
@@ -57,7 +58,8 @@ struct AvroEncoder<'a> {
     avro: &'a AvroSchema,
     bytes: BytesMut,
     depth: usize,
-    /// Whether it writes a default value, which a schema contains in encoded form: decimals as bytes, times as numbers.
+    /// Whether it writes a default value, which a schema contains in encoded form: decimals as
+    /// bytes, times as numbers.
     is_default: bool,
     /// Whether the value comes from the schema, in either form.
     is_expanding: bool,

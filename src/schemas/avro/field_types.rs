@@ -1,4 +1,5 @@
-//! The types in an Avro schema: their names, and the [`ValueTypes`] that `encode` takes for the schema and its fields.
+//! The types in an Avro schema: their names, and the [`ValueTypes`] that `encode` takes for the
+//! schema and its fields.
 
 use super::fixed::AvroFixedLogicalType;
 use super::logical_type::AvroLogicalType;

@@ -1,6 +1,7 @@
 //! The logical types of `fixed`: decimal, UUID and duration.
 //!
-//! A duration is not jiff's `Span`: that has at most 239,976 months where Avro has 32 bits, and omits the parts that are zero.
+//! A duration is not jiff's `Span`: that has at most 239,976 months where Avro has 32 bits, and
+//! omits the parts that are zero.
 
 use super::super::json::Json;
 use super::logical_type::{decimal_scale, format_decimal, parse_decimal};
@@ -20,7 +21,8 @@ pub(super) enum AvroFixedLogicalType {
 }
 
 impl AvroFixedLogicalType {
-    /// The logical type of a schema with this size. An invalid one is ignored, as the specification requires.
+    /// The logical type of a schema with this size. An invalid one is ignored, as the specification
+    /// requires.
     pub(crate) fn from_schema(json: &Json, size: usize) -> AvroFixedLogicalType {
         match (json.get_str("logicalType").unwrap_or_default(), size) {
             ("decimal", _) => decimal_scale(json).map_or(AvroFixedLogicalType::Bytes, |scale| {

@@ -1,11 +1,12 @@
-//! A schema that contains its references, each at its first use. Java's serializers send this form to look up the id, and Avro's
-//! plugin for Maven makes it from the files of a folder.
+//! A schema that contains its references, each at its first use. Java's serializers send this form
+//! to look up the id, and Avro's plugin for Maven makes it from the files of a folder.
 
 use super::super::json::Json;
 use super::{AvroSchema, full_name, namespace_of, primitive_type};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Below this many types, names stay: each takes a level of JSON, so no schema that a client sends is equal to the result.
+/// Below this many types, names stay: each takes a level of JSON, so no schema that a client sends
+/// is equal to the result.
 const DEPTH_MAX: usize = 128;
 
 #[derive(Default)]
@@ -14,7 +15,8 @@ struct ReferencedAvroTypes<'a> {
     declarations: BTreeMap<String, (&'a Json, String)>,
     /// The names that are declared so far.
     declared: BTreeSet<String>,
-    /// The names that are used and have no declaration: each with the enclosing namespace, and as it is written.
+    /// The names that are used and have no declaration: each with the enclosing namespace, and as
+    /// it is written.
     undefined: Vec<[String; 2]>,
     /// The types around the current one.
     depth: usize,
@@ -35,8 +37,8 @@ impl AvroSchema {
         types.declarations
     }
 
-    /// A schema with each of these declarations at its first use, and the names that stay undefined: each with the enclosing
-    /// namespace, and as it is written.
+    /// A schema with each of these declarations at its first use, and the names that stay
+    /// undefined: each with the enclosing namespace, and as it is written.
     pub(crate) fn include_types(
         schema: &Json,
         declarations: BTreeMap<String, (&Json, String)>,

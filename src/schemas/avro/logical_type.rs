@@ -1,5 +1,5 @@
-//! Avro's logical types as text in JSON: `2026-01-31T12:00:00Z` instead of 1769860800000, which SQL's functions can
-//! read.
+//! Avro's logical types as text in JSON: `2026-01-31T12:00:00Z` instead of 1769860800000, which
+//! SQL's functions can read.
 //!
 //! Invariant: a value outside the range of the calendar stays a number, and is encoded from one.
 
@@ -40,7 +40,8 @@ pub(super) fn decimal_scale(json: &Json) -> Option<u32> {
 }
 
 impl AvroLogicalType {
-    /// A type with the logical type of its schema. An unknown or invalid one is ignored, as the specification says.
+    /// A type with the logical type of its schema. An unknown or invalid one is ignored, as the
+    /// specification says.
     pub(super) fn wrap_if_declared(kind: AvroType, json: &Json) -> AvroType {
         let timestamp =
             |per_second, is_local| Some(AvroLogicalType::Timestamp { per_second, is_local });
@@ -136,7 +137,8 @@ fn parse_time_nanos(text: &str) -> Option<i64> {
     i64::try_from(text.parse::<Time>().ok()?.duration_since(MIDNIGHT).as_nanos()).ok()
 }
 
-/// A decimal in digits. The bytes are its unscaled value in two's complement, the highest first. `None` if it is too long.
+/// A decimal in digits. The bytes are its unscaled value in two's complement, the highest first.
+/// `None` if it is too long.
 pub(super) fn format_decimal(bytes: &[u8], scale: u32) -> Option<String> {
     if bytes.len() > DECIMAL_BYTES_MAX {
         return None;
@@ -150,7 +152,8 @@ pub(super) fn format_decimal(bytes: &[u8], scale: u32) -> Option<String> {
     Some(format!("{sign}{integer}{point}{rest}"))
 }
 
-/// The bytes of a decimal in digits, as few as possible. `None` if it is invalid, or has too many decimal places.
+/// The bytes of a decimal in digits, as few as possible. `None` if it is invalid, or has too many
+/// decimal places.
 pub(super) fn parse_decimal(text: &str, scale: u32) -> Option<Vec<u8>> {
     let (sign, digits) = text.strip_prefix('-').map_or(("", text), |rest| ("-", rest));
     let (integer, rest) = digits.split_once('.').unwrap_or((digits, ""));

@@ -1,12 +1,16 @@
-//! Avro: parses and compares schemas, and converts records to JSON and back. The source is Avro's specification, version 1.12.
+//! Avro: parses and compares schemas, and converts records to JSON and back. The source is Avro's
+//! specification, version 1.12.
 //!
-//! No existing crate fits: a registry compares schemas like Java's `SchemaCompatibility`, with the same messages, and resolves names from other
-//! subjects. It never needs decoded values in between, which is most of what a crate offers. `apache-avro` also stops at the first
-//! incompatibility, and lacks Confluent's canonical form.
+//! No existing crate fits: a registry compares schemas like Java's `SchemaCompatibility`, with the
+//! same messages, and resolves names from other subjects. It never needs decoded values in between,
+//! which is most of what a crate offers. `apache-avro` also stops at the first incompatibility, and
+//! lacks Confluent's canonical form.
 //!
-//! Invariants: no schema and no record causes endless work or a stack overflow. A record that was encoded from JSON decodes to the same JSON.
+//! Invariants: no schema and no record causes endless work or a stack overflow. A record that was
+//! encoded from JSON decodes to the same JSON.
 //!
-//! Deviation: records are decoded with the schema with which they were written, never resolved to another one.
+//! Deviation: records are decoded with the schema with which they were written, never resolved to
+//! another one.
 
 mod canonical;
 mod compare;
@@ -93,7 +97,8 @@ impl AvroSchema {
         Ok(AvroSchema { names: parser.names, root })
     }
 
-    /// Why a new schema is refused: a limit, or with `checks_defaults` a default that does not fit its field.
+    /// Why a new schema is refused: a limit, or with `checks_defaults` a default that does not fit
+    /// its field.
     pub(crate) fn registration_error(&self, checks_defaults: bool) -> Option<String> {
         let invalid_default =
             limits::TYPES.check(self.names.len()).and_then(|()| self.find_invalid_default());
@@ -123,7 +128,8 @@ impl AvroSchema {
         }
     }
 
-    /// The JSON type of a type's values. In a union of types with the same one, each value names its type.
+    /// The JSON type of a type's values. In a union of types with the same one, each value names
+    /// its type.
     fn json_kind(&self, kind: &AvroType) -> AvroJsonValueKind {
         match kind {
             AvroType::Null => AvroJsonValueKind::Null,

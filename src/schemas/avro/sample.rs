@@ -1,4 +1,5 @@
-//! An example value of a schema. It is written in Avro's encoding, and the decoder gives it the form of JSON.
+//! An example value of a schema. It is written in Avro's encoding, and the decoder gives it the
+//! form of JSON.
 
 use super::{AvroNamedKind, AvroSchema, AvroType};
 use crate::SchemaMismatchError;

@@ -210,7 +210,8 @@ fn the_same_schema_has_one_text() {
         (canonical(own, false).as_str(), canonical(own, true).as_str()),
         (own, r#"{"type":"string","a":2,"b":1}"#)
     );
-    // This applies at any depth; aliases come before unknown fields in a field, and after them in a type.
+    // This applies at any depth; aliases come before unknown fields in a field, and after them in a
+    // type.
     let field = r#"{"type":"record","name":"R","fields":[{"name":"a","type":"int","aliases":["b"],"own":{"d":1,"c":2}}],"own":1,"aliases":["S"]}"#;
     assert_eq!(canonical(field, false), field);
     assert_eq!(canonical(field, true), field.replace(r#"{"d":1,"c":2}"#, r#"{"c":2,"d":1}"#));

@@ -7,7 +7,8 @@ use super::graph::{NUMBER_LIMITS, NodeId, ROOT, Subschema};
 use super::limits::{BACKTRACKING, REFERENCE_DEPTH};
 use crate::{FieldTypes, ValueTypes};
 
-/// The most subschemas that one question visits: references can be cyclic, and alternatives can double at each level.
+/// The most subschemas that one question visits: references can be cyclic, and alternatives can
+/// double at each level.
 const VISITS_MAX: usize = 10_000;
 
 /// Keywords that apply to one type. A schema without `type` is meant for the types of its keywords.

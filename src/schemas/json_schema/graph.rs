@@ -1,7 +1,7 @@
 //! A schema and its references as one graph of subschemas, with the keywords of draft 2020-12.
 //!
-//! Invariant: each reference is an edge. A dynamic reference has a fixed target too, because a subschema has a node for
-//! each dynamic scope that reaches it.
+//! Invariant: each reference is an edge. A dynamic reference has a fixed target too, because a
+//! subschema has a node for each dynamic scope that reaches it.
 
 use super::limits::{DYNAMIC_COPIES, REFERENCE_DEPTH, SUBSCHEMAS, UNEVALUATED_WORK};
 use super::pattern::{Pattern, PatternSet};
@@ -67,7 +67,8 @@ pub(super) struct Subschema {
     pub has_unique_items: bool,
     pub required: IndexSet<String>,
     pub dependent_required: IndexMap<String, IndexSet<String>>,
-    /// The subschemas of each keyword. Those in a list have their index as a name, and a single one has an empty name.
+    /// The subschemas of each keyword. Those in a list have their index as a name, and a single one
+    /// has an empty name.
     pub children: Vec<(&'static str, IndexMap<String, NodeId>)>,
     pub has_default: bool,
     /// Kafka Connect reads it as bytes, whatever its type.
@@ -381,7 +382,8 @@ impl<'a> GraphBuilder<'a> {
                 _ => vec![(String::new(), value)],
             };
             if matches!(keyword, "allOf" | "anyOf") && schemas.len() > 1 {
-                // A repetition changes no value, so it must not count as another schema in a comparison.
+                // A repetition changes no value, so it must not count as another schema in a
+                // comparison.
                 let mut texts = HashSet::new();
                 schemas.retain(|(_, inner)| texts.insert(inner.to_string()));
             }
@@ -398,7 +400,8 @@ impl<'a> GraphBuilder<'a> {
     }
 }
 
-/// The name in draft 2020-12 of a keyword with subschemas. `None`: it has none, or is newer than the draft.
+/// The name in draft 2020-12 of a keyword with subschemas. `None`: it has none, or is newer than
+/// the draft.
 fn applicator_keyword(
     keyword: &str,
     value: &Json,

@@ -56,7 +56,8 @@ impl Limit {
     }
 }
 
-/// Runs work that recurses as deep as the limits allow. Only the used part of the stack takes memory.
+/// Runs work that recurses as deep as the limits allow. Only the used part of the stack takes
+/// memory.
 ///
 /// # Errors
 /// If the thread does not start, or panics.

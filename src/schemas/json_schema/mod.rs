@@ -1,12 +1,15 @@
 //! JSON Schema: parses and compares schemas, and validates records, which are JSON already.
 //!
-//! `references` finds the targets of references, and `graph` turns the documents of any draft into one graph of
-//! subschemas. `compare` checks two graphs for compatibility. `validator` passes a graph to the crate `jsonschema`.
+//! `references` finds the targets of references, and `graph` turns the documents of any draft into
+//! one graph of subschemas. `compare` checks two graphs for compatibility. `validator` passes a
+//! graph to the crate `jsonschema`.
 //!
-//! Invariants: nothing is downloaded. No schema and no record exceeds the `limits`. A schema beyond them still parses,
-//! because it can be stored already, but its registration fails, and so does each record that it cannot check.
+//! Invariants: nothing is downloaded. No schema and no record exceeds the `limits`. A schema beyond
+//! them still parses, because it can be stored already, but its registration fails, and so does
+//! each record that it cannot check.
 //!
-//! Deviation: `format` and the `content…` keywords have no effect, and neither has a keyword with a value of the wrong type.
+//! Deviation: `format` and the `content…` keywords have no effect, and neither has a keyword with a
+//! value of the wrong type.
 
 mod compare;
 mod field_types;
@@ -50,7 +53,8 @@ impl JsonSchema {
         Ok(JsonSchema { graph, validator: Arc::default() })
     }
 
-    /// Why some records cannot be checked: a limit, a pattern that is not understood, or a cycle of references.
+    /// Why some records cannot be checked: a limit, a pattern that is not understood, or a cycle of
+    /// references.
     pub(crate) fn registration_error(&self) -> Option<String> {
         let error = self.graph.as_ref().ok().and_then(|graph| graph.first_error());
         error.or_else(|| self.validator().err())

@@ -1,7 +1,7 @@
 //! The regular expressions of `pattern` and `patternProperties`, in the dialect of ECMA-262.
 //!
-//! The engine limits one pattern, but neither the memory of all patterns nor the time of all matches. So this module
-//! estimates both from the syntax, before anything is compiled or matched.
+//! The engine limits one pattern, but neither the memory of all patterns nor the time of all
+//! matches. So this module estimates both from the syntax, before anything is compiled or matched.
 //!
 //! Invariant: a pattern that is not understood, or that exceeds a limit, makes each match an error.
 
@@ -16,7 +16,8 @@ use std::sync::{Arc, OnceLock};
 
 /// The most that the cache of one automaton grows to.
 pub(super) const DFA_CACHE_BYTES: usize = 64 << 10;
-/// The engine does not report how often it backtracks. A match tries these limits in turn, and pays for each in full.
+/// The engine does not report how often it backtracks. A match tries these limits in turn, and pays
+/// for each in full.
 const BACKTRACK_LIMITS: [usize; 3] = [256, 16_384, BACKTRACKING.max];
 
 /// Why a match has no result.
@@ -136,7 +137,8 @@ impl Pattern {
         };
         let scan_steps = 4 + text.len().saturating_mul(cost.active_positions) / 8;
         for (limit, regex) in BACKTRACK_LIMITS.into_iter().zip(compiled.iter()) {
-            // After it backtracks, the engine can scan the text again, though it rarely scans much of it.
+            // After it backtracks, the engine can scan the text again, though it rarely scans much
+            // of it.
             spend(if cost.backtracks {
                 scan_steps.saturating_add(limit * (1 + text.len() / 256))
             } else {
@@ -160,7 +162,8 @@ impl Pattern {
     }
 }
 
-/// Escapes the `-` in `[\w-.]`, and a `{` that starts no count. Browsers read both as characters, so schemas have them.
+/// Escapes the `-` in `[\w-.]`, and a `{` that starts no count. Browsers read both as characters,
+/// so schemas have them.
 fn escape_annex_b(source: &str) -> String {
     let is_class_escape = |text: &str| {
         [r"\d", r"\D", r"\s", r"\S", r"\w", r"\W"].iter().any(|it| text.starts_with(it))
@@ -230,7 +233,8 @@ struct CostEstimator<'a> {
 
 impl CostEstimator<'_> {
     fn estimate_pattern(&mut self, pattern: &Expr, source: &str) -> Result<PatternCost, String> {
-        // Not ECMA-262. The engine copies the called group for each call, which can take exponential memory.
+        // Not ECMA-262. The engine copies the called group for each call, which can take
+        // exponential memory.
         if pattern.has_descendant_or_self(|part| matches!(part, Expr::SubroutineCall(_))) {
             return Err(not_understood(source));
         }
@@ -273,7 +277,8 @@ impl CostEstimator<'_> {
         })
     }
 
-    /// One state for each range of bytes in the UTF-8 of a class. It reserves the memory of the class itself.
+    /// One state for each range of bytes in the UTF-8 of a class. It reserves the memory of the
+    /// class itself.
     fn class_states(&mut self, class: &str, ignores_case: bool) -> Result<usize, String> {
         let key = (class.to_owned(), ignores_case);
         let states = *self.classes.entry(key).or_insert_with(|| {

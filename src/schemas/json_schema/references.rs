@@ -1,8 +1,9 @@
 //! Finds the target of a reference in a schema and in the documents that it names.
 //!
-//! The rules are those of JSON Schema 2020-12, section 8.2. Where they find nothing, the name of a registered reference
-//! counts as it is written, and a fragment counts from the root of its document. The crate `referencing` has no such
-//! fallbacks, and refuses names that are not URIs, such as `#/definitions/List<Order>`.
+//! The rules are those of JSON Schema 2020-12, section 8.2. Where they find nothing, the name of a
+//! registered reference counts as it is written, and a fragment counts from the root of its
+//! document. The crate `referencing` has no such fallbacks, and refuses names that are not URIs,
+//! such as `#/definitions/List<Order>`.
 
 use super::limits::URI_LENGTH;
 use crate::json::Json;
@@ -302,8 +303,8 @@ fn split_id(schema: &Json) -> (&str, Option<&str>) {
     id.split_once('#').map_or((id, None), |(uri, anchor)| (uri, Some(anchor)))
 }
 
-/// `order.json` in `http://shop/customer.json` is `http://shop/order.json` (RFC 3986, section 5.2). The base may be
-/// relative itself, and both may have any characters.
+/// `order.json` in `http://shop/customer.json` is `http://shop/order.json` (RFC 3986, section 5.2).
+/// The base may be relative itself, and both may have any characters.
 pub(crate) fn resolve_uri(base: &str, name: &str) -> String {
     if name.is_empty() {
         return base.to_owned();

@@ -43,7 +43,8 @@ fn write_canonical(value: &Json, out: &mut String) {
     }
 }
 
-/// The digits without zeros at either end, and the power of ten of the last one. Zero has no digits.
+/// The digits without zeros at either end, and the power of ten of the last one. Zero has no
+/// digits.
 fn digits_and_exponent(number: &Decimal) -> (String, i128) {
     let text = number.as_str().trim_start_matches('-');
     let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));

@@ -1,8 +1,9 @@
 //! [`LocalSchema`]: a schema from a file of the user, for records without a schema registry.
 //!
-//! Such records are plain Protobuf messages, Avro values or JSON. Those with the prefix of a registry ([`wire`]) or of Avro's single-object
-//! encoding are read too, without a check of the id or fingerprint in the prefix. Its message indexes choose a message of the file.
-//! [`SchemaFiles`] reads the same files for a registry.
+//! Such records are plain Protobuf messages, Avro values or JSON. Those with the prefix of a
+//! registry ([`wire`]) or of Avro's single-object encoding are read too, without a check of the id
+//! or fingerprint in the prefix. Its message indexes choose a message of the file. [`SchemaFiles`]
+//! reads the same files for a registry.
 //!
 //! Not here: the topics of a file (`topic_schemas`).
 
@@ -92,11 +93,13 @@ pub struct LocalSchema {
 }
 
 impl LocalSchema {
-    /// Reads a `.proto`, an `.avsc` or a JSON schema (`.json`); a file with another extension is a descriptor set. `message` is the name
-    /// of a Protobuf message or an Avro type in it. `import_paths` are the first folders in which the files that it needs are searched.
+    /// Reads a `.proto`, an `.avsc` or a JSON schema (`.json`); a file with another extension is a
+    /// descriptor set. `message` is the name of a Protobuf message or an Avro type in it.
+    /// `import_paths` are the first folders in which the files that it needs are searched.
     ///
     /// # Errors
-    /// If a file cannot be read or is invalid, or `message` is unknown, or missing where the file has several messages.
+    /// If a file cannot be read or is invalid, or `message` is unknown, or missing where the file
+    /// has several messages.
     pub fn load(
         path: &Path,
         message: Option<&str>,
@@ -198,7 +201,8 @@ pub(crate) struct UnorderedFiles {
 }
 
 impl UnorderedFiles {
-    /// Parses the JSON schema. A file is found by its path from the root's folder, and by each name that references have for it.
+    /// Parses the JSON schema. A file is found by its path from the root's folder, and by each name
+    /// that references have for it.
     fn parse_json_schema(&self) -> Result<ParsedSchema, String> {
         let references = self.files.values().flat_map(|file| &file.references);
         let names: BTreeMap<&str, &str> =
@@ -218,10 +222,12 @@ impl UnorderedFiles {
 /// A schema file with those that it needs, as a registry takes them.
 #[derive(Debug)]
 pub struct SchemaFiles {
-    /// Each with its subject, and after those that it needs. The versions in their references are not known yet.
+    /// Each with its subject, and after those that it needs. The versions in their references are
+    /// not known yet.
     pub imports: Vec<(String, RawSchema)>,
     pub root: RawSchema,
-    /// The imports of Protobuf that are not found. The files have lost them, and their custom options.
+    /// The imports of Protobuf that are not found. The files have lost them, and their custom
+    /// options.
     pub removed_imports: Vec<String>,
 }
 
@@ -229,7 +235,8 @@ impl SchemaFiles {
     /// Reads a file as [`LocalSchema::load`] does. Without `kind`, its extension decides.
     ///
     /// # Errors
-    /// If a file cannot be read, has another extension, or cannot be registered with its references.
+    /// If a file cannot be read, has another extension, or cannot be registered with its
+    /// references.
     pub fn load(
         path: &Path,
         kind: Option<SchemaType>,

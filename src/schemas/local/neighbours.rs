@@ -1,6 +1,7 @@
 //! Reads an Avro or JSON schema with the files that it needs.
 //!
-//! Invariants: only files are read, never a URL. A name that several files declare differently is refused. A search has limits.
+//! Invariants: only files are read, never a URL. A name that several files declare differently is
+//! refused. A search has limits.
 //!
 //! Not here: the imports of Protobuf (`protobuf/local.rs`).
 
@@ -29,8 +30,8 @@ struct Documents {
 }
 
 impl Documents {
-    /// Where the neighbours of a file are searched, in this order: in the folders of the option, beside the file, below its folder,
-    /// and below the parent of that.
+    /// Where the neighbours of a file are searched, in this order: in the folders of the option,
+    /// beside the file, below its folder, and below the parent of that.
     fn around(path: &Path, folders: &[PathBuf], extension: &'static str) -> Vec<Documents> {
         let own =
             path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
@@ -51,7 +52,8 @@ impl Documents {
             let mut found = Vec::new();
             let mut size_bytes = 0;
             for path in self.paths() {
-                // A file that is no schema matters only if it should declare a name, and that name is reported.
+                // A file that is no schema matters only if it should declare a name, and that name
+                // is reported.
                 let Ok(text) = read_schema_text(&path) else { continue };
                 size_bytes += text.len();
                 if limits::TOTAL_SIZE.check(size_bytes).is_err() {
@@ -165,7 +167,8 @@ fn choose_declaration<'a>(
     }
 }
 
-/// A JSON schema and the files that its `$ref` name, by their paths from its folder. Any other reference stays for the parser.
+/// A JSON schema and the files that its `$ref` name, by their paths from its folder. Any other
+/// reference stays for the parser.
 pub(super) fn read_json_schema(
     path: &Path,
     folders: &[PathBuf],

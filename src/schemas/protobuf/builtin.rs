@@ -1,5 +1,5 @@
-//! The files that every schema can import without a reference, as in Confluent's registry: `google/type` and
-//! `confluent`. `prost-reflect` has most of `google/protobuf`.
+//! The files that every schema can import without a reference, as in Confluent's registry:
+//! `google/type` and `confluent`. `prost-reflect` has most of `google/protobuf`.
 
 use super::parser;
 use prost_reflect::prost_types::descriptor_proto::ExtensionRange;
@@ -218,7 +218,8 @@ fn extend_message(message: &mut DescriptorProto, additions: &FileDescriptorProto
     }
 }
 
-/// The name of a message of `google.protobuf` without the package. `None`: it is another message, or a schema declares it with other fields.
+/// The name of a message of `google.protobuf` without the package. `None`: it is another message,
+/// or a schema declares it with other fields.
 pub(super) fn well_known_name(message: &MessageDescriptor) -> Option<&str> {
     let name = message.full_name().strip_prefix("google.protobuf.")?;
     let known = well_known_pool().get_message_by_name(message.full_name())?;

@@ -1,7 +1,9 @@
-//! Checks whether a schema can read the records of another one. The rules and the names of incompatibilities are those
-//! of Confluent's registry: fields can be added and removed, as long as a field number keeps its type.
+//! Checks whether a schema can read the records of another one. The rules and the names of
+//! incompatibilities are those of Confluent's registry: fields can be added and removed, as long as
+//! a field number keeps its type.
 //!
-//! Invariant: each pair of messages is compared once, also if they refer to each other. The stack does not grow with a chain of messages.
+//! Invariant: each pair of messages is compared once, also if they refer to each other. The stack
+//! does not grow with a chain of messages.
 
 use super::super::limits;
 use super::super::{SchemaCompatibilityOptions, SchemaIncompatibility};

@@ -1,4 +1,5 @@
-//! A file on its way into a pool: from source, or from a descriptor in Base64 as Python's clients send it.
+//! A file on its way into a pool: from source, or from a descriptor in Base64 as Python's clients
+//! send it.
 //!
 //! Descriptors stay in bytes, because `prost-types` drops the options that other files declare.
 
@@ -23,7 +24,8 @@ pub(super) struct UnresolvedFile {
     pub proto: FileDescriptorProto,
     /// The same in Protobuf's encoding, with all options.
     pub bytes: Vec<u8>,
-    /// The file as it was written, if it has an edition. `proto` is then its equivalent in proto2 or proto3.
+    /// The file as it was written, if it has an edition. `proto` is then its equivalent in proto2
+    /// or proto3.
     pub edition_source: Option<FileDescriptorProto>,
     /// Whether its text is a descriptor.
     pub is_descriptor: bool,
@@ -96,7 +98,8 @@ pub(super) fn replace_fields(
     Ok(replaced)
 }
 
-/// An encoded descriptor whose fields have the names in JSON of those in `messages`, which are otherwise its own.
+/// An encoded descriptor whose fields have the names in JSON of those in `messages`, which are
+/// otherwise its own.
 pub(super) fn replace_json_names(
     bytes: &[u8],
     messages: &[DescriptorProto],
@@ -134,7 +137,8 @@ fn decode_edition_descriptor(bytes: &[u8]) -> Result<FileDescriptorProto, String
     file.transcode_to().map_err(|error| format_error_chain(&error))
 }
 
-/// Writes the features in all options as the parser does, because `prost-types` has no field for them.
+/// Writes the features in all options as the parser does, because `prost-types` has no field for
+/// them.
 fn uninterpret_features(message: &mut DynamicMessage) {
     let Some(Value::Message(features)) = message.take_field_by_name("features") else {
         for (_, value) in message.fields_mut() {

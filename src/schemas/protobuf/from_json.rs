@@ -1,4 +1,5 @@
-//! Converts JSON to a Protobuf message: the output of [`to_json`](super::to_json), and the mapping of the specification.
+//! Converts JSON to a Protobuf message: the output of [`to_json`](super::to_json), and the mapping
+//! of the specification.
 //!
 //! Invariant: no part of a value is ignored: an unknown or repeated field is an error.
 
@@ -86,7 +87,8 @@ pub(super) fn parse_message(
     Ok(message)
 }
 
-/// The field with a key of an object. A `json_name` can be another field's name, and then it counts, as in Protobuf's own parsers.
+/// The field with a key of an object. A `json_name` can be another field's name, and then it
+/// counts, as in Protobuf's own parsers.
 pub(super) fn field_for_key(message: &MessageDescriptor, key: &str) -> Option<FieldDescriptor> {
     message.get_field_by_json_name(key).or_else(|| message.get_field_by_name(key))
 }

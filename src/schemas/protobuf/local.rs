@@ -1,6 +1,7 @@
 //! Reads a message type from a `.proto` file with its imports, or from a descriptor set.
 //!
-//! Invariant: all files go through [`ProtobufSchema::parse`], so its checks and limits apply to them.
+//! Invariant: all files go through [`ProtobufSchema::parse`], so its checks and limits apply to
+//! them.
 
 use super::message::ProtobufMessageType;
 use super::{ProtobufSchema, builtin, parser, rewrite};
@@ -33,7 +34,8 @@ pub(crate) fn load_source(
     })
 }
 
-/// A `.proto` file and its imports as a registry takes them, by their subjects, and the imports that are left out.
+/// A `.proto` file and its imports as a registry takes them, by their subjects, and the imports
+/// that are left out.
 pub(crate) fn read_files(
     path: &Path,
     import_paths: &[PathBuf],
@@ -60,8 +62,8 @@ struct SourceFiles {
     missing: Vec<String>,
 }
 
-/// Reads a `.proto` file with its imports. They are searched in `import_paths`, in the file's folder
-/// and those above it, and in the working directory.
+/// Reads a `.proto` file with its imports. They are searched in `import_paths`, in the file's
+/// folder and those above it, and in the working directory.
 fn read_source_files(
     path: &Path,
     import_paths: &[PathBuf],
@@ -137,7 +139,8 @@ fn find_import(name: &str, folders: &[&Path]) -> Result<Option<PathBuf>, String>
     Ok(folders.iter().map(|folder| folder.join(name)).find(|path| path.is_file()))
 }
 
-/// The message type in a `FileDescriptorSet`, as `protoc --descriptor_set_out` and `buf build` write it.
+/// The message type in a `FileDescriptorSet`, as `protoc --descriptor_set_out` and `buf build`
+/// write it.
 pub(crate) fn load_descriptor_set(
     bytes: &[u8],
     message: Option<&str>,
@@ -167,7 +170,8 @@ pub(crate) fn load_descriptor_set(
     select_message(&files, &roots, message)
 }
 
-/// The files of a descriptor set with their names. They stay in their bytes, because `prost-types` drops editions.
+/// The files of a descriptor set with their names. They stay in their bytes, because `prost-types`
+/// drops editions.
 fn split_descriptor_set(mut bytes: &[u8]) -> Option<Vec<(String, ProtoFile)>> {
     const FILE_FIELD: u32 = 1;
     let mut files = Vec::new();
@@ -229,7 +233,8 @@ fn resolve_files(files: &BTreeMap<String, ProtoFile>) -> Result<ProtobufSchema, 
     .0)
 }
 
-/// The message type with a name, which may lack its package. Without a name, the only one that `roots` declare.
+/// The message type with a name, which may lack its package. Without a name, the only one that
+/// `roots` declare.
 fn select_message(
     files: &BTreeMap<String, ProtoFile>,
     roots: &[&str],

@@ -1,4 +1,5 @@
-//! [`ProtobufMessageType`]: one message type, for records that do not name theirs, with the [`ValueTypes`] of its fields.
+//! [`ProtobufMessageType`]: one message type, for records that do not name theirs, with the
+//! [`ValueTypes`] of its fields.
 
 use super::{ProtobufSchema, builtin, format_error_chain, from_json, split_message_type, to_json};
 use crate::{FieldTypes, Json, SchemaMismatchError, ValueTypes};
@@ -21,7 +22,8 @@ impl ProtobufSchema {
 }
 
 impl ProtobufMessageType {
-    /// A message without a prefix, as JSON. Fields that the type lacks are listed, because they show a wrong or old file.
+    /// A message without a prefix, as JSON. Fields that the type lacks are listed, because they
+    /// show a wrong or old file.
     pub(crate) fn decode_to_json(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
         let invalid = |reason| {
             SchemaMismatchError::new(format!("it is not a valid {}: {reason}", self.0.full_name()))
@@ -47,7 +49,8 @@ impl ProtobufMessageType {
         Ok(text)
     }
 
-    /// The same for what follows a schema's id: its indexes choose a message in the file of this one.
+    /// The same for what follows a schema's id: its indexes choose a message in the file of this
+    /// one.
     pub(crate) fn decode_after_schema_id(
         &self,
         bytes: &[u8],
@@ -85,7 +88,8 @@ impl ProtobufMessageType {
     }
 }
 
-/// Collects the unknown fields of a message and of those in it, as `7` and `customer.7`. `path` leads to the message.
+/// Collects the unknown fields of a message and of those in it, as `7` and `customer.7`. `path`
+/// leads to the message.
 fn collect_unknown_fields(
     message: &DynamicMessage,
     path: &mut Vec<FieldDescriptor>,

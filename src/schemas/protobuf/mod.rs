@@ -1,9 +1,11 @@
-//! Protobuf: parses schemas from source or descriptors, compares them, and converts records to JSON and back, with the descriptors and messages of
-//! `prost-reflect`.
+//! Protobuf: parses schemas from source or descriptors, compares them, and converts records to JSON
+//! and back, with the descriptors and messages of `prost-reflect`.
 //!
-//! A record starts with the path of its message type in the schema: the index of the message in the file, and those of nested messages.
+//! A record starts with the path of its message type in the schema: the index of the message in the
+//! file, and those of nested messages.
 //!
-//! Invariant: a schema keeps its original text, with comments. Python's clients send descriptors: these become source text if that is equivalent.
+//! Invariant: a schema keeps its original text, with comments. Python's clients send descriptors:
+//! these become source text if that is equivalent.
 //!
 //! Deviation: options in braces are checked, but have no values in descriptors.
 
@@ -37,7 +39,8 @@ use prost_reflect::prost_types::{Duration, FileDescriptorProto, Timestamp};
 use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor};
 use std::error::Error;
 
-/// The name of a schema's own file, unless a reference has it. Other files have their names in imports.
+/// The name of a schema's own file, unless a reference has it. Other files have their names in
+/// imports.
 const MAIN_FILE_NAME: &str = "schema.proto";
 /// The most levels of nested messages.
 const DEPTH_MAX: u64 = 32;
@@ -95,7 +98,8 @@ fn is_valid_duration(duration: &Duration) -> bool {
 }
 
 impl ProtobufSchema {
-    /// Parses a schema and returns its text. `others` are its imports, by their names there, each after its own imports.
+    /// Parses a schema and returns its text. `others` are its imports, by their names there, each
+    /// after its own imports.
     ///
     /// # Errors
     /// Why it is invalid.
@@ -214,8 +218,8 @@ impl ProtobufSchema {
     }
 }
 
-/// The message type of a record, and the rest of the record. Some serializers for JavaScript write no indexes: such a
-/// record has the type `default`.
+/// The message type of a record, and the rest of the record. Some serializers for JavaScript write
+/// no indexes: such a record has the type `default`.
 fn split_message_type<'b>(
     file: &FileDescriptor,
     default: Option<MessageDescriptor>,

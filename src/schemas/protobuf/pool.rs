@@ -1,4 +1,5 @@
-//! Resolves a schema and its references in a pool of `prost-reflect`, and adapts each file where that crate differs from protoc.
+//! Resolves a schema and its references in a pool of `prost-reflect`, and adapts each file where
+//! that crate differs from protoc.
 //!
 //! | `prost-reflect` | here |
 //! |---|---|
@@ -38,7 +39,8 @@ pub(super) struct ProtoPoolBuilder {
 }
 
 impl ProtoPoolBuilder {
-    /// A pool for these files. It has all well-known types, which an `Any` can contain without an import, unless the files declare some themselves.
+    /// A pool for these files. It has all well-known types, which an `Any` can contain without an
+    /// import, unless the files declare some themselves.
     pub(crate) fn for_files<'a>(
         mut files: impl Iterator<Item = &'a UnresolvedFile>,
     ) -> ProtoPoolBuilder {
@@ -72,7 +74,8 @@ impl ProtoPoolBuilder {
         is_proto2 || self.closed_enums.contains(declared.full_name())
     }
 
-    /// Notes the closed enums in a scope of a file with an edition. `is_closed` is the file's default.
+    /// Notes the closed enums in a scope of a file with an edition. `is_closed` is the file's
+    /// default.
     fn add_closed_enums(
         &mut self,
         scope: &str,
@@ -170,7 +173,8 @@ impl ProtoPoolBuilder {
         Ok(())
     }
 
-    /// The imports of a file, and after them the files that these pass on. Notes what the file passes on itself.
+    /// The imports of a file, and after them the files that these pass on. Notes what the file
+    /// passes on itself.
     fn visible_files(&mut self, file: &FileDescriptorProto) -> Result<Vec<String>, String> {
         let mut indirect = BTreeSet::new();
         let mut exports = BTreeSet::new();
@@ -234,7 +238,8 @@ fn has_nested_json_conflict(message: &DescriptorProto) -> bool {
         || message.nested_type.iter().any(has_nested_json_conflict)
 }
 
-/// Gives fields whose default names in JSON are equal their own names, and all fields if that is not enough.
+/// Gives fields whose default names in JSON are equal their own names, and all fields if that is
+/// not enough.
 fn separate_json_names(message: &mut DescriptorProto) {
     let mut counts = HashMap::<String, usize>::new();
     message
@@ -253,7 +258,8 @@ fn separate_json_names(message: &mut DescriptorProto) {
     message.nested_type.iter_mut().for_each(separate_json_names);
 }
 
-/// Checks that each message with the option `map_entry` has a key and a value: `prost-reflect` relies on it.
+/// Checks that each message with the option `map_entry` has a key and a value: `prost-reflect`
+/// relies on it.
 fn check_map_entries(message: &MessageDescriptor) -> Result<(), String> {
     if message.is_map_entry() {
         let single =

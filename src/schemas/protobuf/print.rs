@@ -1,7 +1,7 @@
 //! Prints a file descriptor as Protobuf source.
 //!
-//! Clients compare the content of this source with that of another, so parts that do not change the content can be left
-//! out.
+//! Clients compare the content of this source with that of another, so parts that do not change the
+//! content can be left out.
 
 use super::ProtobufSchema;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
@@ -209,7 +209,8 @@ fn field_type_name(field: &FieldDescriptorProto) -> &str {
     }
 }
 
-/// A field's line. `entry`: the type of its entries, if it is a map. `omits_label`: without a label.
+/// A field's line. `entry`: the type of its entries, if it is a map. `omits_label`: without a
+/// label.
 fn format_field(
     field: &FieldDescriptorProto,
     entry: Option<&DescriptorProto>,

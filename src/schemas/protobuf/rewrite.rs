@@ -29,7 +29,8 @@ fn split_field_options<'a, 'b>(mut tokens: &'a [Token<'b>]) -> Vec<&'a [Token<'b
     options
 }
 
-/// A source without these imports, and without the options that imports declare. Its lines keep their numbers.
+/// A source without these imports, and without the options that imports declare. Its lines keep
+/// their numbers.
 ///
 /// # Errors
 /// The first invalid token.
@@ -82,7 +83,8 @@ pub(super) fn remove_imports_and_options(
     Ok(result + &source[copied..])
 }
 
-/// Whether two valid sources differ at most in the order of their imports, options and fields, as after Confluent's `normalize`.
+/// Whether two valid sources differ at most in the order of their imports, options and fields, as
+/// after Confluent's `normalize`.
 pub(crate) fn is_same_after_sorting(first: &str, second: &str) -> bool {
     let sorted = |source| {
         tokenize(source).ok().map(|(tokens, _)| sort_block(&tokens[..tokens.len() - 1], false))
@@ -90,7 +92,8 @@ pub(crate) fn is_same_after_sorting(first: &str, second: &str) -> bool {
     sorted(first).is_some_and(|first| Some(first) == sorted(second))
 }
 
-/// The statements of a block in one order. Messages have indexes, and an enum's first value is its default, so these keep theirs.
+/// The statements of a block in one order. Messages have indexes, and an enum's first value is its
+/// default, so these keep theirs.
 fn sort_block(mut tokens: &[Token], is_enum: bool) -> String {
     let join =
         |tokens: &[Token]| tokens.iter().map(|(token, _)| format!("{token} ")).collect::<String>();

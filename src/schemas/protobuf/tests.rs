@@ -461,7 +461,8 @@ fn files_that_the_pool_cannot_handle_are_refused() {
 
 #[test]
 fn a_descriptor_can_have_an_edition() {
-    // `edition = "2023"; message A { int32 a = 1 [features.field_presence = IMPLICIT]; int32 b = 2; }`
+    // `edition = "2023"; message A { int32 a = 1 [features.field_presence = IMPLICIT]; int32 b = 2;
+    // }`
     let fields = "12100a01611801200128054205aa0102080212090a0162180220012805";
     let bytes = from_hex(&format!("22200a0141{fields}620865646974696f6e7370e807"));
     assert_eq!(

@@ -1,8 +1,9 @@
-//! Converts a Protobuf message to JSON by the mapping of the specification, but with 64-bit integers as numbers and
-//! with the field names of the schema.
+//! Converts a Protobuf message to JSON by the mapping of the specification, but with 64-bit
+//! integers as numbers and with the field names of the schema.
 //!
-//! Invariant: every message has a text, up to a limit of its length. A value that the mapping cannot express, such as a time after the year 9999 or
-//! an `Any` of an unknown type, is written by its fields, and read as the same value.
+//! Invariant: every message has a text, up to a limit of its length. A value that the mapping
+//! cannot express, such as a time after the year 9999 or an `Any` of an unknown type, is written by
+//! its fields, and read as the same value.
 
 use super::super::json::write_quoted;
 use super::super::limits::{self, SchemaLimit};
@@ -16,7 +17,8 @@ use std::fmt::Write;
 
 /// The most levels of nested `Any` messages; the next one stays in bytes.
 const ANY_DEPTH_MAX: usize = 16;
-/// Below this many messages an `Any` stays in bytes, too: `prost` limits the depth only for each one alone.
+/// Below this many messages an `Any` stays in bytes, too: `prost` limits the depth only for each
+/// one alone.
 const DEPTH_MAX: usize = 100;
 
 /// The output.
@@ -26,7 +28,8 @@ struct ProtoJsonWriter {
     any_depth: usize,
     /// How many messages enclose the next value.
     depth: usize,
-    /// The fields of all messages so far. They count as text, because those that are not set take time too.
+    /// The fields of all messages so far. They count as text, because those that are not set take
+    /// time too.
     fields: usize,
     limit: SchemaLimit,
 }
@@ -62,7 +65,8 @@ fn write_message(message: &DynamicMessage, out: &mut ProtoJsonWriter) {
     out.depth -= 1;
 }
 
-/// Adds fields: those that are set, and those that always have a value. `needs_comma`: others precede them.
+/// Adds fields: those that are set, and those that always have a value. `needs_comma`: others
+/// precede them.
 fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut ProtoJsonWriter) {
     let mut name = |name: &str, out: &mut ProtoJsonWriter| {
         if std::mem::replace(&mut needs_comma, true) {

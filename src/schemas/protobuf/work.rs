@@ -1,5 +1,6 @@
-//! Estimates the work of `prost-reflect` for a descriptor before it starts: it cannot be interrupted, repeats the name of a message for each
-//! member, and compares each field with each range.
+//! Estimates the work of `prost-reflect` for a descriptor before it starts: it cannot be
+//! interrupted, repeats the name of a message for each member, and compares each field with each
+//! range.
 
 use super::super::limits;
 use super::uninterpreted_options as options;
@@ -9,7 +10,8 @@ use prost_reflect::prost_types::{
     UninterpretedOption,
 };
 
-/// The steps for a field and a range. If the range contains the field, they become an error with two places.
+/// The steps for a field and a range. If the range contains the field, they become an error with
+/// two places.
 const STEPS_IN_RANGE: usize = 400;
 /// The steps for a name that is looked up in a set.
 pub(super) const STEPS_PER_LOOKUP: usize = 16;
@@ -57,7 +59,8 @@ impl ParsingWork {
                 .iter()
                 .try_for_each(|it| self.add_name(scope, it.name(), options!(it)).map(drop))?;
         }
-        // The default of an enum field is searched among the values, and an extension in the ranges of a message that is not resolved yet.
+        // The default of an enum field is searched among the values, and an extension in the ranges
+        // of a message that is not resolved yet.
         let searches = self.defaults.saturating_mul(self.enum_values) / 4;
         let ranges =
             self.extensions.saturating_mul(self.ranges_max).saturating_mul(STEPS_IN_RANGE / 4);

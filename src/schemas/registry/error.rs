@@ -1,4 +1,5 @@
-//! The registry's errors, with Confluent's codes, and with the words of its messages that programs match.
+//! The registry's errors, with Confluent's codes, and with the words of its messages that programs
+//! match.
 
 /// Why a request was refused.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,4 +1,5 @@
-//! The index of a registry: subjects by name, schemas by id and by content, and the references between them.
+//! The index of a registry: subjects by name, schemas by id and by content, and the references
+//! between them.
 //!
 //! Invariant: a query for one subject or schema does not depend on the number of others.
 
@@ -37,7 +38,8 @@ impl RegistrySchemaIndex {
         self.last_id = self.last_id.max(new.id);
         let fingerprint = new.source.fingerprint();
         match self.schemas.get(&new.id) {
-            // Two registries have used the same id: the first schema stays, as there may be records with it.
+            // Two registries have used the same id: the first schema stays, as there may be records
+            // with it.
             Some(known) if known.fingerprint != fingerprint => return,
             Some(known) => new.source = Arc::clone(&known.source),
             None => {

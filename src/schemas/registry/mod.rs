@@ -1,8 +1,10 @@
-//! The schema registry: schemas with their subjects and ids. It stores them in the topic `_schemas`, so they survive what the cluster survives, and
-//! another registry can continue with them.
+//! The schema registry: schemas with their subjects and ids. It stores them in the topic
+//! `_schemas`, so they survive what the cluster survives, and another registry can continue with
+//! them.
 //!
-//! Invariants: readers see exactly what has been read back from the topic. A change is acknowledged when it has been read back. Changes are decided one
-//! at a time. A query works on a snapshot and holds no lock, so it delays no other request.
+//! Invariants: readers see exactly what has been read back from the topic. A change is acknowledged
+//! when it has been read back. Changes are decided one at a time. A query works on a snapshot and
+//! holds no lock, so it delays no other request.
 //!
 //! Not here: authentication (`http`).
 
@@ -94,7 +96,8 @@ pub struct SchemaRegistry {
 }
 
 impl SchemaRegistry {
-    /// Starts to read the schemas of a cluster with plain text. Creates their topic if it is missing, with this replication factor.
+    /// Starts to read the schemas of a cluster with plain text. Creates their topic if it is
+    /// missing, with this replication factor.
     ///
     /// # Errors
     /// If the operating system cannot start a thread.
@@ -147,8 +150,9 @@ impl SchemaRegistry {
         self.write(self.query(decide)?)
     }
 
-    /// Registers a subject's next schema, and returns its version. Serializers register known schemas to get their ids, so it compares before
-    /// it waits for other changes, and again only if one came in between.
+    /// Registers a subject's next schema, and returns its version. Serializers register known
+    /// schemas to get their ids, so it compares before it waits for other changes, and again only
+    /// if one came in between.
     ///
     /// # Errors
     /// Why the schema is refused, or that it may not be written.

@@ -1,4 +1,5 @@
-//! The records of `_schemas`, in the format of Confluent's registry: either registry can use the topic of the other.
+//! The records of `_schemas`, in the format of Confluent's registry: either registry can use the
+//! topic of the other.
 
 use super::super::{Json, RawSchema, SchemaReference, SchemaType};
 use super::error::{invalid_schema_error, registry_error};

@@ -26,7 +26,8 @@ impl SoftDeleteFilter {
     }
 }
 
-/// A subject, or a prefix of subjects, without the name of the default context (`:.:`) or of all contexts (`:*:`).
+/// A subject, or a prefix of subjects, without the name of the default context (`:.:`) or of all
+/// contexts (`:*:`).
 pub fn without_default_context(subject: &str) -> &str {
     subject.strip_prefix(":.:").or(subject.strip_prefix(":*:")).unwrap_or(subject)
 }

@@ -1,7 +1,9 @@
-//! The state of a registry, its responses and its changes. Error codes and rules are those of Confluent's registry.
+//! The state of a registry, its responses and its changes. Error codes and rules are those of
+//! Confluent's registry.
 //!
-//! Invariants: a change writes records, and only reading them from the topic changes the state ([`RegistryState::apply`]), so
-//! every reader of the topic has the same state. A schema keeps its id as long as a subject uses it.
+//! Invariants: a change writes records, and only reading them from the topic changes the state
+//! ([`RegistryState::apply`]), so every reader of the topic has the same state. A schema keeps its
+//! id as long as a subject uses it.
 
 use super::super::protobuf::is_same_after_sorting;
 use super::super::{
@@ -56,7 +58,8 @@ impl RegistryMode {
 pub struct SubjectConfig {
     /// The compatibility of its next schema.
     pub compatibility: Option<CompatibilityLevel>,
-    /// Whether JSON schemas are compared as if records had only fields that they name (`compatibilityPolicy`).
+    /// Whether JSON schemas are compared as if records had only fields that they name
+    /// (`compatibilityPolicy`).
     pub is_lenient: Option<bool>,
     /// Whether the order of a schema's unknown fields does not count.
     pub normalize: Option<bool>,
@@ -162,7 +165,8 @@ impl RegistryState {
             .ok_or_else(|| registry_error(40403, format!("Schema {guid} not found")))
     }
 
-    /// The subject that a name stands for. Earlier versions have stored `:.:NAME` as a subject of its own, which keeps its name.
+    /// The subject that a name stands for. Earlier versions have stored `:.:NAME` as a subject of
+    /// its own, which keeps its name.
     pub fn resolve_subject<'a>(&self, name: &'a str) -> &'a str {
         if self.index.versions(name).len() > 0 { name } else { without_default_context(name) }
     }
@@ -325,7 +329,8 @@ impl RegistryState {
         schema.resolve_references(find).map_err(invalid_schema_error)
     }
 
-    /// A schema in the requested format. `serialized`: for clients without a parser; other formats change nothing.
+    /// A schema in the requested format. `serialized`: for clients without a parser; other formats
+    /// change nothing.
     pub fn format_schema(
         &self,
         schema: &Arc<RawSchema>,
@@ -382,9 +387,10 @@ impl RegistryState {
         Ok(found)
     }
 
-    /// The version of a subject with this schema, in the form of [`parse`](RegistryState::parse_and_canonicalize). It also finds
-    /// one with references if this schema contains
-    /// their targets. With `normalize`, the order of Protobuf's options and fields does not count.
+    /// The version of a subject with this schema, in the form of
+    /// [`parse`](RegistryState::parse_and_canonicalize). It also finds one with references if this
+    /// schema contains their targets. With `normalize`, the order of Protobuf's options and fields
+    /// does not count.
     pub fn version_with_schema(
         &self,
         subject: &str,
@@ -414,7 +420,8 @@ impl RegistryState {
             .map(|(version, it)| (*version, it))
     }
 
-    /// Whether a schema with references equals another one without them, or with other references to the same versions.
+    /// Whether a schema with references equals another one without them, or with other references
+    /// to the same versions.
     fn is_equivalent(&self, known: &RawSchema, schema: &RawSchema) -> bool {
         if schema.references.is_empty() {
             let resolved = self
@@ -452,7 +459,8 @@ impl RegistryState {
         }
     }
 
-    /// The mode of a subject, if it accepts a new schema with or without an id (`checkRegisterMode`).
+    /// The mode of a subject, if it accepts a new schema with or without an id
+    /// (`checkRegisterMode`).
     fn check_register_mode(
         &self,
         subject: &str,
@@ -470,7 +478,8 @@ impl RegistryState {
         Err(registry_error(42205, format!("Subject {subject} {reason}")))
     }
 
-    /// The answer to a request for a version that the subject has. The schema is in its canonical form.
+    /// The answer to a request for a version that the subject has. The schema is in its canonical
+    /// form.
     fn find_registered(
         &self,
         subject: &str,
@@ -488,8 +497,9 @@ impl RegistryState {
         })
     }
 
-    /// Registers a subject's next schema, in the order of Confluent's `registerOrForward`: a schema that the subject has is
-    /// found before the mode counts, and before it inherits the metadata of the latest version.
+    /// Registers a subject's next schema, in the order of Confluent's `registerOrForward`: a schema
+    /// that the subject has is found before the mode counts, and before it inherits the metadata of
+    /// the latest version.
     pub fn plan_register(
         &self,
         subject: &str,
@@ -770,7 +780,8 @@ impl RegistryState {
         Ok(PlannedRegistryWrite { records, response: mode })
     }
 
-    /// Removes the deleted versions of a subject, or of all, so that an import can use their ids. There must be no others.
+    /// Removes the deleted versions of a subject, or of all, so that an import can use their ids.
+    /// There must be no others.
     fn plan_clear_for_import(
         &self,
         subject: &str,

@@ -53,7 +53,8 @@ fn the_same_schema_has_one_id_and_one_version_per_subject() {
 
 #[test]
 fn each_compatibility_level_accepts_the_right_schemas() {
-    // After a schema with only an id, and one with an optional note: the result of each level for three next ones.
+    // After a schema with only an id, and one with an optional note: the result of each level for
+    // three next ones.
     let with_note = order(&[ID, NOTE]);
     let without = order(&[ID]);
     let other = order(&[r#"{"name":"number","type":"long"}"#]);

@@ -132,8 +132,9 @@ fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
     }
 }
 
-/// Checks that the leader has every acknowledged record below its high watermark. After a restart that takes a moment, in which a consumer
-/// would reach the end too early, and in which the leader lists no latest offset (KIP-207).
+/// Checks that the leader has every acknowledged record below its high watermark. After a restart
+/// that takes a moment, in which a consumer would reach the end too early, and in which the leader
+/// lists no latest offset (KIP-207).
 fn check_high_watermark(servers: &str) -> Result<(), String> {
     const LATEST: i64 = -1;
     let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;

@@ -62,7 +62,8 @@ pub(crate) fn referenced_tables(
     Ok(tables)
 }
 
-/// The tables that a statement's plan reads. SQLite does not call the authorizer for one that is only compared by `using`.
+/// The tables that a statement's plan reads. SQLite does not call the authorizer for one that is
+/// only compared by `using`.
 fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
     let named = query_plan(db, sql)?.into_iter().filter_map(|QueryPlanStep { detail, .. }| {
         detail

@@ -1,8 +1,8 @@
-//! Continuous queries: a statement filters, changes and enriches every new record of a topic, and writes the result to another topic, exactly once,
-//! with any number of processes.
+//! Continuous queries: a statement filters, changes and enriches every new record of a topic, and
+//! writes the result to another topic, exactly once, with any number of processes.
 //!
-//! The topic is read as a consumer group (`processor`). One batch at a time is the table while SQLite runs the statement, and compacted topics are tables
-//! that are kept up to date (`lookup`).
+//! The topic is read as a consumer group (`processor`). One batch at a time is the table while
+//! SQLite runs the statement, and compacted topics are tables that are kept up to date (`lookup`).
 //!
 //! Not here: state over time; `checks` refuses statements that need it.
 
@@ -43,8 +43,8 @@ struct StreamQueryPlan {
 }
 
 impl SqlSession {
-    /// Runs a statement for every existing and new record, as a member of a group, until the session's
-    /// [`SqlQueryProgressHandle`](crate::SqlQueryProgressHandle) ends it.
+    /// Runs a statement for every existing and new record, as a member of a group, until the
+    /// session's [`SqlQueryProgressHandle`](crate::SqlQueryProgressHandle) ends it.
     /// `on_progress` gets the progress, and errors that led to a restart.
     ///
     /// # Errors

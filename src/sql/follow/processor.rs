@@ -1,8 +1,9 @@
 //! Consume, process, produce: results and offsets are written in one transaction (KIP-98, KIP-447).
 //!
-//! Invariants: the next records are taken only after the previous transaction has ended. After an abort the member
-//! repeats the records of partitions that it still owns. If the end of a transaction is unknown, it restarts from the
-//! committed offsets. The amount of unprocessed data is bounded.
+//! Invariants: the next records are taken only after the previous transaction has ended. After an
+//! abort the member repeats the records of partitions that it still owns. If the end of a
+//! transaction is unknown, it restarts from the committed offsets. The amount of unprocessed data
+//! is bounded.
 //!
 //! Not here: the processing of a record.
 
@@ -28,9 +29,11 @@ const RECORDS_MAX: usize = 5_000;
 const BYTES_MAX: usize = 4 << 20;
 /// Bytes that are read ahead.
 const READ_AHEAD_BYTES: usize = 32 << 20;
-/// A batch that is written, in bytes before compression, unless one record is larger (`max.message.bytes`).
+/// A batch that is written, in bytes before compression, unless one record is larger
+/// (`max.message.bytes`).
 const BATCH_BYTES: usize = 512 << 10;
-/// A process that is killed leaves a transaction open, and the next one has to wait for its timeout, in milliseconds.
+/// A process that is killed leaves a transaction open, and the next one has to wait for its
+/// timeout, in milliseconds.
 const TRANSACTION_TIMEOUT_MS: i32 = 15_000;
 /// The session timeout of a member, in milliseconds.
 const SESSION_TIMEOUT_MS: u32 = 10_000;
@@ -111,7 +114,8 @@ fn build_batches(
 }
 
 impl SqlTransactionalProcessor {
-    /// Joins a group that reads a topic. `transactional_id` belongs to this process: a later producer with it aborts the open transaction.
+    /// Joins a group that reads a topic. `transactional_id` belongs to this process: a later
+    /// producer with it aborts the open transaction.
     pub(crate) fn open(
         config: &ConnectionConfig,
         topic: &str,
@@ -180,8 +184,10 @@ impl SqlTransactionalProcessor {
         self.handle_transaction_outcome()
     }
 
-    /// Drops records of partitions that were given up. True if the member has come back in the generation of the open transaction, after it gave up partitions
-    /// whose records are in it: that would still be committed although it reads them again. In any other generation the coordinator refuses it.
+    /// Drops records of partitions that were given up. True if the member has come back in the
+    /// generation of the open transaction, after it gave up partitions whose records are in it:
+    /// that would still be committed although it reads them again. In any other generation the
+    /// coordinator refuses it.
     fn handle_rebalance(&mut self, events: &[GroupMemberClientEvent]) -> bool {
         let mut must_restart = false;
         for event in events {
@@ -258,7 +264,8 @@ impl SqlTransactionalProcessor {
         }
     }
 
-    /// The records to process now: those of a transaction that was aborted, or new ones. Empty while it has to wait.
+    /// The records to process now: those of a transaction that was aborted, or new ones. Empty
+    /// while it has to wait.
     pub(crate) fn next_batch(&mut self) -> &[ConsumerRecord] {
         if self.target.client.has_transaction()
             || self.source.client.member().owned_partitions_generation().is_none()

@@ -1,6 +1,8 @@
-//! Reads a segment without the bodies of its batches: enough to find everything, in a hundredth of the time.
+//! Reads a segment without the bodies of its batches: enough to find everything, in a hundredth of
+//! the time.
 //!
-//! Invariants: if anything is unexpected, the whole segment is read instead ([`ParsedJournalSegment::read`]), which finds the reason.
+//! Invariants: if anything is unexpected, the whole segment is read instead
+//! ([`ParsedJournalSegment::read`]), which finds the reason.
 
 use super::locations::read_exact_at;
 use super::op::{self, APPEND};
@@ -21,8 +23,9 @@ use std::path::Path;
 const RECORD_HEAD_BYTES: usize = PREFIX_BYTES + FIXED_BYTES + HEADER_SIZE;
 
 impl ParsedJournalSegment {
-    /// Reads a segment, with the bodies of those batches only that `needs_body` selects; these are not checked. `None` if
-    /// all of it has to be read: something is missing or damaged, or compaction has rewritten batches there.
+    /// Reads a segment, with the bodies of those batches only that `needs_body` selects; these are
+    /// not checked. `None` if all of it has to be read: something is missing or damaged, or
+    /// compaction has rewritten batches there.
     ///
     /// # Errors
     /// The disk's error.

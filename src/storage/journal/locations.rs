@@ -1,7 +1,8 @@
-//! The positions in the journal of writes that wait for their flush, to read data that is no longer in memory.
+//! The positions in the journal of writes that wait for their flush, to read data that is no longer
+//! in memory.
 //!
-//! Invariants: a position is known from the write to the journal until its flush has ended. Data is not returned if its
-//! position was removed during the read.
+//! Invariants: a position is known from the write to the journal until its flush has ended. Data is
+//! not returned if its position was removed during the read.
 
 use super::JournalSegmentFile;
 use crate::WriteSeq;

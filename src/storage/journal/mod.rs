@@ -1,24 +1,28 @@
-//! The journal: every write of a broker is appended to a file before it counts as persisted, so it survives the end of the process and, after a sync,
-//! a power failure.
+//! The journal: every write of a broker is appended to a file before it counts as persisted, so it
+//! survives the end of the process and, after a sync, a power failure.
 //!
-//! A segment file has a 32-byte header (mark, generation, number of its first write, salt, CRC-32C) and records: `length u32 | crc u32 | write u64 |
-//! previous u64 | log u64 | kind u8 | payload`, little endian. `length` counts from `write` on. `write` is the number of the record, and `previous`
-//! that of the last write to the same log, so recovery knows to which log missing records belonged. The CRC starts with the generation and the salt,
-//! which are also in the file's name. So old data in a reused file never counts, and neither does a journal record that a client has put into its own
-//! record. The CRC covers everything except the body of a record batch, which has its own CRC-32C in the batch's header: replay checks both, and
-//! every byte is hashed once.
+//! A segment file has a 32-byte header (mark, generation, number of its first write, salt, CRC-32C)
+//! and records: `length u32 | crc u32 | write u64 | previous u64 | log u64 | kind u8 | payload`,
+//! little endian. `length` counts from `write` on. `write` is the number of the record, and
+//! `previous` that of the last write to the same log, so recovery knows to which log missing
+//! records belonged. The CRC starts with the generation and the salt, which are also in the file's
+//! name. So old data in a reused file never counts, and neither does a journal record that a client
+//! has put into its own record. The CRC covers everything except the body of a record batch, which
+//! has its own CRC-32C in the batch's header: replay checks both, and every byte is hashed once.
 //!
-//! After the last record there is an end mark: `0 u32 | crc u32 | next write u64`. A group of records is written from its 17th byte on first; then
-//! its first 16 bytes replace the end mark. So a killed process leaves the whole group or nothing of it, or an end mark that is replaced up to the end
-//! of a page. Anything else at the end is damage.
+//! After the last record there is an end mark: `0 u32 | crc u32 | next write u64`. A group of
+//! records is written from its 17th byte on first; then its first 16 bytes replace the end mark. So
+//! a killed process leaves the whole group or nothing of it, or an end mark that is replaced up to
+//! the end of a page. Anything else at the end is damage.
 //!
-//! A new file has no salt in its name until it has its header. So an empty file is damage only if its name has one.
+//! A new file has no salt in its name until it has its header. So an empty file is damage only if
+//! its name has one.
 //!
-//! Invariants: there is always an end mark, unless the disk has lost it. A file's length is a multiple of [`GROWTH_BYTES`], so a file that was cut short
-//! is detected.
+//! Invariants: there is always an end mark, unless the disk has lost it. A file's length is a
+//! multiple of [`GROWTH_BYTES`], so a file that was cut short is detected.
 //!
-//! Not here: reading (`journal/replay.rs`), when to sync and when to start a new segment (`storage_thread.rs`), the meaning of the operations
-//! (`tail.rs`).
+//! Not here: reading (`journal/replay.rs`), when to sync and when to start a new segment
+//! (`storage_thread.rs`), the meaning of the operations (`tail.rs`).
 
 mod heads;
 mod locations;
@@ -45,8 +49,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// What a segment begins with; the last two bytes are the format. A later format has to keep the header's checksum in its
-/// place, or this version takes its mark for damage.
+/// What a segment begins with; the last two bytes are the format. A later format has to keep the
+/// header's checksum in its place, or this version takes its mark for damage.
 const MAGIC: &[u8; 8] = b"kkjrnl02";
 /// The mark of a file without valid records.
 const RETIRED_MAGIC: &[u8; 8] = b"kkspare2";
@@ -61,7 +65,8 @@ const END_MARK: usize = 16;
 pub(crate) const GROWTH_BYTES: u64 = 1024 * 1024;
 /// The operating system copies this much at once: no signal interrupts it.
 const PAGE: u64 = 4096;
-/// A batch up to this size is copied next to its record's header: cheaper than two more pieces for the system call.
+/// A batch up to this size is copied next to its record's header: cheaper than two more pieces for
+/// the system call.
 const COPY_LIMIT: usize = 2048;
 /// What Linux takes in one vectored write.
 const CHUNKS_MAX: usize = 1024;
@@ -139,12 +144,14 @@ impl JournalEncoder {
         JournalEncoder { last_ops, ..JournalEncoder::default() }
     }
 
-    /// Where the payload of each write of the last group begins, in bytes from its file's beginning.
+    /// Where the payload of each write of the last group begins, in bytes from its file's
+    /// beginning.
     pub(crate) fn payload_positions(&self) -> &[u64] {
         &self.payload_positions
     }
 
-    /// Encodes writes, the first of which has the number `first_op` and goes to `position`, and an end mark. Returns the number of bytes.
+    /// Encodes writes, the first of which has the number `first_op` and goes to `position`, and an
+    /// end mark. Returns the number of bytes.
     fn encode(
         &mut self,
         seed: JournalChecksumSeed,
@@ -162,7 +169,8 @@ impl JournalEncoder {
             let log = op::owning_log(op);
             self.payload_positions
                 .push(position + (bytes - END_MARK + PREFIX_BYTES + FIXED_BYTES) as u64);
-            // A flush drops the batches of a deleted log after any sync, so that has to cover the deletion (`start_offsets.rs`).
+            // A flush drops the batches of a deleted log after any sync, so that has to cover the
+            // deletion (`start_offsets.rs`).
             self.has_votes |= log == LogId::METADATA || matches!(op, StorageOp::DeleteLog { .. });
             self.arena.put_bytes(0, PREFIX_BYTES);
             self.arena.put_u64_le(number);
@@ -205,7 +213,8 @@ impl JournalEncoder {
         }
     }
 
-    /// Writes what was encoded, `bytes` long, at a position: all of it or, if the process ends meanwhile, nothing that counts.
+    /// Writes what was encoded, `bytes` long, at a position: all of it or, if the process ends
+    /// meanwhile, nothing that counts.
     fn write_to(&mut self, file: &DataFile, position: u64, bytes: u64) -> io::Result<()> {
         // The first piece is a record's beginning or an end mark: longer than what is held back.
         let Some(JournalWriteChunk::Arena(first)) = self.chunks.first_mut() else { return Ok(()) };
@@ -305,8 +314,9 @@ impl JournalSegment {
         })
     }
 
-    /// A segment from before a restart that is needed until its flush, and gets no more writes. Syncs the votes and
-    /// metadata in it, or everything if `all`: it may have been acknowledged as safe from a power loss.
+    /// A segment from before a restart that is needed until its flush, and gets no more writes.
+    /// Syncs the votes and metadata in it, or everything if `all`: it may have been acknowledged as
+    /// safe from a power loss.
     ///
     /// # Errors
     /// The disk's error.
@@ -438,7 +448,8 @@ impl JournalSegment {
     /// # Errors
     /// The disk's error.
     pub(crate) fn mark_reusable(self) -> io::Result<PathBuf> {
-        // Not zeros: a segment whose beginning the disk has lost must not be mistaken for a retired one.
+        // Not zeros: a segment whose beginning the disk has lost must not be mistaken for a retired
+        // one.
         self.file.get_or_open()?.write_all_at(RETIRED_MAGIC, 0)?;
         Ok(self.path().to_owned())
     }

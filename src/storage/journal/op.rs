@@ -1,4 +1,5 @@
-//! The payload of an operation in the journal, after `log` and `kind`. It is the same in every format.
+//! The payload of an operation in the journal, after `log` and `kind`. It is the same in every
+//! format.
 
 use crate::tail::log_for_meta_key;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -19,8 +20,8 @@ const REWRITE: u8 = 9;
 /// The largest kind there is.
 pub(super) const LAST_KIND: u8 = REWRITE;
 
-/// The log whose order of writes an operation belongs to. Named values of the broker belong to the metadata log,
-/// because votes, epochs and that log are valid only together.
+/// The log whose order of writes an operation belongs to. Named values of the broker belong to the
+/// metadata log, because votes, epochs and that log are valid only together.
 pub(super) fn owning_log(op: &StorageOp) -> LogId {
     let owner = || match op {
         StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => log_for_meta_key(key),
@@ -77,7 +78,8 @@ pub(super) fn put_payload<'a>(to: &mut BytesMut, op: &'a StorageOp) -> Option<&'
     None
 }
 
-/// Parses an operation; `None` if its kind or payload is invalid, or if a batch has a wrong checksum and `checks_batches` is set.
+/// Parses an operation; `None` if its kind or payload is invalid, or if a batch has a wrong
+/// checksum and `checks_batches` is set.
 pub(super) fn parse_op(
     log: LogId,
     kind: u8,

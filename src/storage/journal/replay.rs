@@ -1,11 +1,12 @@
-//! Reads a segment of the journal, damaged or not, in the present format and in that of 0adaa24 (`kkjrnl01`).
+//! Reads a segment of the journal, damaged or not, in the present format and in that of 0adaa24
+//! (`kkjrnl01`).
 //!
-//! Invariants: a record counts only if its checksum is correct. After a damaged record the next valid one is found.
-//! Missing writes are reported, with their numbers if they are known. No input causes a panic, and the time is bounded
-//! by its length.
+//! Invariants: a record counts only if its checksum is correct. After a damaged record the next
+//! valid one is found. Missing writes are reported, with their numbers if they are known. No input
+//! causes a panic, and the time is bounded by its length.
 //!
-//! In the first format records have no numbers, and there is no end mark: a damaged record is recognised only if
-//! another one follows it.
+//! In the first format records have no numbers, and there is no end mark: a damaged record is
+//! recognised only if another one follows it.
 
 use super::op::{self, APPEND, LAST_KIND};
 use super::{
@@ -50,7 +51,8 @@ pub(crate) enum JournalReadError {
 #[derive(Debug, Clone)]
 pub(crate) struct JournalRecord {
     pub number: WriteSeq,
-    /// The number of the last write to the same log, 0 if that was flushed long ago; `None` in the first format.
+    /// The number of the last write to the same log, 0 if that was flushed long ago; `None` in the
+    /// first format.
     pub previous: Option<WriteSeq>,
     pub log: LogId,
     /// What was written.
@@ -96,7 +98,8 @@ pub(crate) struct JournalSegmentHeader {
 }
 
 impl JournalSegmentHeader {
-    /// Reads the beginning of a segment's file, and the rest only if that is damaged. `None` if the file is empty or retired.
+    /// Reads the beginning of a segment's file, and the rest only if that is damaged. `None` if the
+    /// file is empty or retired.
     ///
     /// # Errors
     /// The disk's error, or that a newer program has written it.
@@ -154,7 +157,8 @@ impl ParsedJournalSegment {
         ParsedJournalSegment::parse(path, &Bytes::from(std::fs::read(path)?))
     }
 
-    /// Reads back a segment that this process has written. Batches are not checked here: each reader of a batch checks it.
+    /// Reads back a segment that this process has written. Batches are not checked here: each
+    /// reader of a batch checks it.
     ///
     /// # Errors
     /// The disk's error.
@@ -192,7 +196,8 @@ impl ParsedJournalSegment {
             JournalChecksumSeed { generation: generation.unwrap_or(0), salt: salt.unwrap_or(0) };
         let (format, seed, first_op) = match parse_header(head) {
             Some((format, seed, first_op)) => (format, seed, Some(first_op)),
-            // The name has no salt: the file is new and has no header yet, or the first format has retired it by zeros.
+            // The name has no salt: the file is new and has no header yet, or the first format has
+            // retired it by zeros.
             None if format == JournalFormat::V1 && head.iter().all(|byte| *byte == 0) => {
                 return Ok(None);
             }
@@ -212,7 +217,8 @@ impl ParsedJournalSegment {
         self.records.is_empty() && self.damage.is_empty()
     }
 
-    /// The number after its last write, even if that is missing; [`WriteSeq::MAX`] if it is unknown how many are.
+    /// The number after its last write, even if that is missing; [`WriteSeq::MAX`] if it is unknown
+    /// how many are.
     pub(crate) fn next_op_number(&self) -> WriteSeq {
         let last = self.records.last().map_or(self.first_op, |record| record.number + 1);
         last.max(self.damage.last().map_or(0, |damage| damage.missing.end))
@@ -282,8 +288,8 @@ impl JournalSegmentParser<'_> {
         }
     }
 
-    /// An end mark that lies in two pages, of which a kill has left the first replaced by the length and the checksum of a
-    /// record. That record was never acknowledged.
+    /// An end mark that lies in two pages, of which a kill has left the first replaced by the
+    /// length and the checksum of a record. That record was never acknowledged.
     fn parse_torn_end_mark(&self, at: usize) -> Option<JournalFrame> {
         let replaced = usize::try_from(PAGE - at as u64 % PAGE)
             .ok()
@@ -327,7 +333,8 @@ impl JournalSegmentParser<'_> {
         let expected = length
             .and_then(|length| at.checked_add(PREFIX_BYTES)?.checked_add(length))
             .filter(|next| *next > at);
-        // The length may be right although the record is not: then the next one begins where expected.
+        // The length may be right although the record is not: then the next one begins where
+        // expected.
         let probable = expected.and_then(|next| Some((next, self.frame_at(next)?)));
         let (at, frame) = probable.or_else(|| {
             self.candidate_frame_positions(at + 1).find_map(|at| Some((at, self.frame_at(at)?)))
@@ -342,7 +349,8 @@ impl JournalSegmentParser<'_> {
         })
     }
 
-    /// Where records can begin from a place on: not in zeros, which are at the end of a file and where the disk has lost data.
+    /// Where records can begin from a place on: not in zeros, which are at the end of a file and
+    /// where the disk has lost data.
     fn candidate_frame_positions(&self, from: usize) -> impl Iterator<Item = usize> {
         let mut at = from;
         let mut next_nonzero = from;
@@ -450,7 +458,8 @@ fn v1_crc(generation: u64, length: u32, crc_covered: &[u8]) -> u32 {
     crc32c::crc32c_append(crc, crc_covered)
 }
 
-/// Format, seed and first write by a segment's header. The checksum identifies a damaged mark: it fits only the right one.
+/// Format, seed and first write by a segment's header. The checksum identifies a damaged mark: it
+/// fits only the right one.
 pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, JournalChecksumSeed, WriteSeq)> {
     let fields = head.get(MAGIC.len()..SEGMENT_HEADER)?;
     let with_mark =
@@ -471,7 +480,8 @@ pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, JournalChecksu
     ))
 }
 
-/// The format of an intact header, if it is none of ours. Damage can leave other digits too, but not their checksum.
+/// The format of an intact header, if it is none of ours. Damage can leave other digits too, but
+/// not their checksum.
 fn detect_unknown_version(head: &[u8]) -> Option<String> {
     let (covered, crc) = head.split_last_chunk()?;
     let digits = covered.get(..MAGIC.len())?.strip_prefix(MAGIC_PREFIX)?;

@@ -1,5 +1,5 @@
-//! The file of a segment, which stays open during writes and for some time after. A long load fills more segments than
-//! a process can have open files.
+//! The file of a segment, which stays open during writes and for some time after. A long load fills
+//! more segments than a process can have open files.
 
 use std::fs::File;
 use std::io;

@@ -1,4 +1,5 @@
-//! Tests the journal with damaged files: only written data is read back, missing data is reported, and nothing panics.
+//! Tests the journal with damaged files: only written data is read back, missing data is reported,
+//! and nothing panics.
 
 use super::replay::{JournalReadError, JournalSegmentGap};
 use super::*;
@@ -192,7 +193,8 @@ fn only_the_damaged_record_is_lost_and_it_is_reported() {
                     "byte {at} of record {hit}"
                 );
             }
-            // The file's name repeats the head, so nothing is lost there. Without the end mark the number of writes is unknown.
+            // The file's name repeats the head, so nothing is lost there. Without the end mark the
+            // number of writes is unknown.
             None if at < SEGMENT_HEADER => assert!(missing.is_empty(), "byte {at}"),
             None => assert_eq!(
                 missing,
@@ -233,7 +235,8 @@ fn an_end_mark_that_a_kill_has_replaced_in_part_ends_the_segment() {
         segment.append(&ops()[1..3], &mut JournalEncoder::default()).expect("written");
         let mut bytes = std::fs::read(segment.path()).expect("readable");
         let second_page = page..page - replaced + END_MARK;
-        // The file's bytes differ from run to run. This one is neither of the end mark nor of the new record.
+        // The file's bytes differ from run to run. This one is neither of the end mark nor of the
+        // new record.
         let foreign = (1..=u8::MAX)
             .find(|byte| ![before[page], bytes[page]].contains(byte))
             .expect("a third value");

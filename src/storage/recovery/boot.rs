@@ -1,5 +1,5 @@
-//! Whether the machine has restarted since the store was last open. If not, all writes are in its files, because the
-//! end of a process loses nothing of the page cache.
+//! Whether the machine has restarted since the store was last open. If not, all writes are in its
+//! files, because the end of a process loses nothing of the page cache.
 //!
 //! Not here: other damage. Each batch is checked when it is read.
 
@@ -18,12 +18,14 @@ pub(crate) fn is_same_boot(directory: &Path) -> bool {
     })
 }
 
-/// Records that the store is open, and has lost nothing unnoticed. An interrupted start must not count.
+/// Records that the store is open, and has lost nothing unnoticed. An interrupted start must not
+/// count.
 pub(crate) fn record_boot(directory: &Path) {
     if !is_same_boot(directory)
         && let Ok(present) = std::fs::read(BOOT_ID_PATH)
     {
-        // Not synced: what a power loss leaves of it cannot name the present run. Without it the next start reads more.
+        // Not synced: what a power loss leaves of it cannot name the present run. Without it the
+        // next start reads more.
         let _ = DataFile::create(&directory.join(BOOT_FILE))
             .and_then(|file| file.write_all_at(&present, 0));
     }

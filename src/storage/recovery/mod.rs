@@ -1,12 +1,17 @@
-//! Opens a broker's store in any state: first the database, then the writes in the journal that are not in the database.
+//! Opens a broker's store in any state: first the database, then the writes in the journal that are
+//! not in the database.
 //!
-//! Invariants: recovered data equals what was written, in order, except for what the disk has lost; in that case each log is a prefix of what it was
-//! (`recovery/repair.rs`). A file of an unknown format ends the opening, and stays unchanged. After damage everything is moved to the database at
-//! once, so that the next opening does not find the same damage again. The store counts as cleanly closed only if the mark has the number of the very
-//! last write. Without damage only one segment of the journal at a time is in memory, and of all but its newest part only the headers of batches are
-//! read, unless the machine was rebooted without a clean stop. A file that shows a loss is removed only after the loss marker is in the database.
+//! Invariants: recovered data equals what was written, in order, except for what the disk has lost;
+//! in that case each log is a prefix of what it was (`recovery/repair.rs`). A file of an unknown
+//! format ends the opening, and stays unchanged. After damage everything is moved to the database
+//! at once, so that the next opening does not find the same damage again. The store counts as
+//! cleanly closed only if the mark has the number of the very last write. Without damage only one
+//! segment of the journal at a time is in memory, and of all but its newest part only the headers
+//! of batches are read, unless the machine was rebooted without a clean stop. A file that shows a
+//! loss is removed only after the loss marker is in the database.
 //!
-//! Not here: the state that the broker rebuilds from its logs (`Broker::recover_from_store`), and its reaction to losses.
+//! Not here: the state that the broker rebuilds from its logs (`Broker::recover_from_store`), and
+//! its reaction to losses.
 
 mod boot;
 mod repair;
@@ -159,7 +164,8 @@ pub(crate) fn recover(
     })
 }
 
-/// Writes a recovered segment to the database, whose last write is `flushed_op`. Returns the file, which is obsolete then.
+/// Writes a recovered segment to the database, whose last write is `flushed_op`. Returns the file,
+/// which is obsolete then.
 pub(crate) fn flush_segment(
     directory: &Path,
     SealedJournalSegment { segment, writes, last_op, .. }: SealedJournalSegment,
@@ -230,7 +236,8 @@ impl RecoveredJournalSegments<'_> {
         }
     }
 
-    /// Adds the oldest segments without the bodies of their batches. `None` if the bodies are needed too.
+    /// Adds the oldest segments without the bodies of their batches. `None` if the bodies are
+    /// needed too.
     fn from_headers<'a>(
         options: &'a StoreOptions,
         mut repair: JournalReplayer,

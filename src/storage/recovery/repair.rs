@@ -1,12 +1,12 @@
 //! Decides which writes of a journal count if some are missing.
 //!
-//! Every record names the previous write to the same log. So a log with a complete chain has lost nothing, and a log
-//! with a gap keeps what came before it (Kafka's `LogSegment.recover` also truncates only the damaged log). If no later
-//! record refers to a missing write, its log is unknown: every log without later writes may have lost its end, and is
-//! recorded as such.
+//! Every record names the previous write to the same log. So a log with a complete chain has lost
+//! nothing, and a log with a gap keeps what came before it (Kafka's `LogSegment.recover` also
+//! truncates only the damaged log). If no later record refers to a missing write, its log is
+//! unknown: every log without later writes may have lost its end, and is recorded as such.
 //!
-//! Invariants: an operation is applied only after all earlier ones of its log. Omitted operations are recorded as lost
-//! ([`StoreDataLoss`]) in the same flush.
+//! Invariants: an operation is applied only after all earlier ones of its log. Omitted operations
+//! are recorded as lost ([`StoreDataLoss`]) in the same flush.
 
 use crate::WriteSeq;
 use crate::journal::{JournalRecord, ParsedJournalSegment};
@@ -29,7 +29,8 @@ struct JournalGap {
 pub(crate) struct JournalReplayer {
     /// The recovered state.
     pub cache: LogStoreCache,
-    /// The writes of the journal that count and are not in the database, in order. They are flushed before newer ones.
+    /// The writes of the journal that count and are not in the database, in order. They are flushed
+    /// before newer ones.
     pub unflushed: Vec<StorageOp>,
     /// The number of the last write, even if it is missing.
     pub last_op: WriteSeq,
@@ -83,7 +84,8 @@ impl JournalReplayer {
         self.gaps.is_empty() && self.broken.is_empty() && self.lost.is_empty()
     }
 
-    /// Adds a segment that ends before the write `next`. Returns whether nothing was missing in it or before it.
+    /// Adds a segment that ends before the write `next`. Returns whether nothing was missing in it
+    /// or before it.
     pub(crate) fn add_segment(&mut self, replay: ParsedJournalSegment, next: WriteSeq) -> bool {
         let name = replay.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let before = self.gaps.len();
@@ -97,7 +99,8 @@ impl JournalReplayer {
         let mut damage = replay.damage.into_iter().peekable();
         let mut record_damage = |repair: &mut JournalReplayer, up_to: WriteSeq| {
             while let Some(found) = damage.next_if(|found| found.missing.start < up_to) {
-                // A file without a header does not know its first write. The numbers must not go back: memory finds batches by them.
+                // A file without a header does not know its first write. The numbers must not go
+                // back: memory finds batches by them.
                 let missing =
                     found.missing.start.max(repair.last_op + 1)..found.missing.end.min(next);
                 if missing.is_empty() {
@@ -133,7 +136,8 @@ impl JournalReplayer {
                 self.attributed.insert(previous);
                 self.record_log_loss(log, &self.gap_reason(previous));
             }
-            // The first format has no chains: there a log that continues at its end counts as complete.
+            // The first format has no chains: there a log that continues at its end counts as
+            // complete.
             None if !self.gaps.is_empty() && !self.continues_log(&op) => {
                 self.record_log_loss(log, &self.gap_reason(number))
             }
@@ -216,8 +220,8 @@ impl JournalReplayer {
         }
     }
 
-    /// Records what is missing, as the last writes. `closed_at` is the last write that a clean stop has recorded. Returns
-    /// whether anything is missing.
+    /// Records what is missing, as the last writes. `closed_at` is the last write that a clean stop
+    /// has recorded. Returns whether anything is missing.
     pub(crate) fn finish(&mut self, closed_at: Option<WriteSeq>) -> bool {
         if let Some(closed_at) = closed_at.filter(|closed_at| *closed_at > self.last_op) {
             let reason = "the store was closed with more than is there".to_owned();

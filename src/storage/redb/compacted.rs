@@ -1,7 +1,8 @@
-//! Compacted batches in the database: runs in a table of their own, and the gaps that they leave in the stream.
+//! Compacted batches in the database: runs in a table of their own, and the gaps that they leave in
+//! the stream.
 //!
-//! Invariants: an offset is either in a run or in the stream. Runs do not overlap. Before a gap the stream ends with a
-//! batch, and after it it begins with one, which is in the index.
+//! Invariants: an offset is either in a run or in the stream. Runs do not overlap. Before a gap the
+//! stream ends with a batch, and after it it begins with one, which is in the index.
 
 use super::stream::{
     chunk_containing, missing_byte_error, parse_checked_batch, parse_checked_header,
@@ -100,7 +101,8 @@ fn parse_run(log: LogId, value: &[u8]) -> Result<Vec<Batch>> {
     Ok(batches)
 }
 
-/// Damages the batch of a run that holds an offset. Returns its offset, and a position that no stream has.
+/// Damages the batch of a run that holds an offset. Returns its offset, and a position that no
+/// stream has.
 pub(super) fn corrupt_batch_in_run(
     table: &mut Table<'_, (u64, i64), &'static [u8]>,
     log: LogId,

@@ -1,4 +1,5 @@
-//! The unreadable offsets of each log. They are stored in the database until other data replaces them.
+//! The unreadable offsets of each log. They are stored in the database until other data replaces
+//! them.
 
 use super::Result;
 use crate::flush::UnflushedLogChanges;

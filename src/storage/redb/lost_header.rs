@@ -1,7 +1,9 @@
-//! Builds headers for a database whose own header is lost. Without its header redb does not find the root of the tables.
+//! Builds headers for a database whose own header is lost. Without its header redb does not find
+//! the root of the tables.
 //!
-//! redb has no call for this, so this module knows a little of its file format 3 (`docs/design.md` of redb). It only proposes
-//! headers: redb verifies the checksum of every page below one before it counts (`redb/open.rs`).
+//! redb has no call for this, so this module knows a little of its file format 3 (`docs/design.md`
+//! of redb). It only proposes headers: redb verifies the checksum of every page below one before it
+//! counts (`redb/open.rs`).
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};

@@ -1,16 +1,20 @@
 //! The database: one redb file per broker. Each flush is one transaction.
 //!
-//! A log is a stream of bytes: its batches one after another, split every 65,512 bytes (a redb page of 64 KiB without its own 24 bytes) into values
-//! of one table for all logs. The last value of a flush may be shorter, and is never extended later. A second table has the positions at which some
-//! batches start in the stream: at least the first batch that starts in each value. Extents, names, named values and the number of the last write are
-//! in the same transaction, so the file is consistent whenever it is opened.
+//! A log is a stream of bytes: its batches one after another, split every 65,512 bytes (a redb page
+//! of 64 KiB without its own 24 bytes) into values of one table for all logs. The last value of a
+//! flush may be shorter, and is never extended later. A second table has the positions at which
+//! some batches start in the stream: at least the first batch that starts in each value. Extents,
+//! names, named values and the number of the last write are in the same transaction, so the file is
+//! consistent whenever it is opened.
 //!
-//! Batches that compaction has rewritten are in a third table, by their first offset, because they may be longer than before and the stream has no
-//! space for them. They leave a gap in the stream; the first batch after a gap starts a value and is in the index (`redb/compacted.rs`). A log is both
-//! tables, merged by offset.
+//! Batches that compaction has rewritten are in a third table, by their first offset, because they
+//! may be longer than before and the stream has no space for them. They leave a gap in the stream;
+//! the first batch after a gap starts a value and is in the index (`redb/compacted.rs`). A log is
+//! both tables, merged by offset.
 //!
-//! Invariants: the first batch of a log is in the index, so a search never starts in the middle of a batch. Positions only grow, also after a
-//! truncation to zero, so a later flush never reuses a key for other bytes before the key was removed.
+//! Invariants: the first batch of a log is in the index, so a search never starts in the middle of
+//! a batch. Positions only grow, also after a truncation to zero, so a later flush never reuses a
+//! key for other bytes before the key was removed.
 //!
 //! Not here: writes between flushes, and any cache of batches (`tail.rs`).
 
@@ -50,8 +54,8 @@ use stream::{chunk_containing, missing_byte_error, search_start_position, visit_
 use vacuum::DatabaseSpaceUsage;
 use writer::DbFlushWriter;
 
-/// The size of a full value: with redb's 24 bytes beside it exactly one page of 64 KiB. One byte more would take 128
-/// KiB.
+/// The size of a full value: with redb's 24 bytes beside it exactly one page of 64 KiB. One byte
+/// more would take 128 KiB.
 pub(crate) const VALUE_SIZE: usize = 65_512;
 
 const DATA: TableDefinition<(u64, u64), &[u8]> = TableDefinition::new("data");
@@ -223,8 +227,8 @@ impl LogDatabase {
         })
     }
 
-    /// Creates the database under another name: if the process ends during the creation, redb never recognises the file
-    /// as its own.
+    /// Creates the database under another name: if the process ends during the creation, redb never
+    /// recognises the file as its own.
     fn create_new(&self) -> Result<Database> {
         let temp_path = self.path.with_extension(TEMP_EXTENSION);
         files::remove_file(&temp_path).map_err(io_error)?;
@@ -233,7 +237,8 @@ impl LogDatabase {
         Ok(database)
     }
 
-    /// Gives a complete database its name. Its checksums follow last: beside another database they would make that one seem damaged.
+    /// Gives a complete database its name. Its checksums follow last: beside another database they
+    /// would make that one seem damaged.
     fn move_into_place(&self, temp_path: &Path) -> Result<()> {
         files::remove_file(&checksums_path(&self.path))
             .and_then(|()| {
@@ -244,7 +249,8 @@ impl LogDatabase {
             .map_err(io_error)
     }
 
-    /// Completes a [`LogDatabase::move_into_place`] that a kill has interrupted, or removes an incomplete copy.
+    /// Completes a [`LogDatabase::move_into_place`] that a kill has interrupted, or removes an
+    /// incomplete copy.
     fn finish_interrupted_move(&self) -> Result<()> {
         let temp_path = self.path.with_extension(TEMP_EXTENSION);
         // An open database has checksums, so only that move leaves these files.
@@ -303,9 +309,9 @@ impl LogDatabase {
         Ok(contents)
     }
 
-    /// Adds the batches from the one with the first of these offsets (or the first after it) to the last one that ends
-    /// within them: the first in any case, more while their total size stays within `max_bytes`. Returns whether there
-    /// are no more.
+    /// Adds the batches from the one with the first of these offsets (or the first after it) to the
+    /// last one that ends within them: the first in any case, more while their total size stays
+    /// within `max_bytes`. Returns whether there are no more.
     ///
     /// # Errors
     /// The disk's error, or [`DatabaseError::Hole`] where the first of them cannot be read.
@@ -328,7 +334,8 @@ impl LogDatabase {
         }
     }
 
-    /// The part of these offsets that lies before the first known hole, and whether that is all of them.
+    /// The part of these offsets that lies before the first known hole, and whether that is all of
+    /// them.
     fn range_before_damage(&self, log: LogId, within: Range<i64>) -> Result<(Range<i64>, bool)> {
         match lock_unpoisoned(&self.holes).first_within(log, &within) {
             Some(hole) if hole.start <= within.start => Err(DatabaseError::Hole(hole)),
@@ -348,8 +355,8 @@ impl LogDatabase {
         self.snapshot.get_or_open(&database)?.read(log, within, max_bytes, into)
     }
 
-    /// Flips the last byte of the batch that holds an offset, or of the last one, as a bad sector would. Returns the
-    /// offset it begins at; `None` if there is no such batch here.
+    /// Flips the last byte of the batch that holds an offset, or of the last one, as a bad sector
+    /// would. Returns the offset it begins at; `None` if there is no such batch here.
     ///
     /// # Errors
     /// The disk's error.
@@ -400,7 +407,8 @@ impl LogDatabase {
         Ok(found.map(|(base_offset, _)| base_offset))
     }
 
-    /// Visits the headers of the batches that end within these offsets, from the one that holds the first of them on.
+    /// Visits the headers of the batches that end within these offsets, from the one that holds the
+    /// first of them on.
     ///
     /// # Errors
     /// The disk's error, or [`DatabaseError::Hole`] at the first offset that cannot be read.
@@ -444,8 +452,9 @@ impl LogDatabase {
         self.snapshot.get_or_open(&database)?.scan_headers(log, within, visit)
     }
 
-    /// Applies a flush in one synced transaction, and updates `rows`, the database's logs. If the file is damaged where
-    /// it has to be changed, a new one with everything that can be read replaces it first.
+    /// Applies a flush in one synced transaction, and updates `rows`, the database's logs. If the
+    /// file is damaged where it has to be changed, a new one with everything that can be read
+    /// replaces it first.
     ///
     /// # Errors
     /// The disk's error; the database refuses further writes then.

@@ -1,10 +1,11 @@
 //! Opens a database in any state: complete, with stale checksums, without its header, or damaged.
 //!
-//! Checksums are stale after a program without them has changed the file, as `kafkarium data compact` did up to ed85fe1. redb has
-//! checksums of its own, which take a scan of the whole file to verify: they decide then.
+//! Checksums are stale after a program without them has changed the file, as
+//! `kafkarium data compact` did up to ed85fe1. redb has checksums of its own, which take a scan of
+//! the whole file to verify: they decide then.
 //!
-//! Invariants: a file is examined read-only first. It is changed only if it is usable, so a file that is set aside is as it was found.
-//! A file that was set aside earlier is never replaced.
+//! Invariants: a file is examined read-only first. It is changed only if it is usable, so a file
+//! that is set aside is as it was found. A file that was set aside earlier is never replaced.
 //!
 //! Not here: copying what is readable of a damaged database (`redb/salvage.rs`).
 
@@ -111,7 +112,8 @@ impl DatabaseFile<'_> {
         }
     }
 
-    /// Whether the checksums describe another file than this one. If only its first block is damaged, they are right.
+    /// Whether the checksums describe another file than this one. If only its first block is
+    /// damaged, they are right.
     fn needs_new_checksums(&self, state: ChecksumState) -> Result<bool> {
         Ok(match state {
             ChecksumState::Current => false,
@@ -139,7 +141,8 @@ impl DatabaseFile<'_> {
             let last_write = self.last_write_if_intact(ReadMode::Unchecked { header: &header })?;
             intact.extend(last_write.map(|last_write| (last_write, header)));
         }
-        // If it is not the last commit, recovery finds the gap to the journal or to the mark of the clean stop.
+        // If it is not the last commit, recovery finds the gap to the journal or to the mark of the
+        // clean stop.
         Ok(intact.into_iter().max().map(|(_, header)| header))
     }
 
@@ -177,7 +180,8 @@ impl DatabaseFile<'_> {
         Ok(tables)
     }
 
-    /// Gives a verified file its header and new checksums. After a kill the next start verifies it again.
+    /// Gives a verified file its header and new checksums. After a kill the next start verifies it
+    /// again.
     fn adopt(&self, header: &[u8]) -> io::Result<()> {
         files::remove_file(&checksums_path(self.path))?;
         let file = DataFile::open(self.path)?;

@@ -1,11 +1,12 @@
 //! Copies everything readable from a damaged database into a new one.
 //!
-//! A log is read in parts, each from one known start of a batch to the next. A part that cannot be read as a whole is
-//! read batch by batch, and the rest of it is a gap. Damage above the logs (the table of names, a root) loses
-//! everything below it.
+//! A log is read in parts, each from one known start of a batch to the next. A part that cannot be
+//! read as a whole is read batch by batch, and the rest of it is a gap. Damage above the logs (the
+//! table of names, a root) loses everything below it.
 //!
-//! Invariants: the old file stays until the new one is complete. A batch with a correct checksum is lost only if its
-//! page is damaged. A kill during a repair hides no loss: the new file has the loss markers, or the old one is still there.
+//! Invariants: the old file stays until the new one is complete. A batch with a correct checksum is
+//! lost only if its page is damaged. A kill during a repair hides no loss: the new file has the
+//! loss markers, or the old one is still there.
 
 use super::{
     DatabaseError, INDEX, LOGS, LogDatabase, LogDatabaseMetadata, META, OpenedDatabase, REWRITTEN,
@@ -73,7 +74,8 @@ impl LogDatabase {
         hole.map_or(Ok(outcome), |hole| Err(DatabaseError::Hole(hole)))
     }
 
-    /// Visits a log's batches until `visit` returns false, or up to the first hole, which is recorded.
+    /// Visits a log's batches until `visit` returns false, or up to the first hole, which is
+    /// recorded.
     fn visit_until_damage(
         &self,
         log: LogId,
@@ -179,7 +181,8 @@ impl LogDatabase {
         Ok(of_stream.into_iter().chain(of_runs).min().unwrap_or(end))
     }
 
-    /// Copies what can be read of a damaged database to a new one. `logs_lost` is the reason why any log may lack something unnoticed.
+    /// Copies what can be read of a damaged database to a new one. `logs_lost` is the reason why
+    /// any log may lack something unnoticed.
     pub(super) fn salvage(self, reason: &str, logs_lost: Option<String>) -> Result<OpenedDatabase> {
         let (mut contents, mut lost) = self.salvage_metadata(reason)?;
         lost.values = lost.values.or_else(|| logs_lost.clone());
@@ -188,7 +191,8 @@ impl LogDatabase {
             return Err(DatabaseError::Damaged(reason.to_owned()));
         }
         self.flushed.store(contents.flushed, Ordering::Release);
-        // Without this file the next start would take an incomplete copy for a complete one (`finish_interrupted_move`).
+        // Without this file the next start would take an incomplete copy for a complete one
+        // (`finish_interrupted_move`).
         DataFile::open_or_create(&checksums_path(&self.path)).map_err(io_error)?;
         self.rebuild(&mut contents.rows, reason, lost.clone())?;
         let repaired = self.load_metadata()?;
@@ -221,8 +225,9 @@ impl LogDatabase {
         Ok((contents, lost))
     }
 
-    /// Replaces this database with a new one that has everything readable of the logs in `rows`, and updates `rows`.
-    /// It gets the markers of `lost`, which says whether logs may be missing in `rows`.
+    /// Replaces this database with a new one that has everything readable of the logs in `rows`,
+    /// and updates `rows`. It gets the markers of `lost`, which says whether logs may be missing in
+    /// `rows`.
     pub(super) fn rebuild(
         &self,
         rows: &mut BTreeMap<LogId, StoredLogMetadata>,
@@ -361,7 +366,8 @@ fn salvage_log_infos(
             }
             Err(_) => {
                 is_all = false;
-                // The start of the next page is unknown: search in growing steps, and then between the last two.
+                // The start of the next page is unknown: search in growing steps, and then between
+                // the last two.
                 let mut bad = from;
                 let mut step = 1_u64;
                 let mut good = loop {
@@ -382,7 +388,8 @@ fn salvage_log_infos(
     }
 }
 
-/// Copies all readable named values: by the logs they belong to, and by first letter. Returns whether none is missing.
+/// Copies all readable named values: by the logs they belong to, and by first letter. Returns
+/// whether none is missing.
 fn salvage_meta_values(
     read: &ReadTransaction,
     logs: &[LogId],

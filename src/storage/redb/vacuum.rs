@@ -1,6 +1,7 @@
 //! Shrinks the file of a database, and counts the space that this would free.
 //!
-//! Invariants: the content stays the same, also after a kill or a full disk at any point. No flush runs meanwhile.
+//! Invariants: the content stays the same, also after a kill or a full disk at any point. No flush
+//! runs meanwhile.
 //!
 //! Not here: when it is done (`reclaim.rs`).
 
@@ -25,7 +26,8 @@ const ENTRY_BYTES: usize = 32;
 pub(crate) struct DatabaseSpaceUsage {
     /// What it takes on the disk.
     pub file_bytes: u64,
-    /// Bytes of deleted batches whose place no later one has taken. An estimate: redb counts free pages only by a scan.
+    /// Bytes of deleted batches whose place no later one has taken. An estimate: redb counts free
+    /// pages only by a scan.
     pub unused_bytes: u64,
     /// Whether some of them may be of a deleted log.
     pub has_deleted_log: bool,
@@ -66,8 +68,8 @@ impl LogDatabase {
         Ok(())
     }
 
-    /// Copies the content to a new file, which replaces the old one. Readers continue meanwhile. Leaves everything as it is if
-    /// the copy finds the disk full, or `is_cancelled` becomes true.
+    /// Copies the content to a new file, which replaces the old one. Readers continue meanwhile.
+    /// Leaves everything as it is if the copy finds the disk full, or `is_cancelled` becomes true.
     ///
     /// # Errors
     /// The disk's error, or a damaged page.

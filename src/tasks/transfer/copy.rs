@@ -1,6 +1,7 @@
 //! Copies records: reads from one cluster, and writes to the other in transactions.
 //!
-//! Invariant: the amount of data between reading and writing is bounded, however slow the other cluster is.
+//! Invariant: the amount of data between reading and writing is bounded, however slow the other
+//! cluster is.
 
 use super::{
     CopyOrResendOutcome, DRAIN_TIMEOUT, POLL_TIMEOUT, new_transfer_producer, outcome_after_abort,
@@ -30,7 +31,8 @@ const READ_AHEAD_BYTES: usize = 32 << 20;
 const TXN_BYTES_INITIAL: usize = 4 << 20;
 const TXN_BYTES_MIN: usize = 256 << 10;
 const TXN_BYTES_MAX: usize = 16 << 20;
-/// A transaction that took less could have been larger, and one that took more should have been smaller: it has to end in time.
+/// A transaction that took less could have been larger, and one that took more should have been
+/// smaller: it has to end in time.
 const FAST_TXN: Duration = Duration::from_secs(1);
 const SLOW_TXN: Duration = Duration::from_secs(5);
 /// How long records wait for more before they are written.
@@ -51,8 +53,8 @@ pub struct TopicCopyOptions {
     pub filter: RecordFilter,
 }
 
-/// Copies until everything is done, it fails, or `is_ending` becomes true. What it writes is committed only while its
-/// `lock` holds. `on_progress` is called after every poll.
+/// Copies until everything is done, it fails, or `is_ending` becomes true. What it writes is
+/// committed only while its `lock` holds. `on_progress` is called after every poll.
 pub async fn run_copy(
     options: &TopicCopyOptions,
     copier: &mut TopicCopier,
@@ -192,7 +194,8 @@ fn pass_batches_to_copier(consumer: &mut Consumer, copier: &mut TopicCopier) {
     done.iter().for_each(|partition| consumer.revoke(partition));
 }
 
-/// Continues the transaction, which began `elapsed` ago: sends the offsets once everything is written, and handles its end.
+/// Continues the transaction, which began `elapsed` ago: sends the offsets once everything is
+/// written, and handles its end.
 fn advance_transaction(
     producer: &mut TransactionalProducer,
     copier: &mut TopicCopier,

@@ -1,7 +1,8 @@
-//! Transfers of records, each exactly once: copies of topics to another cluster (`copy`), and dead letters back to their original topics (`resend`).
+//! Transfers of records, each exactly once: copies of topics to another cluster (`copy`), and dead
+//! letters back to their original topics (`resend`).
 //!
-//! Invariants: records and the position after them are written in one transaction, so a new run continues after them. Before the command ends, it
-//! completes its open transaction.
+//! Invariants: records and the position after them are written in one transaction, so a new run
+//! continues after them. Before the command ends, it completes its open transaction.
 //!
 //! Not here: preparations (`kafkarium_admin`), and output.
 
@@ -30,7 +31,8 @@ pub enum CopyOrResendOutcome {
     Done,
     /// The user has ended it.
     Interrupted,
-    /// The open transaction was given up, for this reason. A new run continues from the committed position.
+    /// The open transaction was given up, for this reason. A new run continues from the committed
+    /// position.
     Aborted(String),
     /// Another process has started the same.
     Replaced,
@@ -51,7 +53,8 @@ pub fn new_transfer_producer(transactional_id: &str) -> TransactionalProducer {
     TransactionalProducer::new(options).with_transactions_v1()
 }
 
-/// [`outcome_after_abort`] for a transaction with this largest record, which is named if its topic rejects it.
+/// [`outcome_after_abort`] for a transaction with this largest record, which is named if its topic
+/// rejects it.
 pub fn detailed_outcome_after_abort(
     error: Option<ErrorCode>,
     elapsed: Duration,

@@ -1,7 +1,7 @@
 //! Sends dead letters to their original topics, or to another topic of the same cluster.
 //!
-//! Invariants: a record is sent once, also if earlier ones were skipped: the group remembers ranges. A record without
-//! an original topic stays, and is counted.
+//! Invariants: a record is sent once, also if earlier ones were skipped: the group remembers
+//! ranges. A record without an original topic stays, and is counted.
 
 use super::{
     CopyOrResendOutcome, DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, detailed_outcome_after_abort,
@@ -28,7 +28,8 @@ use std::time::Instant;
 
 /// Records that a transaction sends at most.
 const TXN_RECORDS_MAX: usize = 1_000;
-/// Bytes that it sends at most, unless one record is larger: each partition gets one batch (`max.message.bytes`).
+/// Bytes that it sends at most, unless one record is larger: each partition gets one batch
+/// (`max.message.bytes`).
 const TXN_BYTES_MAX: usize = 512 << 10;
 /// The longest text that a commit keeps, in characters (`offset.metadata.max.bytes` is 4096).
 const METADATA_CHARS_MAX: usize = 4_000;
@@ -87,7 +88,8 @@ pub struct DeadLetterResendStats {
     pub sent: u64,
     /// Records that were checked and not sent before.
     pub checked: u64,
-    /// Records without an original topic in their headers, or of a topic that is gone: the first, and how many.
+    /// Records without an original topic in their headers, or of a topic that is gone: the first,
+    /// and how many.
     pub without_origin: Option<(String, u64)>,
 }
 
@@ -105,8 +107,9 @@ struct DeadLetterResender<'a> {
     round_robin: i32,
 }
 
-/// Sends until everything is done, it fails, or `is_ending` becomes true. What it sends is committed only while its
-/// `lock` holds; a dry run needs none. `on_sent` gets each record that was sent.
+/// Sends until everything is done, it fails, or `is_ending` becomes true. What it sends is
+/// committed only while its `lock` holds; a dry run needs none. `on_sent` gets each record that was
+/// sent.
 pub async fn run_resend(
     config: &DeadLetterResendOptions,
     lock: Option<&GroupBackedTopicLock>,
@@ -236,7 +239,8 @@ impl<'a> DeadLetterResender<'a> {
             || self.waiting.is_empty() && self.partitions.iter().all(is_read)
     }
 
-    /// The next transaction, and the metadata to commit with it. `None` if there is nothing to send.
+    /// The next transaction, and the metadata to commit with it. `None` if there is nothing to
+    /// send.
     fn build_next_transaction(
         &mut self,
         membership: &MemberIdAndGeneration,

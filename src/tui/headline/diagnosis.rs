@@ -1,4 +1,5 @@
-//! Headlines from diagnoses: a faulty disk or link, the problems of clients, and a group that falls behind.
+//! Headlines from diagnoses: a faulty disk or link, the problems of clients, and a group that falls
+//! behind.
 
 use super::sentence::{
     HeadlineSeverity, HeadlineSpan, HeadlineTextTone, StatusHeadline, fit_sentences, key_hint_span,

@@ -1,4 +1,5 @@
-//! Headlines about lost records and broken guarantees. A disk loses records for good, or until they are fetched again.
+//! Headlines about lost records and broken guarantees. A disk loses records for good, or until they
+//! are fetched again.
 
 use super::sentence::{
     StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,

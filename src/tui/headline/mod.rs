@@ -1,8 +1,10 @@
-//! The headline: the first finding of the assessment in a sentence, and the number of further problems. It is a pure function of the view.
+//! The headline: the first finding of the assessment in a sentence, and the number of further
+//! problems. It is a pure function of the view.
 //!
-//! Invariants: each headline has three versions, of at most 55, 95 and 135 columns with names of usual length, and the longest that fits is
-//! shown. It decides nothing about health: its colour is the level of a finding, and only this file sets it. A screen may prefer its own
-//! subject, but never to a worse finding.
+//! Invariants: each headline has three versions, of at most 55, 95 and 135 columns with names of
+//! usual length, and the longest that fits is shown. It decides nothing about health: its colour is
+//! the level of a finding, and only this file sets it. A screen may prefer its own subject, but
+//! never to a worse finding.
 //!
 //! Not here: the chain of causes, which `w` requests from the host.
 
@@ -62,7 +64,8 @@ pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
         return StatusHeadline { level: HeadlineSeverity::Bad, ..headline };
     }
 
-    // Users pause real brokers to look at a problem, so a pause is added to the headline instead of replacing it.
+    // Users pause real brokers to look at a problem, so a pause is added to the headline instead of
+    // replacing it.
     let (pauses, findings): (Vec<Finding>, Vec<Finding>) =
         assess(view).into_iter().partition(is_pause);
     let mut headline = select_headline(view, &findings);
@@ -125,7 +128,8 @@ fn select_headline(view: &ClusterView, findings: &[Finding]) -> StatusHeadline {
 /// What a headline is about.
 enum Subject<'a> {
     Finding(&'a Finding),
-    /// Something that a screen shows and that is no problem: a step of the simulation, a rebalance, or an election that is over.
+    /// Something that a screen shows and that is no problem: a step of the simulation, a rebalance,
+    /// or an election that is over.
     Activity(StatusHeadline),
 }
 
@@ -275,7 +279,8 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
     StatusHeadline { level: severity_of(finding), subject, ..headline }
 }
 
-/// A headline from the sentences of a finding: its symptom, its root cause, its reasons and its remedy, as far as they fit.
+/// A headline from the sentences of a finding: its symptom, its root cause, its reasons and its
+/// remedy, as far as they fit.
 fn sentences_headline(chip: &str, shown: ShownFinding<'_>) -> StatusHeadline {
     let finding = shown.finding;
     let own = finding.reasons().into_iter().chain(finding.remedy_sentence()).map(plain_span);

@@ -178,7 +178,8 @@ fn active_controller_span(view: &ClusterView, down: NodeName) -> Option<Headline
     )))
 }
 
-/// The headline while the controller is about to replace the leaders of a broker, or has just done so. `None` if nothing fails over.
+/// The headline while the controller is about to replace the leaders of a broker, or has just done
+/// so. `None` if nothing fails over.
 pub(super) fn failover_headline(
     shown: ShownFinding<'_>,
     outage: &OutageSummary,

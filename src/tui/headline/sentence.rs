@@ -101,7 +101,8 @@ pub(crate) fn key_hint_span(text: impl Into<String>) -> HeadlineSpan {
     (HeadlineTextTone::Keys, text.into())
 }
 
-/// The words of a headline. Its colour and its count of further problems come from the findings, in [`super::cluster_headline`].
+/// The words of a headline. Its colour and its count of further problems come from the findings, in
+/// [`super::cluster_headline`].
 pub(crate) fn new_headline(
     chip: impl Into<String>,
     variants: [StyledSentence; 3],
@@ -116,7 +117,8 @@ pub(crate) fn new_headline(
     }
 }
 
-/// The three versions of a headline: the `first` sentence, then each of the `further` ones that fits, then the `keys`.
+/// The three versions of a headline: the `first` sentence, then each of the `further` ones that
+/// fits, then the `keys`.
 pub(super) fn fit_sentences(
     first: HeadlineSpan,
     further: &[HeadlineSpan],

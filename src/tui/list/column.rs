@@ -112,7 +112,8 @@ pub(crate) struct Column<'a, T> {
     pub(super) draw: Option<DrawFn<'a, T>>,
     /// Its least width.
     least: u16,
-    /// The width that it gets before columns of lower priority get any, if its content is that wide.
+    /// The width that it gets before columns of lower priority get any, if its content is that
+    /// wide.
     preferred: u16,
     /// The most cells of a picture.
     most: u16,
@@ -238,8 +239,8 @@ pub(super) struct ColumnDemand {
 
 /// The width of each column in `cells` cells; 0 if it is left out.
 ///
-/// The steps have a fixed order, and the first that does not fit is the last. A later step must not take the rest, or it would lose
-/// it again on a wider terminal.
+/// The steps have a fixed order, and the first that does not fit is the last. A later step must not
+/// take the rest, or it would lose it again on a wider terminal.
 pub(super) fn column_widths(demands: &[ColumnDemand], cells: u16) -> Vec<u16> {
     let mut widths = vec![0; demands.len()];
     // The last column needs no gap.
@@ -266,7 +267,8 @@ pub(super) fn column_widths(demands: &[ColumnDemand], cells: u16) -> Vec<u16> {
     widths
 }
 
-/// Widens some columns up to their limits, always the narrowest one. Returns whether all have reached them.
+/// Widens some columns up to their limits, always the narrowest one. Returns whether all have
+/// reached them.
 fn widen(
     widths: &mut [u16],
     spare: &mut u16,

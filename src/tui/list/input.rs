@@ -105,8 +105,8 @@ pub(crate) fn start_filter(model: &mut Model, list: &'static ListSpec) -> Vec<Cm
     Vec::new()
 }
 
-/// Starts to type the filter of the list that has the focus, or else of the screen's main one. Even while no list is shown, the
-/// letters after `/` must not become commands.
+/// Starts to type the filter of the list that has the focus, or else of the screen's main one. Even
+/// while no list is shown, the letters after `/` must not become commands.
 pub(crate) fn filter_focused(model: &mut Model, main: &'static ListSpec) -> Vec<Cmd> {
     let focused = Regions::of(model).focused_list().map(|list| list.spec);
     start_filter(model, focused.unwrap_or(main))

@@ -1,5 +1,5 @@
-//! The one list of the console. A screen declares [`Column`]s and supplies rows; widths, names, selection, scrolling, sorting,
-//! filtering and clicks are here.
+//! The one list of the console. A screen declares [`Column`]s and supplies rows; widths, names,
+//! selection, scrolling, sorting, filtering and clicks are here.
 //!
 //! ```text
 //!  Topics ─────────────────────────────────────────────────── 6 of 240
@@ -8,8 +8,9 @@
 //! ▍● …billing.invoice.dead-letter.v1           2  all in sync         │
 //!  com.example.prod.billing.invoice.dead-letter.v1
 //! ```
-//! Invariants: different names never look the same. The selected row is visible, with its whole name. A wider list never shows
-//! less, and rows and columns that are left out are counted. The cost depends on the rows near the selection only.
+//! Invariants: different names never look the same. The selected row is visible, with its whole
+//! name. A wider list never shows less, and rows and columns that are left out are counted. The
+//! cost depends on the rows near the selection only.
 
 mod column;
 pub(crate) mod input;

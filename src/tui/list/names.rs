@@ -1,5 +1,5 @@
-//! Fits the names of a list into a column: first a prefix that most of them share is folded, then each is shortened around the
-//! characters that distinguish it from the others.
+//! Fits the names of a list into a column: first a prefix that most of them share is folded, then
+//! each is shortened around the characters that distinguish it from the others.
 //!
 //! Invariants: different names get different texts, and a wider column shows no less of them.
 
@@ -24,8 +24,8 @@ pub(crate) struct FittedNames<'a> {
 }
 
 impl<'a> FittedNames<'a> {
-    /// Fits `names[visible]` into `cells` cells. The other names and `widest`, the width of the longest name of the whole list,
-    /// keep the prefix the same while the user scrolls.
+    /// Fits `names[visible]` into `cells` cells. The other names and `widest`, the width of the
+    /// longest name of the whole list, keep the prefix the same while the user scrolls.
     pub(crate) fn new(
         names: &[&'a str],
         visible: Range<usize>,
@@ -57,8 +57,8 @@ impl<'a> FittedNames<'a> {
     }
 }
 
-/// The prefix that leaves the fewest characters to be cut, and of equal ones the shortest. It ends a word, most names have it, and
-/// the heading has room for it.
+/// The prefix that leaves the fewest characters to be cut, and of equal ones the shortest. It ends
+/// a word, most names have it, and the heading has room for it.
 fn prefix_to_fold<'a>(names: &[&'a str], widest: u16, cells: u16) -> &'a str {
     if widest <= cells || names.len() < 2 {
         return "";

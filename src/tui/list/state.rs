@@ -1,7 +1,7 @@
 //! The state of a list: the selected item, the scroll position, the filter and the order.
 //!
-//! Invariants: the selection is the name of an item, so it stays with its item when rows change. A window knows only the names of
-//! its own rows; beyond it, the next view has them.
+//! Invariants: the selection is the name of an item, so it stays with its item when rows change. A
+//! window knows only the names of its own rows; beyond it, the next view has them.
 
 use crate::input::KeyCode;
 use std::collections::BTreeMap;
@@ -60,13 +60,14 @@ impl SelectionMove {
     }
 }
 
-/// The first of `rows` visible rows, as close to `first` as possible, so that the one at `index` is visible.
+/// The first of `rows` visible rows, as close to `first` as possible, so that the one at `index` is
+/// visible.
 pub(crate) fn scroll_offset_for(first: usize, index: usize, rows: usize) -> usize {
     first.min(index).max((index + 1).saturating_sub(rows))
 }
 
-/// The visible items of `total` in `rows` rows: `index` is among them, the first is as close to `first` as possible, and no row
-/// stays empty.
+/// The visible items of `total` in `rows` rows: `index` is among them, the first is as close to
+/// `first` as possible, and no row stays empty.
 pub(crate) fn visible_rows(first: usize, index: usize, rows: usize, total: usize) -> Range<usize> {
     let first = scroll_offset_for(first, index, rows.max(1)).min(total.saturating_sub(rows));
     first..total.min(first + rows)
@@ -96,7 +97,8 @@ pub struct ListCursor {
     pub order: Option<ListOrder>,
     /// The user moves in the list, so its rows keep their places although their values change.
     pub(crate) is_order_frozen: bool,
-    /// The width of the longest name that a window has had, so that the columns do not move while the user scrolls.
+    /// The width of the longest name that a window has had, so that the columns do not move while
+    /// the user scrolls.
     pub(crate) widest_name: u16,
 }
 
@@ -124,13 +126,14 @@ impl ListCursor {
         self.index = 0;
     }
 
-    /// The first visible row with which the selected item stays in its row of the screen at a new index. A list that shows its
-    /// first row does not scroll.
+    /// The first visible row with which the selected item stays in its row of the screen at a new
+    /// index. A list that shows its first row does not scroll.
     pub(crate) fn first_keeping_row_of(&self, index: usize) -> usize {
         if self.first == 0 { 0 } else { (self.first + index).saturating_sub(self.index) }
     }
 
-    /// The first of the `rows` rows to request of a list of `total`. They include the visible ones at any smaller height.
+    /// The first of the `rows` rows to request of a list of `total`. They include the visible ones
+    /// at any smaller height.
     pub(crate) fn window_start(&self, rows: usize, total: usize) -> usize {
         visible_rows(self.first, self.index, rows, total).start
     }
@@ -211,8 +214,8 @@ impl<K: Ord> ListState<K> {
         self.is_index_pending = true;
     }
 
-    /// Follows a new window of a list that the host filters and sorts. `selected` is the item that the view shows in detail, with
-    /// its index; it is the first one if the requested one is gone.
+    /// Follows a new window of a list that the host filters and sorts. `selected` is the item that
+    /// the view shows in detail, with its index; it is the first one if the requested one is gone.
     pub(crate) fn sync_window(
         &mut self,
         total: usize,
@@ -228,8 +231,9 @@ impl<K: Ord> ListState<K> {
         self.sync_selection_index(total, index, item_at);
     }
 
-    /// Takes the index of the selected item from a new view of `total` items. `None`: it is deleted or filtered out,
-    /// and the item at its index is selected. Returns whether the window has to move.
+    /// Takes the index of the selected item from a new view of `total` items. `None`: it is deleted
+    /// or filtered out, and the item at its index is selected. Returns whether the window has to
+    /// move.
     pub(crate) fn sync_selection_index(
         &mut self,
         total: usize,

@@ -17,7 +17,8 @@ use ratatui::widgets::{
 use std::borrow::Cow;
 use std::ops::Range;
 
-/// All rows of a shorter list decide the widths of its columns, so that nothing moves while it scrolls.
+/// All rows of a shorter list decide the widths of its columns, so that nothing moves while it
+/// scrolls.
 const MEASURED_ROWS: usize = 128;
 /// The most rows for the whole name of the selected item.
 const NAME_ROWS_MAX: u16 = 5;
@@ -53,7 +54,8 @@ pub struct DrawnList {
 }
 
 impl DrawnList {
-    /// Draws the scrollbar of rows that a screen draws itself into their last column, and lets the mouse use it.
+    /// Draws the scrollbar of rows that a screen draws itself into their last column, and lets the
+    /// mouse use it.
     pub(crate) fn draw_scrollbar_for(
         pen: &mut Pen<'_>,
         spec: &'static ListSpec,
@@ -185,7 +187,8 @@ impl<'a, T> List<'a, T> {
         }
     }
 
-    /// Declares that the rows start at index `from` of a list of `total`, which their owner has filtered and sorted.
+    /// Declares that the rows start at index `from` of a list of `total`, which their owner has
+    /// filtered and sorted.
     #[must_use]
     pub(crate) fn window(self, from: usize, total: usize) -> List<'a, T> {
         List { rows_from: from, total, ..self }
@@ -315,8 +318,9 @@ impl<'a, T> List<'a, T> {
         (glyph.saturating_add(text) > measured.widths[index]).then_some(index)
     }
 
-    /// Draws it. The first column of `area` is for the mark of the selection, and the last for the scrollbar. Returns the area of
-    /// each column's heading, which has no width if the column is left out.
+    /// Draws it. The first column of `area` is for the mark of the selection, and the last for the
+    /// scrollbar. Returns the area of each column's heading, which has no width if the column is
+    /// left out.
     pub(crate) fn draw(mut self, pen: &mut Pen<'_>, area: Rect) -> Vec<Rect> {
         let mut headings = vec![Rect::ZERO; self.columns.len()];
         if area.is_empty() {
@@ -332,7 +336,8 @@ impl<'a, T> List<'a, T> {
             rows = below(rows, 1 + self.top_margin);
         }
 
-        // The whole name has as many rows as the longest one needs, so that the list does not move with the selection.
+        // The whole name has as many rows as the longest one needs, so that the list does not move
+        // with the selection.
         let name_column = self.shortened_name_column(&measured);
         let name_column = name_column
             .filter(|_| self.focus != ListFocus::Unfocused && !self.is_name_shown_elsewhere);

@@ -1,6 +1,7 @@
 //! The one confirmation, before whatever cannot be undone.
 //!
-//! Invariants: `Esc` is its safe answer, and `↵` alone confirms nothing. Its buttons and its field are always visible.
+//! Invariants: `Esc` is its safe answer, and `↵` alone confirms nothing. Its buttons and its field
+//! are always visible.
 
 use super::{Button, FRAME_COLUMNS, FRAME_ROWS, dialog_rect, draw_buttons, draw_dialog_frame};
 use crate::glyphs::ENTER;
@@ -148,7 +149,8 @@ impl ConfirmDialog {
         }
     }
 
-    /// The effects, and below them who uses the thing, the request, and the same command of Kafka's tools.
+    /// The effects, and below them who uses the thing, the request, and the same command of Kafka's
+    /// tools.
     fn lines(&self, theme: &Theme, cells: u16) -> Vec<StyledLine> {
         let details: Vec<(&str, &String)> = match &self.typed_name {
             Some(TypedName { preview, .. }) => {

@@ -1,4 +1,5 @@
-//! `w`: all problems of the cluster, and the explanation of one subject as sentences with their times.
+//! `w`: all problems of the cluster, and the explanation of one subject as sentences with their
+//! times.
 
 use super::{
     DialogContext, FRAME_ROWS, dialog_rect, draw_dialog_frame, draw_scrolled_lines, scroll_for_key,

@@ -1,7 +1,7 @@
 //! Hides secrets in a line while the user types, also in recordings and presentations.
 //!
-//! Invariants: each character is replaced by one, so the cursor stays right. The line itself does not change. The
-//! command language defines which arguments are secret.
+//! Invariants: each character is replaced by one, so the cursor stays right. The line itself does
+//! not change. The command language defines which arguments are secret.
 
 use crate::glyphs::MASKED;
 use kafkarium_base::secrets::{HIDDEN_VALUE, is_secret};

@@ -1,7 +1,7 @@
 //! A short list of actions: for `x`, and for the brokers of a link.
 //!
-//! Invariants: `↵` alone changes nothing: actions that only read come first, and for the others the first `↵` or click shows the
-//! effect. The key of an action runs it at once.
+//! Invariants: `↵` alone changes nothing: actions that only read come first, and for the others the
+//! first `↵` or click shows the effect. The key of an action runs it at once.
 
 use super::{Dialog, FRAME_COLUMNS, FRAME_ROWS, dialog_rect, draw_dialog_frame};
 use crate::glyphs::ENTER;

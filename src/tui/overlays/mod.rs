@@ -1,7 +1,8 @@
-//! Dialogs above a screen, a file for each: state, keys, drawing. All that have fields are one [`form::Form`].
+//! Dialogs above a screen, a file for each: state, keys, drawing. All that have fields are one
+//! [`form::Form`].
 //!
-//! Invariants: the top dialog gets all keys, and the key bar shows them. `Esc` closes it and changes nothing. Everything that it
-//! offers can be clicked.
+//! Invariants: the top dialog gets all keys, and the key bar shows them. `Esc` closes it and
+//! changes nothing. Everything that it offers can be clicked.
 
 pub(crate) mod confirm;
 pub(crate) mod explain;
@@ -142,7 +143,8 @@ fn dialog_rect(area: Rect, width: u16, height: u16) -> Rect {
     }
 }
 
-/// Empties the place of a dialog and frames it. Returns the inside, one column away from the border.
+/// Empties the place of a dialog and frames it. Returns the inside, one column away from the
+/// border.
 fn draw_dialog_frame(pen: &mut Pen<'_>, rect: Rect, role: ColorRole, title: &str) -> Rect {
     let theme = pen.theme;
     pen.clear(rect, ThemeBackgroundRole::Raised);
@@ -189,8 +191,8 @@ fn draw_buttons(pen: &mut Pen<'_>, row: Rect, buttons: &[Button<'_>]) -> u16 {
     start
 }
 
-/// Draws the lines of a dialog from a scroll position on, with a scrollbar, and the number of further lines on the border below.
-/// Returns the lines that are visible.
+/// Draws the lines of a dialog from a scroll position on, with a scrollbar, and the number of
+/// further lines on the border below. Returns the lines that are visible.
 fn draw_scrolled_lines(
     pen: &mut Pen<'_>,
     inside: Rect,
@@ -234,7 +236,8 @@ fn draw_scrolled_lines(
     visible
 }
 
-/// Pasted text with uniform line ends: terminals have three kinds. Other control characters are removed.
+/// Pasted text with uniform line ends: terminals have three kinds. Other control characters are
+/// removed.
 fn normalize_newlines(text: &str) -> String {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     text.chars()

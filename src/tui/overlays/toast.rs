@@ -1,4 +1,5 @@
-//! Messages: the newest one has rows of its own above the key bar, for six seconds. An error stays until `Esc` or the next message.
+//! Messages: the newest one has rows of its own above the key bar, for six seconds. An error stays
+//! until `Esc` or the next message.
 //!
 //! Invariant: a message covers nothing, because the layout makes room for it ([`Toast::height`]).
 
@@ -49,7 +50,8 @@ impl Toast {
         self.partition.is_some() || self.broker.is_some()
     }
 
-    /// Whether it is an error that came so shortly before `now_ms` that it is shown again after the next message.
+    /// Whether it is an error that came so shortly before `now_ms` that it is shown again after the
+    /// next message.
     pub(crate) fn is_unread_error(&self, now_ms: u64) -> bool {
         self.level == HeadlineSeverity::Bad && now_ms.saturating_sub(self.shown_at_ms) < READING_MS
     }
@@ -96,7 +98,8 @@ impl Toast {
         lines
     }
 
-    /// Draws it into the rows that the layout has for it. Its keys work only while the screen has the focus.
+    /// Draws it into the rows that the layout has for it. Its keys work only while the screen has
+    /// the focus.
     pub(crate) fn draw(&self, pen: &mut Pen<'_>, area: Rect, has_keys: bool) {
         let theme = pen.theme;
         let (glyph, role) = match self.level {

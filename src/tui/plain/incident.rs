@@ -1,6 +1,8 @@
-//! An incident as lines of text: prints what is new on its page, and turns typed lines into answers.
+//! An incident as lines of text: prints what is new on its page, and turns typed lines into
+//! answers.
 //!
-//! Invariant: a letter always names a cause, also before the evidence is found. The evidence is typed as words.
+//! Invariant: a letter always names a cause, also before the evidence is found. The evidence is
+//! typed as words.
 //!
 //! Not here: reading lines, and the commands among them.
 
@@ -12,7 +14,8 @@ use kafkarium_view::{IncidentPhase, LessonReaderAction, LessonView};
 /// What a typed line means for an incident.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum IncidentLine {
-    /// Apply them in order, and print what is new after each, so that a repeated answer gets its response again.
+    /// Apply them in order, and print what is new after each, so that a repeated answer gets its
+    /// response again.
     Actions(Vec<LessonReaderAction>),
     /// Print this text.
     Message(&'static str),

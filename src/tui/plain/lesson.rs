@@ -1,7 +1,7 @@
 //! A lesson as lines of text, for screen readers and logs.
 //!
-//! Invariants: no text refers to a position on a screen. An answer is on its own line, before its explanation. Answers
-//! have the letters of the console, and their numbers work too.
+//! Invariants: no text refers to a position on a screen. An answer is on its own line, before its
+//! explanation. Answers have the letters of the console, and their numbers work too.
 //!
 //! Not here: playing the lesson, and reading answers (the command line).
 

@@ -1,10 +1,12 @@
 //! Plain mode: the console as lines, for screen readers, logs and pipes.
 //!
-//! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary ([`PlainModeReporter::report_summary`]), then a line for each change
+//! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary
+//! ([`PlainModeReporter::report_summary`]), then a line for each change
 //! ([`PlainModeReporter::report_changes`]). `terminal::session` is the loop around it.
 //!
-//! Invariants: there are no colours, borders and keys, and words replace symbols that a screen reader cannot read. There are at most `BURST` lines
-//! at once, then `LINES_PER_SECOND`; omitted lines are counted.
+//! Invariants: there are no colours, borders and keys, and words replace symbols that a screen
+//! reader cannot read. There are at most `BURST` lines at once, then `LINES_PER_SECOND`; omitted
+//! lines are counted.
 //!
 //! Not here: input and output (`terminal::session`), and replies to queries (`sentences`).
 
@@ -65,7 +67,8 @@ impl PlainModeReporter {
         lines.iter().map(|line| symbols_to_words(line)).collect()
     }
 
-    /// The changes since the last view. `now_ms` is real time since the start, for the limit of the rate.
+    /// The changes since the last view. `now_ms` is real time since the start, for the limit of the
+    /// rate.
     pub fn report_changes(&mut self, view: &ClusterView, now_ms: u64) -> Vec<String> {
         let mut changes = Vec::new();
         let is_rewound = view.at_ms < self.at_ms;
@@ -144,7 +147,8 @@ impl PlainModeReporter {
         Some((view.at_ms, text.to_owned()))
     }
 
-    /// The new events of the timeline. Of many of one kind, a few are listed and the others counted.
+    /// The new events of the timeline. Of many of one kind, a few are listed and the others
+    /// counted.
     fn report_new_events(&mut self, view: &ClusterView) -> Vec<(u64, String)> {
         let last_event = self.last_event.unwrap_or(0);
         let new: Vec<&TimelineEvent> =
@@ -229,7 +233,8 @@ fn format_log_line(view: &ClusterView, at_ms: u64, what: &str) -> String {
     symbols_to_words(&format!("{}: {what}", format_cluster_time(view, at_ms, 1)))
 }
 
-/// An event as a sentence: with a capital if it begins with a word, and a full stop. Names keep their case.
+/// An event as a sentence: with a capital if it begins with a word, and a full stop. Names keep
+/// their case.
 fn to_sentence(text: &str) -> String {
     let text = text.trim();
     let begins_with_word =

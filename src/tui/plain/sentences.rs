@@ -1,7 +1,8 @@
-//! Describes the cluster, its brokers, partitions and groups, explanations, and the replies to commands as lines of
-//! text.
+//! Describes the cluster, its brokers, partitions and groups, explanations, and the replies to
+//! commands as lines of text.
 //!
-//! Invariants: pure functions with one sentence per line. Lists are bounded, and name the number of omitted items.
+//! Invariants: pure functions with one sentence per line. Lists are bounded, and name the number of
+//! omitted items.
 //!
 //! Not here: changes ([`super::PlainModeReporter`]).
 

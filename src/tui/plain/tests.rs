@@ -1,4 +1,5 @@
-//! Events become lines: many of one kind are counted, the rate is limited, and a screen reader can read all of them.
+//! Events become lines: many of one kind are counted, the rate is limited, and a screen reader can
+//! read all of them.
 
 use super::*;
 use kafkarium_view::{BrokerId, ClusterView, SimulationInfo};

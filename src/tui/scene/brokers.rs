@@ -1,7 +1,8 @@
 //! The brokers of a scene, with their logs as rows of records.
 //!
-//! Invariants: an offset of a partition is in the same column on every broker. All records of a cell are on the same replicas and on the same
-//! side of the high watermark, so no scale hides a record that only one replica has.
+//! Invariants: an offset of a partition is in the same column on every broker. All records of a
+//! cell are on the same replicas and on the same side of the high watermark, so no scale hides a
+//! record that only one replica has.
 
 use super::script::SceneScript;
 use super::{Scene, SceneInput, SceneLogRange, SceneShape, SceneSymbol, row_inside, skip_columns};
@@ -94,7 +95,8 @@ fn add_quorum(scene: &mut Scene, input: &SceneInput<'_>) {
     }
 }
 
-/// What a broker is for the shown partitions: a symbol if something is wrong, a word, and their colour.
+/// What a broker is for the shown partitions: a symbol if something is wrong, a word, and their
+/// colour.
 fn describe_broker(
     input: &SceneInput<'_>,
     card: &BrokerCard,
@@ -255,7 +257,8 @@ impl LogColumns {
     }
 }
 
-/// The highest rate of a shown partition. It includes the topic's peak of the last minute, which keeps the scale during a failover.
+/// The highest rate of a shown partition. It includes the topic's peak of the last minute, which
+/// keeps the scale during a failover.
 fn peak_records_per_s(input: &SceneInput<'_>) -> u64 {
     let topics = input.view.pipelines.iter().flat_map(|graph| &graph.topics);
     let history = topics
@@ -302,8 +305,9 @@ impl OffsetAxis {
         let visible_end =
             end.min(partition.log_end().unwrap_or(end) + i64::from(count / 2) * records_per_cell);
 
-        // Outside a lesson the row moves by a third at a time: if it moved by one cell, a full row would never change. It leaves room for the cells that
-        // a high watermark and a log end usually split off.
+        // Outside a lesson the row moves by a third at a time: if it moved by one cell, a full row
+        // would never change. It leaves room for the cells that a high watermark and a log end
+        // usually split off.
         let whole_cells =
             i64::from(if records_per_cell > 1 { count.saturating_sub(2).max(1) } else { count });
         let step = if SceneScript::of(input.view, input.options).is_some() {
@@ -335,7 +339,8 @@ impl OffsetAxis {
     }
 }
 
-/// The offsets at which the replicas of a partition begin to differ, or its records are no longer committed.
+/// The offsets at which the replicas of a partition begin to differ, or its records are no longer
+/// committed.
 fn significant_offsets(partition: &PartitionDetailView) -> impl Iterator<Item = i64> {
     let of_replicas = partition
         .replicas
@@ -347,8 +352,8 @@ fn significant_offsets(partition: &PartitionDetailView) -> impl Iterator<Item = 
     of_replicas.chain(partition.high_watermark).chain(truncated)
 }
 
-/// The columns of a cell with its value, if the whole log fits in that way. A stream of records has no values, since
-/// they would vanish at once.
+/// The columns of a cell with its value, if the whole log fits in that way. A stream of records has
+/// no values, since they would vanish at once.
 fn value_pitch(
     input: &SceneInput<'_>,
     partition: &PartitionDetailView,
@@ -534,7 +539,8 @@ fn add_records(
     }
 }
 
-/// Describes a log that ends before the first cell: the records that only it has, and those that it lacks.
+/// Describes a log that ends before the first cell: the records that only it has, and those that it
+/// lacks.
 fn add_log_before_axis(
     scene: &mut Scene,
     input: &SceneInput<'_>,

@@ -87,7 +87,8 @@ impl Scene {
     }
 }
 
-/// Draws a link. `joints` has the directions of earlier links in each cell, and whether one turns there: links that only cross are not joined.
+/// Draws a link. `joints` has the directions of earlier links in each cell, and whether one turns
+/// there: links that only cross are not joined.
 fn draw_link(
     pen: &mut Pen<'_>,
     joints: &mut BTreeMap<(u16, u16), (u8, bool)>,

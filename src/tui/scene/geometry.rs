@@ -1,7 +1,8 @@
 //! The places of a scene's parts for a size.
 //!
-//! Invariant: the places depend only on the size, the brokers and the partitions, so nothing moves in a failover. With less room the scene
-//! gives up, in this order: partitions, the frames of racks, the boxes of brokers, and brokers without a replica.
+//! Invariant: the places depend only on the size, the brokers and the partitions, so nothing moves
+//! in a failover. With less room the scene gives up, in this order: partitions, the frames of
+//! racks, the boxes of brokers, and brokers without a replica.
 
 use super::SceneOptions;
 use super::script::SceneScript;
@@ -21,7 +22,8 @@ const VERTICAL_RIGHT_LANE: u16 = 5;
 /// The columns at the right of the brokers in which the links of followers run.
 const FOLLOWER_LANE: u16 = 3;
 
-/// Whether a scene has its sentence, its legend and the dedicated controllers, or the screen around it shows them.
+/// Whether a scene has its sentence, its legend and the dedicated controllers, or the screen around
+/// it shows them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SceneText {
     Included,
@@ -42,8 +44,8 @@ impl SceneDensity {
         self.partitions + 2 * u16::from(self.has_boxes)
     }
 
-    /// The least rows of the whole scene. The names of partitions need a second row of the legend. More than three
-    /// partitions leave room for the sentence, the legend and the quorum.
+    /// The least rows of the whole scene. The names of partitions need a second row of the legend.
+    /// More than three partitions leave room for the sentence, the legend and the quorum.
     fn height(self, brokers: u16) -> u16 {
         let text_rows = match self.text {
             SceneText::Included => {
@@ -76,7 +78,8 @@ impl SceneDensity {
     }
 }
 
-/// A use of the rows that remain when every broker, the sentence and the legend have their least height.
+/// A use of the rows that remain when every broker, the sentence and the legend have their least
+/// height.
 #[derive(Debug, Clone, Copy)]
 enum RowUse {
     /// A row for the producers above the brokers, and one for the consumers below them.
@@ -117,8 +120,8 @@ impl RowUse {
     }
 }
 
-/// The order in which spare rows are used: content first, then borders, then blank rows. A use that does not fit is skipped, so a later
-/// one that needs fewer rows can still get them.
+/// The order in which spare rows are used: content first, then borders, then blank rows. A use that
+/// does not fit is skipped, so a later one that needs fewer rows can still get them.
 const ROW_PRIORITY: [RowUse; 14] = [
     RowUse::VerticalLayout,
     RowUse::QuorumRow,
@@ -176,7 +179,8 @@ impl SceneRows {
 
         for row_use in ROW_PRIORITY.into_iter().filter(|row_use| has_text || !row_use.is_for_text())
         {
-            // Whether the use applies, the rows that it costs in all, the part that grows, and by how much.
+            // Whether the use applies, the rows that it costs in all, the part that grows, and by
+            // how much.
             let (applies, cost, part, growth) = match row_use {
                 RowUse::VerticalLayout => (
                     area.width < HORIZONTAL_WIDTH_MIN && density.has_boxes,
@@ -353,7 +357,8 @@ impl<'a> SceneGeometry<'a> {
         }
     }
 
-    /// The row of the partition with this index in a broker, with the borders; `None` if the broker is not shown.
+    /// The row of the partition with this index in a broker, with the borders; `None` if the broker
+    /// is not shown.
     pub(super) fn row(&self, broker: BrokerId, index: u16) -> Option<Rect> {
         let (_, frame) = self.brokers.iter().find(|(card, _)| card.id == broker)?;
         Some(Rect {

@@ -1,7 +1,7 @@
 //! The legend below a scene, and the colour of each symbol.
 //!
-//! Invariants: it explains only symbols that the scene has; dots count as long as records flow. No entry moves when a record is committed.
-//! Where rows are scarce, the last entries are left out.
+//! Invariants: it explains only symbols that the scene has; dots count as long as records flow. No
+//! entry moves when a record is committed. Where rows are scarce, the last entries are left out.
 
 use super::{Scene, SceneInput, SceneShape, SceneSymbol, skip_columns};
 use crate::glyphs;
@@ -82,7 +82,8 @@ impl Scene {
         }
     }
 
-    /// The entries for the kinds of cells that the logs have. Uncommitted records come last, because they come and go.
+    /// The entries for the kinds of cells that the logs have. Uncommitted records come last,
+    /// because they come and go.
     pub(crate) fn log_legend(&self) -> Vec<LegendEntry> {
         let cell = self.describe_cell();
         let all = [
@@ -104,7 +105,8 @@ impl Scene {
     }
 }
 
-/// The entries, the most important first. That of uncommitted records is always among them, so that its place stays free.
+/// The entries, the most important first. That of uncommitted records is always among them, so that
+/// its place stays free.
 fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
     let view = input.view;
     let mut entries = Vec::new();
@@ -182,7 +184,8 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
     entries
 }
 
-/// The terms of the layers. While a lesson asks a question they are not explained, which could give the answer away.
+/// The terms of the layers. While a lesson asks a question they are not explained, which could give
+/// the answer away.
 fn layer_entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
     let explains = !input.view.awaits_prediction();
     let mut entries = Vec::new();

@@ -1,7 +1,8 @@
 //! The clients of a scene, the links on which records travel, and the messages on them.
 //!
-//! Invariant: a dot is a captured message, or many of them on one link. While time passes, a message that is too fast for the eye is shown for
-//! [`DOT_MS`]; in a pause and in the past every dot is where its message is.
+//! Invariant: a dot is a captured message, or many of them on one link. While time passes, a
+//! message that is too fast for the eye is shown for [`DOT_MS`]; in a pause and in the past every
+//! dot is where its message is.
 
 use super::geometry::ROOMY_WIDTH;
 use super::{
@@ -27,7 +28,8 @@ const USUAL_LAG_SECONDS: u64 = 6;
 /// The most lines about the producers, and about the consumers.
 const CLIENT_LINES_MAX: u16 = 5;
 
-/// The way of a partition's records from one end to another. [`CLIENTS`] stands for the producers or the consumers.
+/// The way of a partition's records from one end to another. [`CLIENTS`] stands for the producers
+/// or the consumers.
 struct SceneLink<'a> {
     partition: &'a PartitionDetailView,
     from: BrokerId,
@@ -176,7 +178,8 @@ fn last_client_with_records(
     })
 }
 
-/// Adds the producers or the consumers in the middle of their column. Returns the row at which links end.
+/// Adds the producers or the consumers in the middle of their column. Returns the row at which
+/// links end.
 fn add_clients(
     scene: &mut Scene,
     input: &SceneInput<'_>,
@@ -265,8 +268,8 @@ fn add_client_row(
     middle
 }
 
-/// The links of the partition with this index: none without a leader. Only the selected partition has those of its followers, which would
-/// otherwise cross each other.
+/// The links of the partition with this index: none without a leader. Only the selected partition
+/// has those of its followers, which would otherwise cross each other.
 fn links_of<'a>(
     input: &SceneInput<'_>,
     index: u16,
@@ -313,7 +316,8 @@ fn links_of<'a>(
     links
 }
 
-/// The cells of a path that runs from `start` to the column `turn_x`, along it to the row of `end`, and on to `end`.
+/// The cells of a path that runs from `start` to the column `turn_x`, along it to the row of `end`,
+/// and on to `end`.
 fn path_cells(start: Position, turn_x: u16, end: Position) -> Vec<Position> {
     let step = |from: u16, to: u16| from + u16::from(to > from) - u16::from(to < from);
     let mut cells = vec![start];
@@ -357,8 +361,8 @@ fn progress_permille(message: &NetworkMessageRow, now_us: u64, least_us: u64) ->
     (progress < 1_000 || message.state.is_in_flight()).then_some(progress.min(999))
 }
 
-/// Adds the messages of one kind. Records travel along a link. Fetches and acknowledgements travel against it, one at a time, and only for the
-/// selected partition.
+/// Adds the messages of one kind. Records travel along a link. Fetches and acknowledgements travel
+/// against it, one at a time, and only for the selected partition.
 fn add_dots(
     scene: &mut Scene,
     input: &SceneInput<'_>,

@@ -4,7 +4,8 @@ use super::{Scene, SceneLogRange, SceneOptions, SceneShape, SceneSymbol};
 use kafkarium_view::{ClusterView, PartitionName, SceneLogCell, SceneRecordState};
 use ratatui::layout::Rect;
 
-/// Lays out the scene of a partition within so many columns and rows, and returns the cells that stand for records.
+/// Lays out the scene of a partition within so many columns and rows, and returns the cells that
+/// stand for records.
 pub fn scene_log_cells(
     view: &ClusterView,
     partition: &PartitionName,

@@ -1,4 +1,5 @@
-//! The scene: a picture of a topic, with producers at the left, the logs of the brokers in the middle and consumers at the right.
+//! The scene: a picture of a topic, with producers at the left, the logs of the brokers in the
+//! middle and consumers at the right.
 //!
 //! ```text
 //!                     ╭ broker 1 leader ──────────╮
@@ -10,10 +11,11 @@
 //! ```
 //! On a phone the producers are above the brokers, and the consumers below them.
 //!
-//! [`Scene::new`] lays out shapes on a grid of cells. `cells` paints them in a terminal, and `svg` as a drawing.
+//! [`Scene::new`] lays out shapes on a grid of cells. `cells` paints them in a terminal, and `svg`
+//! as a drawing.
 //!
-//! Invariants: the layout is a pure function of a view, and has no rule of Kafka: it shows what the observer reports. Its only clock is that of
-//! the view. A painter knows only shapes.
+//! Invariants: the layout is a pure function of a view, and has no rule of Kafka: it shows what the
+//! observer reports. Its only clock is that of the view. A painter knows only shapes.
 //!
 //! Not here: the keys (`screens/cluster`).
 
@@ -70,7 +72,8 @@ impl SceneOptions {
             Some(NetworkMessagesRequest { routine: true, ..NetworkMessagesRequest::default() });
     }
 
-    /// Adds only the logs and the clients, for [`Scene::without_text`]. Capturing messages would cost the brokers time.
+    /// Adds only the logs and the clients, for [`Scene::without_text`]. Capturing messages would
+    /// cost the brokers time.
     pub(crate) fn add_logs_to_request(&self, request: &mut ViewRequest) {
         request.scene = Some(self.partition.clone());
         request.pipelines = Some(RATE_SAMPLES);
@@ -109,7 +112,8 @@ pub struct SceneLogRange {
 /// An element of a scene. Later ones cover earlier ones.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SceneShape {
-    /// A box whose border runs through its outer cells. It is dashed for a rack and for a dead broker.
+    /// A box whose border runs through its outer cells. It is dashed for a rack and for a dead
+    /// broker.
     Frame {
         area: Rect,
         role: ColorRole,
@@ -158,7 +162,8 @@ pub struct Scene {
 }
 
 impl Scene {
-    /// Lays out a view within an area. The view is the response to [`SceneOptions::add_to_request`].
+    /// Lays out a view within an area. The view is the response to
+    /// [`SceneOptions::add_to_request`].
     pub fn new(view: &ClusterView, options: &SceneOptions, area: Rect) -> Scene {
         let Some(topic) =
             view.scene.as_ref().filter(|_| area.height >= HEIGHT_MIN && area.width >= WIDTH_MIN)
@@ -183,7 +188,8 @@ impl Scene {
         scene
     }
 
-    /// Only the clients and the brokers, for a screen that has its own headline and legend. `None` without a topic or without room.
+    /// Only the clients and the brokers, for a screen that has its own headline and legend. `None`
+    /// without a topic or without room.
     pub(crate) fn without_text(
         view: &ClusterView,
         options: &SceneOptions,
@@ -227,7 +233,8 @@ impl Scene {
         })
     }
 
-    /// Adds a text in the first row of an area, shortened to its width. Returns the rest of the area.
+    /// Adds a text in the first row of an area, shortened to its width. Returns the rest of the
+    /// area.
     fn add_text(&mut self, row: Rect, text: &str, role: ColorRole, is_bold: bool) -> Rect {
         if row.is_empty() || text.is_empty() {
             return row;

@@ -1,7 +1,7 @@
 //! What a lesson will need of its scene.
 //!
-//! An audience reads a shorter row as a loss. So the scale and the columns of a lesson's logs follow from its whole text, and
-//! not from the present.
+//! An audience reads a shorter row as a loss. So the scale and the columns of a lesson's logs
+//! follow from its whole text, and not from the present.
 
 use super::SceneOptions;
 use kafkarium_command::values::RateTimeUnit;

@@ -1,8 +1,10 @@
 //! The sentence above a scene, and the controller's timer.
 //!
-//! Invariant: the sentence uses only words that the picture shows, and fits into 78 columns with short names.
+//! Invariant: the sentence uses only words that the picture shows, and fits into 78 columns with
+//! short names.
 //!
-//! Not here: any judgement. The order and the colours are those of the findings (`view/assessment`).
+//! Not here: any judgement. The order and the colours are those of the findings
+//! (`view/assessment`).
 
 use super::links::{is_cut, route};
 use super::{Scene, SceneInput, SceneShape, skip_columns};
@@ -25,7 +27,8 @@ const SLOW_MOTION_PERMILLE: u32 = 10;
 /// Describes one kind of state, if a partition is in it.
 type SceneDescriber = fn(&SceneInput<'_>, &PartitionDetailView) -> Option<String>;
 
-/// What moves in the picture at this moment. It is no problem, or none yet, and comes before all findings but alarms.
+/// What moves in the picture at this moment. It is no problem, or none yet, and comes before all
+/// findings but alarms.
 const MOVEMENTS: [SceneDescriber; 4] =
     [describe_lost_leader, describe_truncation, describe_slow_motion, describe_new_leader];
 /// What else the picture shows, if no finding is about it.
@@ -54,7 +57,8 @@ fn describers_of(finding: &Finding) -> &'static [SceneDescriber] {
     }
 }
 
-/// The sentence of the first describer that fits a partition, after the name of that partition and the number of others like it.
+/// The sentence of the first describer that fits a partition, after the name of that partition and
+/// the number of others like it.
 fn describe_partitions(input: &SceneInput<'_>, describers: &[SceneDescriber]) -> Option<String> {
     describers.iter().find_map(|describe| {
         let mut described =
@@ -123,7 +127,8 @@ pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
     }
 }
 
-/// Adds the timer of the broker that the controller fences next, if there is one and a row has room.
+/// Adds the timer of the broker that the controller fences next, if there is one and a row has
+/// room.
 pub(super) fn add_timer(scene: &mut Scene, input: &SceneInput<'_>, row: Rect) {
     let now_ms = input.view.at_ms;
     let timers =

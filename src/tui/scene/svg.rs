@@ -45,7 +45,8 @@ impl SceneSymbol {
 }
 
 impl Scene {
-    /// The place of some cells in the drawing: left, top, width and height in thousandths of its size.
+    /// The place of some cells in the drawing: left, top, width and height in thousandths of its
+    /// size.
     pub fn svg_bounds_permille(&self, cells: Rect) -> [i32; 4] {
         let share = |cells: i32, margin: i32, all: u16, size: i32| {
             1_000 * (cells * size + margin) / (i32::from(all) * size + 2 * MARGIN)

@@ -1,11 +1,13 @@
-//! The screens, a folder for each: state, keys, effects of keys (`update`), drawing (`view`), help (`help`), and in some a headline.
+//! The screens, a folder for each: state, keys, effects of keys (`update`), drawing (`view`), help
+//! (`help`), and in some a headline.
 //!
-//! The rest of the console uses only the [`ScreenSpec`] of a screen. To add one, write its folder and add it to [`Screen`]; `DEFAULTS` has the
-//! parts that it leaves out.
+//! The rest of the console uses only the [`ScreenSpec`] of a screen. To add one, write its folder
+//! and add it to [`Screen`]; `DEFAULTS` has the parts that it leaves out.
 //!
 //! Invariant: all files of a screen are in its folder.
 //!
-//! Not here: what screens share (`keymap`, `list`, `update`, `headline`, `widgets`), and dialogs (`overlays`).
+//! Not here: what screens share (`keymap`, `list`, `update`, `headline`, `widgets`), and dialogs
+//! (`overlays`).
 
 pub(crate) mod access;
 pub(crate) mod broker;
@@ -131,7 +133,8 @@ impl Screen {
 }
 
 impl Model {
-    /// The parts of the open screen: records replace their topics, and the SQL editor replaces both.
+    /// The parts of the open screen: records replace their topics, and the SQL editor replaces
+    /// both.
     pub fn screen_spec(&self) -> &'static ScreenSpec {
         match (&self.query, self.visible_records_screen()) {
             (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
@@ -174,7 +177,8 @@ fn show_screen(model: &mut Model, screen: Screen) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// `Esc` on a screen without steps of its own: removes the messages, or else opens the Cluster screen.
+/// `Esc` on a screen without steps of its own: removes the messages, or else opens the Cluster
+/// screen.
 fn dismiss_or_show_cluster(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) { Vec::new() } else { show_screen(model, Screen::Cluster) }
 }

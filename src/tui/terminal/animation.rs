@@ -1,6 +1,7 @@
 //! [`Animation`]: joins frames into an asciicast or an animated SVG, on the caller's clock.
 //!
-//! Invariants: a frame adds only what has changed. The SVG has no script, so it plays as an image in a README.
+//! Invariants: a frame adds only what has changed. The SVG has no script, so it plays as an image
+//! in a README.
 //!
 //! Not here: the recording of a terminal (`recording`), and when frames are drawn.
 

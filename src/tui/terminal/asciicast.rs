@@ -1,7 +1,8 @@
 //! Writes what a terminal shows as an asciicast: a header, then one event per line.
 //!
-//! Invariants: every event is written at once and complete, so a recording that ends early is valid, and none is kept
-//! in memory. Times are whole milliseconds, so errors do not add up. A recording ends at [`SIZE_MAX`].
+//! Invariants: every event is written at once and complete, so a recording that ends early is
+//! valid, and none is kept in memory. Times are whole milliseconds, so errors do not add up. A
+//! recording ends at [`SIZE_MAX`].
 //!
 //! Not here: what is recorded, and when.
 
@@ -12,7 +13,8 @@ use std::io::{self, Write};
 /// The largest size of a recording, in bytes.
 pub(crate) const SIZE_MAX: u64 = 1 << 30;
 
-/// The longest pause that a player keeps, in seconds. Without a limit in the header, agg cuts each pause to five seconds.
+/// The longest pause that a player keeps, in seconds. Without a limit in the header, agg cuts each
+/// pause to five seconds.
 const IDLE_TIME_LIMIT_S: u64 = 3_600;
 
 /// The header of a recording.

@@ -1,9 +1,11 @@
-//! Decodes the bytes of a terminal into keys, mouse events, pasted text and the responses to queries (ECMA-48 and xterm's
-//! control sequences). The parser of crossterm is private, and reports the rest of a divided or unknown sequence as keys.
+//! Decodes the bytes of a terminal into keys, mouse events, pasted text and the responses to
+//! queries (ECMA-48 and xterm's control sequences). The parser of crossterm is private, and reports
+//! the rest of a divided or unknown sequence as keys.
 //!
-//! Invariants: no byte of a sequence becomes a key, however reads divide it, and an unknown sequence is dropped whole. Only
-//! the first two bytes are ambiguous, because they are also keys: they count as those after a timeout. Only a paste waits for its
-//! end without a limit. ESC before a key is never lost: the model decides whether it means Alt.
+//! Invariants: no byte of a sequence becomes a key, however reads divide it, and an unknown
+//! sequence is dropped whole. Only the first two bytes are ambiguous, because they are also keys:
+//! they count as those after a timeout. Only a paste waits for its end without a limit. ESC before
+//! a key is never lost: the model decides whether it means Alt.
 //!
 //! Not here: reading, and the clock (`events`).
 
@@ -52,7 +54,8 @@ enum State {
     LoneEscape {
         is_reported: bool,
     },
-    /// A read has ended with ESC and a byte that can begin a sequence. The next byte shows whether they begin a sequence, or are two keys.
+    /// A read has ended with ESC and a byte that can begin a sequence. The next byte shows whether
+    /// they begin a sequence, or are two keys.
     LateIntroducer {
         introducer: u8,
         is_reported: bool,
@@ -80,7 +83,8 @@ pub(super) struct InputDecoder {
     state: State,
     /// The bytes of the unfinished character, sequence or paste.
     buffer: Vec<u8>,
-    /// Another ESC came before the present one, in the same read. Some terminals send Alt with an arrow in this way.
+    /// Another ESC came before the present one, in the same read. Some terminals send Alt with an
+    /// arrow in this way.
     has_escape_prefix: bool,
     events: Vec<TerminalEvent>,
 }
@@ -119,7 +123,8 @@ impl InputDecoder {
         std::mem::take(&mut self.events)
     }
 
-    /// After how long without input [`InputDecoder::on_timeout`] is due; `None` if nothing is unfinished.
+    /// After how long without input [`InputDecoder::on_timeout`] is due; `None` if nothing is
+    /// unfinished.
     pub(super) fn timeout(&self) -> Option<Duration> {
         match self.state {
             State::Ground | State::Paste { .. } => None,
@@ -348,7 +353,8 @@ fn character_key(character: char, modifiers: KeyModifiers) -> TerminalEvent {
     TerminalEvent::Key(KeyEvent::new(code, modifiers | implied))
 }
 
-/// The event of `ESC [` or `ESC O` with its parameters and its final byte; `None` if the console has no use for it.
+/// The event of `ESC [` or `ESC O` with its parameters and its final byte; `None` if the console
+/// has no use for it.
 fn decode_sequence(parameters: &[u8], last: u8, is_csi: bool) -> Option<TerminalEvent> {
     let parameters = std::str::from_utf8(parameters).ok()?;
     let is_sgr_mouse = parameters.starts_with('<');

@@ -1,6 +1,7 @@
 //! Reads the terminal's input.
 //!
-//! Invariant: all pages and queries read through one decoder, because a response can begin on one page and end on the next.
+//! Invariant: all pages and queries read through one decoder, because a response can begin on one
+//! page and end on the next.
 //!
 //! Not here: what the bytes mean (`decoder`).
 
@@ -38,7 +39,8 @@ fn lock_reader() -> MutexGuard<'static, InputReader> {
     READER.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Notes that the cursor was queried. Until the response, ESC waits longer before it counts as a key.
+/// Notes that the cursor was queried. Until the response, ESC waits longer before it counts as a
+/// key.
 pub(super) fn expect_response() {
     lock_reader().queried_at = Some(Instant::now());
 }
@@ -55,7 +57,8 @@ pub(super) fn read(limit: Duration) -> io::Result<Vec<TerminalEvent>> {
         return Ok(if is_timed_out { reader.decoder.on_timeout() } else { Vec::new() });
     }
 
-    // The process was stopped while it waited, and now runs in the background. Reading would stop it again.
+    // The process was stopped while it waited, and now runs in the background. Reading would stop
+    // it again.
     if !super::is_in_foreground() {
         return Ok(Vec::new());
     }

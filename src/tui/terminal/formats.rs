@@ -3,7 +3,8 @@
 use std::io;
 use std::path::Path;
 
-/// The endings of pictures, videos and documents that we cannot write. Any other name is the user's choice.
+/// The endings of pictures, videos and documents that we cannot write. Any other name is the user's
+/// choice.
 const FOREIGN_ENDINGS: [&str; 20] = [
     "apng", "avi", "avif", "bmp", "gif", "heic", "htm", "html", "jpeg", "jpg", "m4v", "mkv", "mov",
     "mp4", "pdf", "png", "pptx", "tiff", "webm", "webp",

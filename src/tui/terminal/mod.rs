@@ -1,9 +1,10 @@
-//! Everything of the console that needs a terminal, threads, files, the environment or the wall clock: the two loops ([`run`] and
-//! [`session`]), and the files that they write. This file takes over the terminal, queries its features, and restores it.
+//! Everything of the console that needs a terminal, threads, files, the environment or the wall
+//! clock: the two loops ([`run`] and [`session`]), and the files that they write. This file takes
+//! over the terminal, queries its features, and restores it.
 //!
-//! Invariants: [`restore`] restores the terminal completely: no raw mode, no alternate screen, a visible cursor, mouse
-//! and paste modes off. It runs on return, after a panic of the console's thread, and on SIGTERM and SIGHUP. Queries
-//! have a timeout.
+//! Invariants: [`restore`] restores the terminal completely: no raw mode, no alternate screen, a
+//! visible cursor, mouse and paste modes off. It runs on return, after a panic of the console's
+//! thread, and on SIGTERM and SIGHUP. Queries have a timeout.
 //!
 //! Not here: drawing.
 
@@ -48,8 +49,8 @@ static OTHER_PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Takes over the terminal.
 pub fn enter_raw_mode(mouse: bool) -> io::Result<()> {
-    // Crossterm drops all attributes with an empty NO_COLOR-inspired sequence; colours are ours to leave out (see
-    // `theme`).
+    // Crossterm drops all attributes with an empty NO_COLOR-inspired sequence; colours are ours to
+    // leave out (see `theme`).
     crossterm::style::force_color_output(true);
     install_panic_hook();
     *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner) =
@@ -66,7 +67,8 @@ pub fn enter_raw_mode(mouse: bool) -> io::Result<()> {
     Ok(())
 }
 
-/// Restores the terminal, at any time and repeatedly. Errors are ignored: no caller could handle them.
+/// Restores the terminal, at any time and repeatedly. Errors are ignored: no caller could handle
+/// them.
 pub fn restore() {
     if !ACTIVE.swap(false, Ordering::SeqCst) || !is_in_foreground() {
         return;
@@ -87,7 +89,8 @@ pub fn restore() {
     }
 }
 
-/// Whether the process may use the terminal. In the background the shell has it, and using it stops the process (SIGTTOU).
+/// Whether the process may use the terminal. In the background the shell has it, and using it stops
+/// the process (SIGTTOU).
 fn is_in_foreground() -> bool {
     // Without job control the query fails.
     rustix::termios::tcgetpgrp(io::stdin())
@@ -153,7 +156,8 @@ fn copy_to_clipboard(text: &str) -> io::Result<ClipboardCopyDestination> {
     Ok(clipboard)
 }
 
-/// Passes a text to tmux: to its newest buffer, and with `-w` (since 3.2) to its terminal's clipboard. Returns whether that worked.
+/// Passes a text to tmux: to its newest buffer, and with `-w` (since 3.2) to its terminal's
+/// clipboard. Returns whether that worked.
 fn copy_to_tmux_buffer(text: &str) -> bool {
     let load = |flags: &[&str]| -> io::Result<bool> {
         let mut command = Command::new("tmux");
@@ -169,8 +173,9 @@ fn copy_to_tmux_buffer(text: &str) -> bool {
     matches!(load(&["-w"]), Ok(true)) || matches!(load(&[]), Ok(true))
 }
 
-/// Restores the terminal before the message of an unexpected panic of the console's thread is printed. Messages of
-/// other threads would disturb the screen, so they are kept until then (a broker that panics is shown as crashed).
+/// Restores the terminal before the message of an unexpected panic of the console's thread is
+/// printed. Messages of other threads would disturb the screen, so they are kept until then (a
+/// broker that panics is shown as crashed).
 fn install_panic_hook() {
     static HOOKED: Once = Once::new();
     HOOKED.call_once(|| {
@@ -205,8 +210,9 @@ pub struct TerminalFeatures {
     pub latency_ms: Option<u64>,
 }
 
-/// Queries the background (OSC 11) and the width of a symbol (prints it, and queries the cursor). Every terminal
-/// answers the second query, which ends the wait. The symbol is in the first row, and is erased.
+/// Queries the background (OSC 11) and the width of a symbol (prints it, and queries the cursor).
+/// Every terminal answers the second query, which ends the wait. The symbol is in the first row,
+/// and is erased.
 pub fn probe_features(timeout: Duration) -> TerminalFeatures {
     let mut out = io::stdout();
     let started = Instant::now();

@@ -1,8 +1,9 @@
-//! Records the console: copies the output to the terminal, and turns it into events of an [`AsciicastWriter`], or into an animated SVG.
+//! Records the console: copies the output to the terminal, and turns it into events of an
+//! [`AsciicastWriter`], or into an animated SVG.
 //!
-//! Invariants: a recording starts with a complete frame, and each event is a complete frame, so no character is cut. An
-//! asciicast keeps at most one frame in memory. The markers are commands and the scenes of a
-//! lesson.
+//! Invariants: a recording starts with a complete frame, and each event is a complete frame, so no
+//! character is cut. An asciicast keeps at most one frame in memory. The markers are commands and
+//! the scenes of a lesson.
 //!
 //! Not here: the file format (`asciicast`), and when a frame is drawn (`run`).
 
@@ -137,7 +138,8 @@ impl ScreenRecording {
             // The user learns now, and not after the demo, that the file cannot be written.
             let is_new = path.symlink_metadata().is_err();
             File::options().create(true).append(true).open(path).map_err(named)?;
-            // An SVG is written when the recording ends, and a kill before that must not leave an empty one.
+            // An SVG is written when the recording ends, and a kill before that must not leave an
+            // empty one.
             if is_new {
                 std::fs::remove_file(path).map_err(named)?;
             }

@@ -1,9 +1,11 @@
-//! The console in a terminal: reads events, shows the frames of a [`ConsoleModelDriver`], and runs the commands that need a terminal or a file.
+//! The console in a terminal: reads events, shows the frames of a [`ConsoleModelDriver`], and runs
+//! the commands that need a terminal or a file.
 //!
-//! Invariants: one thread, without async. All waiting events are processed before one frame is drawn. The terminal is
-//! restored however the loop ends.
+//! Invariants: one thread, without async. All waiting events are processed before one frame is
+//! drawn. The terminal is restored however the loop ends.
 //!
-//! Not here: the handling of a message (`update`), when a frame is due (`driver`), and drawing (`draw`).
+//! Not here: the handling of a message (`update`), when a frame is due (`driver`), and drawing
+//! (`draw`).
 
 use super::decoder::TerminalEvent;
 use super::formats::{self, AsciicastVersion};
@@ -41,7 +43,8 @@ use std::time::{Duration, Instant};
 const REMOTE_LATENCY_MS: u64 = 80;
 /// The least time between two frames on a remote terminal.
 const REMOTE_FRAME_TIME: Duration = Duration::from_millis(100);
-/// How often a console in the background checks whether it has the terminal again. `fg` sends no signal to a running job.
+/// How often a console in the background checks whether it has the terminal again. `fg` sends no
+/// signal to a running job.
 const BACKGROUND_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How the console is to look and behave.
@@ -83,7 +86,8 @@ pub struct ConsoleOptions {
     pub is_picture_only: bool,
     /// The names of the lessons that follow each other.
     pub course: Vec<String>,
-    /// The title of the lesson that the caller plays next. The key that continues after the last page then ends the console.
+    /// The title of the lesson that the caller plays next. The key that continues after the last
+    /// page then ends the console.
     pub next_title: Option<String>,
     /// The topics of `--schema-file` and `--key-schema-file`.
     pub schema_file_topics: SchemaFileTopics,
@@ -279,7 +283,8 @@ impl TerminalRenderer {
         Ok(TerminalRenderer { terminal, capture })
     }
 
-    /// Erases the screen, so that the next frame is drawn in full. `Terminal::clear` would wait for the cursor's position.
+    /// Erases the screen, so that the next frame is drawn in full. `Terminal::clear` would wait for
+    /// the cursor's position.
     fn clear(&mut self) -> io::Result<()> {
         let area = self.terminal.size()?.into();
         self.terminal.resize(area)
@@ -387,7 +392,8 @@ impl ConsoleApp {
         backend: &mut impl ConsoleBackend,
         signals: &Receiver<UnixSignal>,
     ) -> io::Result<ConsoleExitReason> {
-        // A query of the terminal has drawn a glyph somewhere, and blank cells of the first frame would not erase it.
+        // A query of the terminal has drawn a glyph somewhere, and blank cells of the first frame
+        // would not erase it.
         self.screen.clear()?;
         loop {
             for signal in signals.try_iter() {
@@ -456,7 +462,8 @@ impl ConsoleApp {
         whole_millis(self.started_at.elapsed())
     }
 
-    /// Runs the commands that the driver leaves to the terminal, until there are no more. Returns whether the user quits.
+    /// Runs the commands that the driver leaves to the terminal, until there are no more. Returns
+    /// whether the user quits.
     fn run_terminal_commands(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<bool> {
         while !self.driver.outbox.is_empty() {
             let cmd = self.driver.outbox.remove(0);
@@ -470,7 +477,8 @@ impl ConsoleApp {
         Ok(false)
     }
 
-    /// Runs a command that needs the terminal or a file. An immediate result goes back to the console.
+    /// Runs a command that needs the terminal or a file. An immediate result goes back to the
+    /// console.
     fn run_terminal_command(
         &mut self,
         backend: &mut impl ConsoleBackend,
@@ -503,7 +511,8 @@ impl ConsoleApp {
                 saved_queries::read(&name).map_or_else(failure, Msg::SavedQuery)
             }
             Cmd::Submit(line) => {
-                // The marker has the time of the key: a simulated cluster may have taken long to run the line.
+                // The marker has the time of the key: a simulated cluster may have taken long to
+                // run the line.
                 let sent_ms = self.driver.model.now_ms;
                 self.write_to_recording(|recording, _, _| recording.record_command(sent_ms, &line));
                 return Ok(None);

@@ -1,4 +1,5 @@
-//! The lessons that the user has finished: a line `NAME RIGHT ANSWERED` for each, in the user's state folder.
+//! The lessons that the user has finished: a line `NAME RIGHT ANSWERED` for each, in the user's
+//! state folder.
 //!
 //! Invariants: invalid lines are ignored. If two consoles write the file, no entry is lost.
 

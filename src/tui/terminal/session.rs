@@ -1,8 +1,9 @@
 //! The loop of plain mode: reads commands, and prints text.
 //!
-//! Invariants: the next line is read only after the reply to the last one, so a script in a pipe runs in order. Replies
-//! are printed completely, changes at a limited rate ([`PlainModeReporter`]). A session with input from a pipe ends after
-//! the last reply; without any input it runs until a signal.
+//! Invariants: the next line is read only after the reply to the last one, so a script in a pipe
+//! runs in order. Replies are printed completely, changes at a limited rate
+//! ([`PlainModeReporter`]). A session with input from a pipe ends after the last reply; without any
+//! input it runs until a signal.
 //!
 //! Not here: the texts.
 
@@ -50,8 +51,9 @@ const LIST_ROWS_MAX: usize = 40;
 /// The size of the terminal in a recording or screenshot of plain mode.
 const SCREEN_SIZE: (u16, u16) = (120, 36);
 
-/// Runs plain mode until its input ends, `quit` is read, or `is_ending` is set. Returns whether a command failed. If a
-/// user types the lines (`is_interactive`), more commands need a confirmation than in a script.
+/// Runs plain mode until its input ends, `quit` is read, or `is_ending` is set. Returns whether a
+/// command failed. If a user types the lines (`is_interactive`), more commands need a confirmation
+/// than in a script.
 ///
 /// # Errors
 /// If writing to `out` fails, also because of a closed pipe.
@@ -259,7 +261,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         self.print_incident(&view)
     }
 
-    /// Asks for the name of an attached cluster before its first fault. The next line is the answer.
+    /// Asks for the name of an attached cluster before its first fault. The next line is the
+    /// answer.
     fn answer_fault_prompt(
         &mut self,
         lines: &Receiver<String>,
@@ -463,7 +466,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         }
     }
 
-    /// Runs a command of the cluster. It prints the effect first, and a destructive command needs a confirmation.
+    /// Runs a command of the cluster. It prints the effect first, and a destructive command needs a
+    /// confirmation.
     fn run_command(&mut self, line: &str) -> io::Result<()> {
         let command = parse_line(line).ok();
         let destructive = command.as_ref().filter(|command| command.is_destructive());
@@ -529,8 +533,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         self.out.print_lines(&lines)
     }
 
-    /// Waits until an attached cluster has reported what a command destroys, and its users. Returns whether the cluster
-    /// is read-only: then there is nothing to confirm.
+    /// Waits until an attached cluster has reported what a command destroys, and its users. Returns
+    /// whether the cluster is read-only: then there is nothing to confirm.
     fn await_preview(&mut self, command: Option<&Command>) -> bool {
         let Some(attached) = self.backend.view(&ViewRequest::default()).host.attached.clone()
         else {

@@ -1,4 +1,5 @@
-//! The actions of shared keys that change only the console: messages, dialogs, the clipboard, screenshots.
+//! The actions of shared keys that change only the console: messages, dialogs, the clipboard,
+//! screenshots.
 //!
 //! Not here: actions that change the cluster (`changes`) or the time (`time`).
 
@@ -38,7 +39,8 @@ pub(crate) fn show_refusal(model: &mut Model, reason: &str) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Replaces the earlier messages, which may no longer be true. Up to three unread errors wait behind the new one.
+/// Replaces the earlier messages, which may no longer be true. Up to three unread errors wait
+/// behind the new one.
 pub(super) fn push_toast(model: &mut Model, toast: Toast) {
     model.toasts.retain(|old| old.title != toast.title && old.is_unread_error(toast.shown_at_ms));
     model.toasts.push(toast);
@@ -187,7 +189,8 @@ pub(super) fn copy_client_config(model: &mut Model, client: ClientLibrary, user:
     vec![Cmd::CopyFile(folder.join(user).join(client.settings_file_name()))]
 }
 
-/// Saves a screenshot with an automatic name: the screen, the time and, while time is paused, a number, so that none is overwritten.
+/// Saves a screenshot with an automatic name: the screen, the time and, while time is paused, a
+/// number, so that none is overwritten.
 pub(crate) fn take_screenshot(model: &mut Model) -> Vec<Cmd> {
     let moment = crate::numbers::format_cluster_time(&model.view, model.view.at_ms, 3);
     let digits: String = moment

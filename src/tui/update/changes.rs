@@ -1,4 +1,5 @@
-//! Keys that change the cluster: each shows its effect, and then becomes a line of the command language.
+//! Keys that change the cluster: each shows its effect, and then becomes a line of the command
+//! language.
 
 use super::actions::show_refusal;
 use super::kill_preview;
@@ -57,7 +58,8 @@ pub(crate) fn refresh_confirm_dialog(model: &mut Model) -> Vec<Cmd> {
     vec![Cmd::RequestForecast(line.clone())]
 }
 
-/// Asks for the name of an attached cluster if its first fault waits for that, whether a key, a lesson or the HTTP API has given it.
+/// Asks for the name of an attached cluster if its first fault waits for that, whether a key, a
+/// lesson or the HTTP API has given it.
 pub(crate) fn open_fault_prompt(model: &mut Model) {
     let prompt =
         model.view.host.attached.as_ref().and_then(|attached| attached.fault_prompt.as_ref());
@@ -132,7 +134,8 @@ pub(crate) fn kill_or_start_command(card: &BrokerCard) -> String {
     if card.state.is_dead() { format!("start {}", card.id) } else { format!("kill {}", card.id) }
 }
 
-/// Kills the selected client or broker: at once if the row above the key bar shows the effect of that.
+/// Kills the selected client or broker: at once if the row above the key bar shows the effect of
+/// that.
 pub(crate) fn kill_selected_broker(model: &mut Model) -> Vec<Cmd> {
     if kill_preview::is_repeated(model) {
         return Vec::new();
@@ -208,7 +211,8 @@ pub(crate) fn delete_topic_command(name: &str) -> String {
     Command::Topic(TopicCommand::Delete { name: name.to_owned() }).to_string()
 }
 
-/// Runs a command on the selected broker. The effect of a kill is always shown first, that of a reversible command only if it is severe.
+/// Runs a command on the selected broker. The effect of a kill is always shown first, that of a
+/// reversible command only if it is severe.
 fn run_on_selected_broker(
     model: &mut Model,
     key: &'static str,
@@ -221,7 +225,8 @@ fn run_on_selected_broker(
     }
 }
 
-/// Runs the line of a key if its effect is shown, and else shows it. Without `always_preview`, a line that is not severe runs at once.
+/// Runs the line of a key if its effect is shown, and else shows it. Without `always_preview`, a
+/// line that is not severe runs at once.
 pub(crate) fn preview_or_run(
     model: &mut Model,
     key: &'static str,
@@ -340,7 +345,8 @@ pub(crate) fn submit_or_confirm(model: &mut Model, line: &str) -> Vec<Cmd> {
     }
 }
 
-/// Whether a command chooses the brokers for partitions: the plan is shown first, unless the user has named the brokers.
+/// Whether a command chooses the brokers for partitions: the plan is shown first, unless the user
+/// has named the brokers.
 fn needs_reassignment_plan(command: &Command) -> bool {
     let only_leads = matches!(command, Command::Drain { leaders: true, .. });
     let is_named = matches!(command, Command::Reassign(ReassignCommand::Start { .. }));
@@ -404,7 +410,8 @@ fn irreversible_warning(command: &Command) -> &'static str {
     }
 }
 
-/// Why the cluster would refuse a setting of a command. An attached cluster may have settings that are unknown here.
+/// Why the cluster would refuse a setting of a command. An attached cluster may have settings that
+/// are unknown here.
 fn invalid_setting_reason(command: &Command, is_attached: bool) -> Option<String> {
     let (scope, settings) = match command {
         Command::Topic(TopicCommand::Alter { config, .. }) => (ConfigScope::Topic, config),
@@ -425,8 +432,8 @@ fn invalid_setting_reason(command: &Command, is_attached: bool) -> Option<String
     })
 }
 
-/// Opens the confirmation of a command that cannot be undone, and shows its effect. On an attached cluster the user
-/// confirms a destructive command with the name.
+/// Opens the confirmation of a command that cannot be undone, and shows its effect. On an attached
+/// cluster the user confirms a destructive command with the name.
 fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     if super::actions::reject_if_read_only(model) {
         return Vec::new();
@@ -481,7 +488,8 @@ pub(crate) fn open_menu(model: &mut Model, actions: Actions) -> Vec<Cmd> {
     requests
 }
 
-/// Opens all actions on the selection: the commands of the screen, and its keys that are marked for the menu.
+/// Opens all actions on the selection: the commands of the screen, and its keys that are marked for
+/// the menu.
 pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let spec = model.screen_spec();
     let Actions { title, mut items } = (spec.actions)(model);

@@ -49,7 +49,8 @@ fn is_topic_selected(model: &Model, topic: &Arc<str>) -> bool {
         && topics.selected.as_ref() == Some(topic)
 }
 
-/// Selects a topic that the user has created, so that the forms offer it. The reply can come before a view has it.
+/// Selects a topic that the user has created, so that the forms offer it. The reply can come before
+/// a view has it.
 fn select_new_topic(model: &mut Model, topic: Arc<str>, until_ms: u64) {
     model.cluster.list.filter.clear();
     model.cluster.list.select_item(PartitionName::new(&topic, 0));
@@ -59,7 +60,8 @@ fn select_new_topic(model: &mut Model, topic: Arc<str>, until_ms: u64) {
     model.topics.created = Some((topic, until_ms));
 }
 
-/// Announces the new events that do not heal by themselves: a loss, a broken rule and a crash. The headline and the timeline have the others.
+/// Announces the new events that do not heal by themselves: a loss, a broken rule and a crash. The
+/// headline and the timeline have the others.
 fn toast_new_events(model: &mut Model, view: &ClusterView) {
     if model.past.is_some() {
         // These events are announced when the user returns to the present.
@@ -100,7 +102,8 @@ fn event_toast(view: &ClusterView, event: &TimelineEvent, now_ms: u64) -> Option
         shown_at_ms: now_ms,
     };
     match event.kind {
-        // The number may still grow, so only the ledger's row has it. That row stays, and the message can go.
+        // The number may still grow, so only the ledger's row has it. That row stays, and the
+        // message can go.
         TimelineEventKind::RecordsLost if view.health.lost.is_some() => Some(Toast {
             level: HeadlineSeverity::Notice,
             title: "Acknowledged records were lost.".to_owned(),
@@ -120,7 +123,8 @@ fn event_toast(view: &ClusterView, event: &TimelineEvent, now_ms: u64) -> Option
     }
 }
 
-/// Whether the clock in the header shows the effect of a command, so that a message would only be in the way.
+/// Whether the clock in the header shows the effect of a command, so that a message would only be
+/// in the way.
 fn is_clock_command(line: &str) -> bool {
     matches!(
         line.parse(),
@@ -153,7 +157,8 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
             if model.view.host.world.is_some() && is_clock_command(&reply.line) {
                 return Vec::new();
             }
-            // The Partition screen shows the selected partition, and must not change to another one.
+            // The Partition screen shows the selected partition, and must not change to another
+            // one.
             if let Ok(Command::Topic(TopicCommand::Create { name, .. })) = reply.line.parse()
                 && model.screen != Screen::Partition
             {

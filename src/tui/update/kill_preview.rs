@@ -1,6 +1,8 @@
-//! The effect of `K`, which is always in the row above the key bar of a cluster that the program hosts.
+//! The effect of `K`, which is always in the row above the key bar of a cluster that the program
+//! hosts.
 //!
-//! Invariant: `K` runs at once only the line whose effect that row shows, and the effect is at most a second old.
+//! Invariant: `K` runs at once only the line whose effect that row shows, and the effect is at most
+//! a second old.
 
 use super::changes::kill_or_start_command;
 use crate::model::{ClusterPane, Model, PendingKeyConfirm};
@@ -8,7 +10,8 @@ use crate::msg::{Cmd, CommandEffectPreview};
 use crate::screen::Screen;
 use crate::screens::cluster::own_clients::{self, ClientAction};
 
-/// A second `K` within this time, in milliseconds, is taken as the confirmation that the first one no longer needs.
+/// A second `K` within this time, in milliseconds, is taken as the confirmation that the first one
+/// no longer needs.
 const REPEAT_MS: u64 = 1_500;
 
 const WITH_TIMELINE_FROM_ROWS: u16 = 20;
@@ -16,7 +19,8 @@ const WITH_TIMELINE_FROM_ROWS: u16 = 20;
 /// The state of the row.
 #[derive(Debug, Clone, Default)]
 pub struct KillPreview {
-    /// The line of the last request, and what its effect depends on: the newest event, and the second in real and cluster time.
+    /// The line of the last request, and what its effect depends on: the newest event, and the
+    /// second in real and cluster time.
     requested: Option<(String, Option<u64>, u64, u64)>,
     effect: Option<PendingKeyConfirm>,
     /// When `K` was pressed, in real time, if no other key came after it.
@@ -61,7 +65,8 @@ pub(crate) fn effect(model: &Model) -> Option<&PendingKeyConfirm> {
     model.kill_preview.effect.as_ref().filter(|effect| effect.forecast.line == line)
 }
 
-/// Requests the effect in the row, if the selection or the cluster may have changed it. That of another key can cover the one of `K`.
+/// Requests the effect in the row, if the selection or the cluster may have changed it. That of
+/// another key can cover the one of `K`.
 pub(super) fn refresh(model: &mut Model) -> Option<Cmd> {
     let covering = model.pending_confirm.as_ref().map(|pending| pending.forecast.line.clone());
     let Some(line) = covering.or_else(|| Some(key_and_line(model)?.1)) else {

@@ -1,7 +1,8 @@
 //! `update(&mut Model, Msg) -> Vec<Cmd>`: every change by a key, the mouse, a reply or a new view.
 //!
-//! Invariants: it changes only the model, and uses no clock, terminal or cluster. A change of the cluster is always a `Cmd::Submit` with a line of
-//! the command language (or a produced record), so that tests can check the effect of a key. A broker is killed only while the row above the key
+//! Invariants: it changes only the model, and uses no clock, terminal or cluster. A change of the
+//! cluster is always a `Cmd::Submit` with a line of the command language (or a produced record), so
+//! that tests can check the effect of a key. A broker is killed only while the row above the key
 //! bar shows the effect of exactly that.
 //!
 //! Not here: the keys of single screens (`screens`, in their `update`).
@@ -116,7 +117,8 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     cmds
 }
 
-/// Handles a key that came directly after ESC. That is Alt with the key only where a text field has a use for it.
+/// Handles a key that came directly after ESC. That is Alt with the key only where a text field has
+/// a use for it.
 fn on_key_after_escape(model: &mut Model, key: KeyEvent) -> Vec<Cmd> {
     let key = KeyEvent::new(key.code, key.modifiers - KeyModifiers::AFTER_ESCAPE);
     let is_typing = model.overlays.last().map_or_else(|| model.is_typing(), Dialog::is_typing);
@@ -304,8 +306,8 @@ fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
     action(model)
 }
 
-/// Resolves lines: the console runs its own commands, and all others go to the cluster (after a confirmation, if they are
-/// destructive).
+/// Resolves lines: the console runs its own commands, and all others go to the cluster (after a
+/// confirmation, if they are destructive).
 fn dispatch_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
     let mut out = Vec::new();
     for cmd in cmds {

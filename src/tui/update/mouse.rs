@@ -1,4 +1,5 @@
-//! The mouse: a click focuses and selects, a double click opens, the wheel scrolls, and the right button lists actions.
+//! The mouse: a click focuses and selects, a double click opens, the wheel scrolls, and the right
+//! button lists actions.
 //!
 //! Not here: the items of a picture (the `update` of its screen).
 
@@ -107,7 +108,8 @@ fn register_click(model: &mut Model, at: (u16, u16)) -> MouseClick {
 
 fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd> {
     let target = regions.target_at(click.at.into());
-    // The second click of a double click must not confirm a kill, or act on a dialog that the first has opened.
+    // The second click of a double click must not confirm a kill, or act on a dialog that the first
+    // has opened.
     let is_repeatable = match target {
         Some(Target::Key(key)) => {
             key_name(key).is_some_and(|name| list_move_for_key(&name).is_some())

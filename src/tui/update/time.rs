@@ -1,7 +1,7 @@
 //! Going back in the recording of a live cluster: keys, the mouse on the timeline, and marks.
 //!
-//! Invariants: the cluster continues meanwhile. All screens show the same time. In the past no command is sent and no
-//! record is read; the console then explains how to return to the present.
+//! Invariants: the cluster continues meanwhile. All screens show the same time. In the past no
+//! command is sent and no record is read; the console then explains how to return to the present.
 //!
 //! Simulated clusters rewind themselves: they get the time of an event, of a mark, or at the mouse.
 
@@ -133,7 +133,8 @@ pub(crate) fn go_to_adjacent_event(model: &mut Model, is_forward: bool) -> Vec<C
     Vec::new()
 }
 
-/// Returns to the present. If it is shown already, goes to the end of the list or text, as `End` does elsewhere.
+/// Returns to the present. If it is shown already, goes to the end of the list or text, as `End`
+/// does elsewhere.
 pub(crate) fn go_to_present_or_list_end(model: &mut Model) -> Vec<Cmd> {
     if model.past.is_some() {
         return_to_present(model);
@@ -160,7 +161,8 @@ pub(crate) fn cycle_timeline_span(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Rewinds a simulated cluster to the previous event, or forward to where it was rewound from: it does not know later events.
+/// Rewinds a simulated cluster to the previous event, or forward to where it was rewound from: it
+/// does not know later events.
 fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     let now_ms = model.view.at_ms;
     let is_past = model.view.is_past();

@@ -234,7 +234,8 @@ fn draw_unresponsive(
     first
 }
 
-/// How long a broker has been in its state. An attached console notices a change late, so its time is a lower bound.
+/// How long a broker has been in its state. An attached console notices a change late, so its time
+/// is a lower bound.
 fn format_time_in_state(view: &ClusterView, card: &BrokerCard) -> String {
     let time_ms = view.at_ms.saturating_sub(card.since_ms);
     if view.host.attached.is_some() {
@@ -274,7 +275,8 @@ fn user_partition_counts(view: &ClusterView, card: &BrokerCard) -> (u32, u32) {
     (card.leaders.saturating_sub(internal.leaders), card.replicas.saturating_sub(internal.replicas))
 }
 
-/// `● broker 1`, or `● 1` in fewer `cells`, or only the id if that is more than `cells_max`. Brackets around it show the selection without colours.
+/// `● broker 1`, or `● 1` in fewer `cells`, or only the id if that is more than `cells_max`.
+/// Brackets around it show the selection without colours.
 fn styled_name(
     theme: &Theme,
     card: &BrokerCard,
@@ -295,7 +297,8 @@ fn styled_name(
     }
 }
 
-/// The first of two rows: name, and state or role. The bracket of a selected broker stands before `row`.
+/// The first of two rows: name, and state or role. The bracket of a selected broker stands before
+/// `row`.
 pub(crate) fn draw_title(
     pen: &mut Pen<'_>,
     row: Rect,

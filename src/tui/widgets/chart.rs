@@ -1,4 +1,5 @@
-//! Charts as lines of text: a bar for each row, or a line if the first column is a time or a growing number.
+//! Charts as lines of text: a bar for each row, or a line if the first column is a time or a
+//! growing number.
 //!
 //! Not here: exact values, which a table shows.
 

@@ -18,7 +18,8 @@ pub(crate) struct ControllerCell {
     pub role: ColorRole,
 }
 
-/// The glyph, the words and the colour of a controller's state. Faults get a text of at most `cells` cells.
+/// The glyph, the words and the colour of a controller's state. Faults get a text of at most
+/// `cells` cells.
 fn describe(
     view: &ClusterView,
     card: &BrokerCard,

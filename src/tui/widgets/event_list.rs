@@ -4,7 +4,8 @@
 //!  12:04:29.1  kill −9 broker 2; kill −9 broker 3
 //!  12:04:29.7  14 partitions have no leader (ended after 873 ms)
 //! ```
-//! Invariants: the selected event always has a line. An event that has ended says so, and one that a later event corrects has no line.
+//! Invariants: the selected event always has a line. An event that has ended says so, and one that
+//! a later event corrects has no line.
 
 use super::mark;
 use crate::numbers::{format_duration, format_event_time, format_round_duration};
@@ -13,7 +14,8 @@ use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use kafkarium_view::{ClusterView, TimelineEvent, TimelineEventKind};
 use ratatui::layout::Rect;
 
-/// Events of one kind within this time share a line, such as the two of `kill 2 3`. In milliseconds.
+/// Events of one kind within this time share a line, such as the two of `kill 2 3`. In
+/// milliseconds.
 const SAME_MOMENT_MS: u64 = 300;
 
 /// The events of one line, the oldest first. There is at least one.
@@ -40,7 +42,8 @@ impl<'a> EventLine<'a> {
         own.kind == event.kind && own.at_ms.abs_diff(event.at_ms) <= SAME_MOMENT_MS && is_same_end
     }
 
-    /// The time, the texts that fit into `cells`, and how the events have ended. A selected line also has its distance from the shown time.
+    /// The time, the texts that fit into `cells`, and how the events have ended. A selected line
+    /// also has its distance from the shown time.
     pub(crate) fn pieces(
         &self,
         theme: &Theme,
@@ -124,7 +127,8 @@ pub(crate) fn is_past_stall(event: &TimelineEvent) -> bool {
     event.kind == TimelineEventKind::HighWatermarkStalled && !event.ongoing
 }
 
-/// Whether an event would only crowd out others: a stall that is over, or one that the events of these later lines replace.
+/// Whether an event would only crowd out others: a stall that is over, or one that the events of
+/// these later lines replace.
 fn is_outdated(event: &TimelineEvent, later: &[EventLine<'_>]) -> bool {
     let mut of_same_kind =
         later.iter().map(EventLine::newest).filter(|other| other.kind == event.kind);
@@ -142,7 +146,8 @@ fn is_outdated(event: &TimelineEvent, later: &[EventLine<'_>]) -> bool {
     }
 }
 
-/// The lines of an area, each with its row, the oldest first. They end with the selected event, or else at the shown time.
+/// The lines of an area, each with its row, the oldest first. They end with the selected event, or
+/// else at the shown time.
 pub(crate) fn lines(
     view: &ClusterView,
     area: Rect,
@@ -161,7 +166,8 @@ pub(crate) fn lines(
     (area.y..).zip(lines.into_iter().rev()).collect()
 }
 
-/// The last lines of some events, the newest first. The selected event shares its line with no other.
+/// The last lines of some events, the newest first. The selected event shares its line with no
+/// other.
 fn newest_lines(
     events: &[TimelineEvent],
     count: usize,

@@ -3,7 +3,8 @@
 //! ```text
 //! Broker 2:  ✓ killed  ✓ fenced after 0.6 s  ✓ 5 new leaders  ○ started  ○ in sync
 //! ```
-//! Invariants: a step has its mark only after it was observed. An attached cluster has no durations, because it is polled.
+//! Invariants: a step has its mark only after it was observed. An attached cluster has no
+//! durations, because it is polled.
 
 use crate::glyphs;
 use crate::numbers::{format_duration, pluralize};

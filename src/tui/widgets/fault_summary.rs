@@ -1,6 +1,7 @@
 //! The faults of a broker or controller in a few cells: `✕ cut from 2, 3`, `≈ +200 ms, 1 more`.
 //!
-//! Invariant: one fault never stands for several. A text that has no room for all of them gives their number.
+//! Invariant: one fault never stands for several. A text that has no room for all of them gives
+//! their number.
 
 use super::mark;
 use crate::pen::{longest_fitting, width};
@@ -70,7 +71,8 @@ pub(crate) fn summarize(view: &ClusterView, card: &BrokerCard) -> Vec<FaultSumma
     summaries
 }
 
-/// All faults of a node in one text of at most `cells` cells if that is possible, and its colour; `None` without faults.
+/// All faults of a node in one text of at most `cells` cells if that is possible, and its colour;
+/// `None` without faults.
 pub(crate) fn in_one_line(
     view: &ClusterView,
     card: &BrokerCard,

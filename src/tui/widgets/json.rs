@@ -1,7 +1,7 @@
 //! Formats JSON on several lines, with its original order.
 //!
-//! Invariants: only white space changes. Text that is not JSON returns `None`. Short objects and lists inside others
-//! stay on one line.
+//! Invariants: only white space changes. Text that is not JSON returns `None`. Short objects and
+//! lists inside others stay on one line.
 //!
 //! Not here: scrolling.
 
@@ -56,7 +56,8 @@ pub(crate) fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
     Some(lines)
 }
 
-/// JSON on one line, in its order, with names without quotes; `None` if the text is not an object or list.
+/// JSON on one line, in its order, with names without quotes; `None` if the text is not an object
+/// or list.
 pub(crate) fn format_inline(text: &str) -> Option<String> {
     let is_json = text.trim_start().starts_with(['{', '['])
         && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();
@@ -82,7 +83,8 @@ fn push_tokens(lines: &mut [StyledJsonLine], tokens: &[(ColorRole, String)]) {
     }
 }
 
-/// The end of the object or list that begins at `at`, if it is short enough for one line and not empty.
+/// The end of the object or list that begins at `at`, if it is short enough for one line and not
+/// empty.
 fn find_inline_end(tokens: &[(ColorRole, String)], at: usize) -> Option<usize> {
     let mut depth = 0_usize;
     let mut cells = 0;

@@ -1,4 +1,5 @@
-//! Text in large letters: each is four cells wide and four high, from a font of eight by eight points.
+//! Text in large letters: each is four cells wide and four high, from a font of eight by eight
+//! points.
 //!
 //! Not here: how many letters fit, and the text (`screens/learn/presenter`).
 
@@ -16,7 +17,8 @@ pub(crate) const LARGE_LETTER_CELLS: u16 = 4;
 const QUADRANTS: [char; 16] =
     [' ', '▘', '▝', '▀', '▖', '▌', '▞', '▛', '▗', '▚', '▐', '▜', '▄', '▙', '▟', '█'];
 
-/// The points of a letter, a byte for each row with the leftmost point lowest; `None` if there are none.
+/// The points of a letter, a byte for each row with the leftmost point lowest; `None` if there are
+/// none.
 fn glyph_bitmap(letter: char) -> Option<[u8; 8]> {
     let letter = match letter {
         '“' | '”' => '"',

@@ -1,4 +1,5 @@
-//! The row of the ledger: what has become of the acknowledged records, and a broken rule of the cluster.
+//! The row of the ledger: what has become of the acknowledged records, and a broken rule of the
+//! cluster.
 //!
 //! Invariant: losses are shown at every width, also if only other programs write.
 
@@ -12,7 +13,8 @@ use ratatui::layout::Rect;
 /// So many acknowledged records can be on their way to a reader that nothing holds up.
 const IN_FLIGHT_MAX: u64 = 100;
 
-/// Whether the row has something to show. The brokers of a hosted cluster report the losses of all producers.
+/// Whether the row has something to show. The brokers of a hosted cluster report the losses of all
+/// producers.
 pub(crate) fn has_content(view: &ClusterView) -> bool {
     view.ledger.is_some() || view.host.attached.is_none() && !view.health.no_topics
 }
@@ -108,7 +110,8 @@ fn ledger_pieces(
         ));
     }
 
-    // The other counts are those of the program's own producers, so they need not add up with the losses.
+    // The other counts are those of the program's own producers, so they need not add up with the
+    // losses.
     let has_foreign_losses = ledger.lost > ledger.acked.saturating_sub(ledger.readable);
     let lost = match length {
         _ if !has_foreign_losses => "lost",

@@ -26,7 +26,8 @@ const fn new_indicator(
     StatusIndicator { role, glyph, label }
 }
 
-/// The state of a broker. A running broker has the symbol of its fault, but not that of a cut link, which means dead.
+/// The state of a broker. A running broker has the symbol of its fault, but not that of a cut link,
+/// which means dead.
 pub(crate) fn broker_indicator(card: &BrokerCard) -> StatusIndicator {
     match &card.state {
         BrokerState::Running => {

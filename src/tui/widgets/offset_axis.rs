@@ -1,7 +1,8 @@
 //! The axis of offsets that all replicas of a partition share.
 //!
-//! Invariants: a cell is `per_cell` offsets everywhere, or, for a short log, an offset is `wide` cells. If the axis
-//! follows the end of the log, it moves by a quarter of its length at a time. It never starts below zero.
+//! Invariants: a cell is `per_cell` offsets everywhere, or, for a short log, an offset is `wide`
+//! cells. If the axis follows the end of the log, it moves by a quarter of its length at a time. It
+//! never starts below zero.
 //!
 //! Not here: what is drawn on it.
 
@@ -91,7 +92,8 @@ impl OffsetAxis {
         )
     }
 
-    /// The distance between two marks of the ruler, in offsets: a round number with room for the label.
+    /// The distance between two marks of the ruler, in offsets: a round number with room for the
+    /// label.
     pub(crate) fn tick_interval(&self) -> i64 {
         let available =
             self.per_cell.saturating_mul(16).div_ceil(u64::from(self.cells_per_offset()));
@@ -110,8 +112,8 @@ pub(crate) fn zoom_in(now: u64) -> u64 {
     STEPS.into_iter().rev().find(|step| *step < now).unwrap_or(1)
 }
 
-/// The offsets per cell with which all important points fit: where logs end, diverge and stall, and the records of two
-/// seconds. `before` is kept if it fits, so that the scale is stable.
+/// The offsets per cell with which all important points fit: where logs end, diverge and stall, and
+/// the records of two seconds. `before` is kept if it fits, so that the scale is stable.
 pub(crate) fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, before: u64) -> u64 {
     let end = max_log_end(view);
     let of_replica = |replica: &kafkarium_view::ReplicaLogView| {
@@ -139,7 +141,8 @@ pub(crate) fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, befo
     STEPS.into_iter().find(|step| serves(*step)).unwrap_or(STEPS[35])
 }
 
-/// The cells per offset: more than one if the whole log fits with room to grow, so that few records are easy to see.
+/// The cells per offset: more than one if the whole log fits with room to grow, so that few records
+/// are easy to see.
 pub(crate) fn auto_cells_per_offset(view: &PartitionDetailView, cells: u16, per_cell: u64) -> u16 {
     [16, 8, 4, 2]
         .into_iter()

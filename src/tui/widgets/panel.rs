@@ -10,7 +10,8 @@ use std::borrow::Cow;
 /// The blank cells between the parts at the right of a title.
 const GAP: u16 = 3;
 
-/// `Title ──────── details   k key   status`. If there is no room, the details leave first, and the status never.
+/// `Title ──────── details   k key   status`. If there is no room, the details leave first, and the
+/// status never.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Panel<'a> {
     title: Cow<'a, str>,
@@ -95,8 +96,8 @@ pub(crate) fn inside(area: Rect) -> Rect {
     }
 }
 
-/// Divides an area into `N` panels from top to bottom. Each step lets the panel at an index grow up to a height, as long as rows
-/// are left.
+/// Divides an area into `N` panels from top to bottom. Each step lets the panel at an index grow up
+/// to a height, as long as rows are left.
 pub(crate) fn stack<const N: usize>(
     area: Rect,
     steps: impl IntoIterator<Item = (usize, u16)>,

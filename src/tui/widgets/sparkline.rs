@@ -1,13 +1,14 @@
 //! Sparklines and strips: the history of a value as small bars.
 //!
-//! Invariants: the newest sample is on the right. Zero is the lowest bar, so an empty history is visible too. The full
-//! block is never used, so rows stay apart.
+//! Invariants: the newest sample is on the right. Zero is the lowest bar, so an empty history is
+//! visible too. The full block is never used, so rows stay apart.
 
 use crate::glyphs::SPARK;
 use crate::pen::Pen;
 use ratatui::style::Style;
 
-/// Draws the newest samples of `history` in `cells` cells; the largest one shown is the tallest bar.
+/// Draws the newest samples of `history` in `cells` cells; the largest one shown is the tallest
+/// bar.
 pub(crate) fn draw(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, history: &[u64], style: Style) {
     let shown = &history[history.len().saturating_sub(cells as usize)..];
     let top = shown.iter().copied().max().unwrap_or(0).max(1);
@@ -18,8 +19,8 @@ pub(crate) fn draw(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, history: &[u64
     }
 }
 
-/// Draws `samples` stretched or squeezed over `cells` cells (a squeezed cell shows its largest sample). `style` is
-/// called for each cell with its value; `None` leaves it empty.
+/// Draws `samples` stretched or squeezed over `cells` cells (a squeezed cell shows its largest
+/// sample). `style` is called for each cell with its value; `None` leaves it empty.
 pub(crate) fn draw_resampled(
     pen: &mut Pen<'_>,
     x: u16,

@@ -1,7 +1,7 @@
 //! Lays out the table of a lesson as rows of text.
 //!
-//! Invariant: no word is cut or left out. Cells wrap inside their columns. If the longest words do not fit side by
-//! side, each cell gets a row of its own, after the name of its column.
+//! Invariant: no word is cut or left out. Cells wrap inside their columns. If the longest words do
+//! not fit side by side, each cell gets a row of its own, after the name of its column.
 
 use super::styled_text::{StyledLine, wrap};
 use crate::pen::{styled, styled_width};
@@ -11,7 +11,8 @@ use ratatui::style::Style;
 /// The cells between two columns.
 const GAP: u16 = 2;
 
-/// The rows of a table in at most `cells` cells. `table` begins with the head, below which `rule` is repeated.
+/// The rows of a table in at most `cells` cells. `table` begins with the head, below which `rule`
+/// is repeated.
 pub(crate) fn table_rows(
     table: &[Vec<StyledLine>],
     alignments: &[ColumnAlignment],

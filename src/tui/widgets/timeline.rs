@@ -1,5 +1,5 @@
-//! The timeline: the last events in words, above a time axis with a tick for each. In the past of a live cluster the axis stays, and a
-//! playhead moves on it.
+//! The timeline: the last events in words, above a time axis with a tick for each. In the past of a
+//! live cluster the axis stays, and a playhead moves on it.
 //!
 //! ```text
 //! Timeline ──────────────────────────────────────── { } event  Space pause
@@ -27,7 +27,8 @@ const TITLE_FROM_ROWS: u16 = 4;
 /// From this height on, it also has the histories of stalls and of writes.
 pub(crate) const HISTORIES_FROM_ROWS: u16 = 7;
 const HISTORY_ROWS: u16 = 2;
-/// The columns at the left of the axis: for its length, or for the names and scales of the histories.
+/// The columns at the left of the axis: for its length, or for the names and scales of the
+/// histories.
 const LABEL_CELLS: u16 = 7;
 const HISTORY_LABEL_CELLS: u16 = 24;
 
@@ -201,7 +202,8 @@ fn draw_title(
     pen.draw_titled_rule(area.x, end, area.y, &title, &[]);
 }
 
-/// The partitions that were stalled or had no leader, and the rate of writes, each with the value of its highest bar.
+/// The partitions that were stalled or had no leader, and the rate of writes, each with the value
+/// of its highest bar.
 fn draw_histories(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, axis: TimeAxis) {
     let theme = pen.theme;
     let stalls: Vec<u64> = view.timeline.stalls.iter().map(|&count| u64::from(count)).collect();

@@ -19,12 +19,14 @@ pub struct Finding {
     pub problem: Problem,
     /// Whether the observations prove the problem and its remedy.
     pub is_certain: bool,
-    /// The broker, disk or link behind it, or the suspects. A problem that is a diagnosis has none here.
+    /// The broker, disk or link behind it, or the suspects. A problem that is a diagnosis has none
+    /// here.
     pub diagnosis: Option<ClusterProblemDiagnosis>,
     /// Another finding that has to end first.
     pub cause: Option<Box<Finding>>,
     pub remedy: Remedy,
-    /// The nodes whose failure would explain the problem. [`super::root_cause`] looks for it among them.
+    /// The nodes whose failure would explain the problem. [`super::root_cause`] looks for it among
+    /// them.
     pub awaited_brokers: Vec<BrokerId>,
 }
 
@@ -47,9 +49,11 @@ pub enum Problem {
         since_ms: Option<u64>,
         election: Option<QuorumOutage>,
     },
-    /// True while the active controller has records that have not reached a majority of the voters for two seconds.
+    /// True while the active controller has records that have not reached a majority of the voters
+    /// for two seconds.
     ControllerCannotCommit(CommitStall),
-    /// A process has ended, is suspended, or does not answer. Only the node that failed last has its `outage`.
+    /// A process has ended, is suspended, or does not answer. Only the node that failed last has
+    /// its `outage`.
     NodeDown {
         node: NodeName,
         state: BrokerState,
@@ -67,13 +71,15 @@ pub enum Problem {
     },
     StaleLeader(StaleLeader),
     CatchingUp(BrokerCatchUpView),
-    /// A high watermark waits for a member of the ISR. Partitions below `min.insync.replicas` are not counted here.
+    /// A high watermark waits for a member of the ISR. Partitions below `min.insync.replicas` are
+    /// not counted here.
     Stalled {
         partition: UnhealthyPartition,
         count: PartitionCount,
     },
-    /// True while a partition has a leader, an ISR smaller than its `min.insync.replicas`, and a log end offset on the leader above the high
-    /// watermark. The leader has acknowledged those records that had `acks=1`, and consumers cannot read them (KIP-966).
+    /// True while a partition has a leader, an ISR smaller than its `min.insync.replicas`, and a
+    /// log end offset on the leader above the high watermark. The leader has acknowledged those
+    /// records that had `acks=1`, and consumers cannot read them (KIP-966).
     UnreadableRecords(UnreadableRecords),
     UnderReplicated {
         example: Option<PartitionName>,
@@ -85,21 +91,25 @@ pub enum Problem {
     Diagnosed(ClusterProblemDiagnosis),
     GroupLag(GroupLagDiagnosis),
     GroupStuck(StuckGroup),
-    /// True while the named group's partition of `__consumer_offsets` has no leader that serves clients.
+    /// True while the named group's partition of `__consumer_offsets` has no leader that serves
+    /// clients.
     NoCoordinator(GroupsWithoutCoordinator),
-    /// True while the group's committed offset in the named partition is greater than the log end offset of its leader.
+    /// True while the group's committed offset in the named partition is greater than the log end
+    /// offset of its leader.
     CommitBeyondLogEnd(CommitBeyondLogEnd),
-    /// True while the coordinator has the named transaction as ongoing, and it began at least [`crate::LONG_TRANSACTION_MS`] ago.
+    /// True while the coordinator has the named transaction as ongoing, and it began at least
+    /// [`crate::LONG_TRANSACTION_MS`] ago.
     OpenTransaction(LongTransaction),
     /// True if a broker has given the named client a throttle time within the last 15 s.
     Throttled(ThrottledClient),
-    /// True while one of the `groups` of an application has a lag, and commits fewer records a second than are written to the topic.
+    /// True while one of the `groups` of an application has a lag, and commits fewer records a
+    /// second than are written to the topic.
     Bottleneck {
         bottleneck: PipelineBottleneck,
         groups: Vec<Arc<str>>,
     },
-    /// True while there is an active controller, and each `missing` voter is down or reaches no majority, so that the others are
-    /// exactly a majority.
+    /// True while there is an active controller, and each `missing` voter is down or reaches no
+    /// majority, so that the others are exactly a majority.
     NoSpareVoter(VoterShortage),
     /// Records wait for a group that has not committed often enough to be judged.
     CommitIntervalUnknown {
@@ -250,7 +260,8 @@ impl Finding {
         if is_alarm { FindingLevel::Alarm } else { FindingLevel::Notice }
     }
 
-    /// Whether `status` calls the cluster degraded. Clients, past losses and a spare controller do not count.
+    /// Whether `status` calls the cluster degraded. Clients, past losses and a spare controller do
+    /// not count.
     pub fn degrades_cluster(&self) -> bool {
         match &self.problem {
             Problem::NodeDown { node, .. } => !node.is_dedicated_controller,

@@ -1,7 +1,7 @@
 //! Joins findings with their root causes, so that one fault is one entry in every list of problems.
 //!
-//! Invariants: each finding is in exactly one group, and the groups have the order of their first findings. Two alarms share a
-//! group only if they are the same problem.
+//! Invariants: each finding is in exactly one group, and the groups have the order of their first
+//! findings. Two alarms share a group only if they are the same problem.
 
 use super::sentences::{format_nodes, start_sentence};
 use super::{Finding, FindingLevel, Problem, Remedy};
@@ -154,7 +154,8 @@ impl<'a> FindingGroup<'a> {
 
     /// The problems, their causes and what ends them, without details.
     pub fn summary(&self) -> String {
-        // The second sentence of a diagnosis is its cause, and that of a missing controller says how many voters run.
+        // The second sentence of a diagnosis is its cause, and that of a missing controller says
+        // how many voters run.
         let length = |finding: &Finding| match finding.problem {
             Problem::Diagnosed(_) | Problem::GroupLag(_) | Problem::NoController { .. } => 2,
             _ => 1,
@@ -183,7 +184,8 @@ impl<'a> FindingGroup<'a> {
         sentences
     }
 
-    /// What ends its problems, if an operator has to act. One sentence names all nodes that have to start.
+    /// What ends its problems, if an operator has to act. One sentence names all nodes that have to
+    /// start.
     pub fn remedy_sentences(&self) -> Vec<String> {
         let mut sentences = Vec::new();
         let mut to_start = Vec::new();

@@ -1,9 +1,12 @@
-//! The one assessment of a cluster: [`assess`] turns the observations in a view into ranked findings, on every host.
+//! The one assessment of a cluster: [`assess`] turns the observations in a view into ranked
+//! findings, on every host.
 //!
-//! Invariants: it never reads the injected faults. Missing evidence is a finding, so only an empty list means healthy. The simulator
-//! checks the findings against the truth (`cluster/sim/assessment`).
+//! Invariants: it never reads the injected faults. Missing evidence is a finding, so only an empty
+//! list means healthy. The simulator checks the findings against the truth
+//! (`cluster/sim/assessment`).
 //!
-//! Not here: measuring disks, links and lags (`observation/diagnosis`), and the lengths of a headline (`tui`).
+//! Not here: measuring disks, links and lags (`observation/diagnosis`), and the lengths of a
+//! headline (`tui`).
 
 mod finding;
 mod groups;
@@ -23,7 +26,8 @@ use crate::{
     NodeName, PartitionSeverity, QuorumRoleView, StuckGroup, UnhealthyPartition,
 };
 
-/// The controller has elected a replica that returns within this time, if it ever does, in milliseconds.
+/// The controller has elected a replica that returns within this time, if it ever does, in
+/// milliseconds.
 const ELECTION_MS: u64 = 2_000;
 
 /// Every problem of a cluster, ranked by its present harm to clients.
@@ -48,7 +52,8 @@ pub fn assess(view: &ClusterView) -> Vec<Finding> {
     found
 }
 
-/// The findings as the console words them: about internal partitions only where no others have the same problem.
+/// The findings as the console words them: about internal partitions only where no others have the
+/// same problem.
 pub fn without_internal_partitions(findings: Vec<Finding>) -> Vec<Finding> {
     let leaderless = |finding: &Finding| match &finding.problem {
         Problem::NoLeader { partition, .. } => Some(partition.name.is_internal()),
@@ -62,7 +67,8 @@ pub fn without_internal_partitions(findings: Vec<Finding>) -> Vec<Finding> {
     shown.map(Finding::shortened).collect()
 }
 
-/// The diagnoses that are problems of their own. The others belong to the finding about a node or a partition.
+/// The diagnoses that are problems of their own. The others belong to the finding about a node or a
+/// partition.
 fn diagnosed(view: &ClusterView) -> impl Iterator<Item = Finding> {
     let is_own_problem = |cause: Cause| {
         cause.is_of_replication()
@@ -196,7 +202,8 @@ fn bottleneck(view: &ClusterView) -> Option<Finding> {
     let bottleneck = pipelines.bottleneck.clone()?;
     let groups = pipelines.application(&bottleneck.application)?.groups.clone();
 
-    // Rates over a few seconds can mislead. The trend of a lag also allows for the group's commit interval.
+    // Rates over a few seconds can mislead. The trend of a lag also allows for the group's commit
+    // interval.
     let is_certain = view.health.lagging.iter().any(|lagging| groups.contains(&lagging.group));
     Some(Finding { is_certain, ..Problem::Bottleneck { bottleneck, groups }.into() })
 }
@@ -289,7 +296,8 @@ fn no_controller(view: &ClusterView) -> Option<Finding> {
     })
 }
 
-/// The nodes that are down: first those with a cause that their state does not show, then the one that failed last.
+/// The nodes that are down: first those with a cause that their state does not show, then the one
+/// that failed last.
 fn nodes_down(view: &ClusterView, cards: &[BrokerCard]) -> Vec<Finding> {
     let finding = |card: &BrokerCard| {
         let has_returned = matches!(card.state, BrokerState::Starting | BrokerState::Fenced);
@@ -354,7 +362,8 @@ fn leaderless(
 ) -> impl Iterator<Item = Finding> {
     worst(view, PartitionSeverity::NoLeader).map(move |partition| {
         let (remedy, is_certain) = leaderless_remedy(view, partition);
-        // The next controller can commit a change of its predecessor that makes another replica eligible.
+        // The next controller can commit a change of its predecessor that makes another replica
+        // eligible.
         let may_need_others = no_controller.is_some()
             && !down_among(view, &partition.candidates.ineligible).is_empty();
         let is_certain = is_certain && !may_need_others && !view.health.has_uncommitted_elections;
@@ -382,7 +391,8 @@ fn leaderless_remedy(view: &ClusterView, partition: &UnhealthyPartition) -> (Rem
     if candidates.eligible.iter().any(is_running) {
         return (Remedy::Wait, is_hosted);
     }
-    // A crash ends a replica's eligibility when it registers again, so one of several may not be enough (KIP-966).
+    // A crash ends a replica's eligibility when it registers again, so one of several may not be
+    // enough (KIP-966).
     let needed =
         if candidates.eligible.is_empty() { &candidates.ineligible } else { &candidates.eligible };
     let mut down = down_among(view, needed);
@@ -441,7 +451,8 @@ fn under_replicated(view: &ClusterView) -> Option<Finding> {
         example: partition.map(|one| one.name.clone()),
         count: view.under_replicated_count(),
     };
-    // Without a controller the brokers can disagree, and a client cannot tell whose metadata is the newest.
+    // Without a controller the brokers can disagree, and a client cannot tell whose metadata is the
+    // newest.
     let is_certain = view.host.attached.is_none() || view.health.no_controller_since_ms.is_none();
     let diagnosis = unexplained(view);
 

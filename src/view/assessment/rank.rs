@@ -1,6 +1,7 @@
 //! The order of findings: by their present harm to clients.
 //!
-//! Invariant: the order is written down here, and depends neither on the order of an enum's variants nor on a screen.
+//! Invariant: the order is written down here, and depends neither on the order of an enum's
+//! variants nor on a screen.
 
 use super::{Finding, Problem, Remedy};
 use crate::{ClusterView, DiagnosisCause as Cause};
@@ -112,7 +113,8 @@ fn harm_of(finding: &Finding, view: &ClusterView) -> (Harm, u8) {
             Cause::DiskFull => (Harm::Outage, 0),
             Cause::ClientLinkDown => (Harm::Outage, 4),
             Cause::NotEnoughReplicas => (Harm::Outage, 5),
-            // Their stalls come and go, so they have the harm themselves: otherwise the headline would flicker.
+            // Their stalls come and go, so they have the harm themselves: otherwise the headline
+            // would flicker.
             Cause::LinkLosesMessages => (Harm::Delay, 0),
             Cause::SlowDisk => (Harm::Delay, 1),
             Cause::SlowLink => (Harm::Delay, 2),

@@ -3,7 +3,8 @@
 use super::{Finding, Problem, describe_root_cause, root_cause};
 use crate::{DiagnosisCause as Cause, FaultSuspect};
 
-/// Checks that every partition of the users' topics accepts a write with `acks=all`, and that no broker is still starting.
+/// Checks that every partition of the users' topics accepts a write with `acks=all`, and that no
+/// broker is still starting.
 ///
 /// # Errors
 /// The worst finding that prevents it and its root cause, as sentences.

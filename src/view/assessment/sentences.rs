@@ -92,7 +92,8 @@ impl Finding {
 
         let mut sentences: Vec<String> = diagnosis.sentences().collect();
         match diagnosis.cause {
-            // The symptom is the state of partitions, which other findings have, with their own causes.
+            // The symptom is the state of partitions, which other findings have, with their own
+            // causes.
             DiagnosisCause::BrokerDown | DiagnosisCause::DiskFailed
                 if matches!(self.problem, Problem::NodeDown { .. }) =>
             {

@@ -1,8 +1,8 @@
-//! The offsets that our own producers have written and that each group has processed. The checks of an incident find deleted
-//! and skipped records in them.
+//! The offsets that our own producers have written and that each group has processed. The checks of
+//! an incident find deleted and skipped records in them.
 //!
-//! Invariant: it has at most `SETS_MAX` sets of each kind, with about `RANGES_MAX` ranges each. Beyond that it misses harm,
-//! and invents none.
+//! Invariant: it has at most `SETS_MAX` sets of each kind, with about `RANGES_MAX` ranges each.
+//! Beyond that it misses harm, and invents none.
 //!
 //! Not here: records that a failover loses (the ledger).
 
@@ -42,7 +42,8 @@ impl RecordAudit {
         }
     }
 
-    /// A member of a group has read a record: a background consumer, or a command that only prints it.
+    /// A member of a group has read a record: a background consumer, or a command that only prints
+    /// it.
     pub fn on_read(
         &mut self,
         group: &str,
@@ -92,7 +93,8 @@ impl RecordAudit {
         self.acked_in(partition, offsets).count() as u64
     }
 
-    /// How many of them a group has not processed. With `counts_printed`, a record that a command has printed is processed.
+    /// How many of them a group has not processed. With `counts_printed`, a record that a command
+    /// has printed is processed.
     pub fn count_unread(
         &self,
         group: &str,

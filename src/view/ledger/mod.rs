@@ -1,12 +1,14 @@
-//! The ledger: tracks every record of our own producers from its acknowledgement until it is read, and counts the lost, duplicated and reordered
-//! ones, with their offsets.
+//! The ledger: tracks every record of our own producers from its acknowledgement until it is read,
+//! and counts the lost, duplicated and reordered ones, with their offsets.
 //!
-//! Each record has a [`LedgerTag`] in a header. Producers report the result of each record, and consumers report the records in the order in which they
-//! read them. The demo workload, `produce --rate` and simulated clusters use the same code.
+//! Each record has a [`LedgerTag`] in a header. Producers report the result of each record, and
+//! consumers report the records in the order in which they read them. The demo workload,
+//! `produce --rate` and simulated clusters use the same code.
 //!
-//! Invariants: memory is bounded by the records in flight or lost, `LOADS_MAX` loads and `WINDOW_MAX` records per partition, not by the total. A
-//! record that was counted as lost and appears later is no longer lost. Records whose fate cannot be known are not counted: because the consumer
-//! started later, or because retention removed them before they were read.
+//! Invariants: memory is bounded by the records in flight or lost, `LOADS_MAX` loads and
+//! `WINDOW_MAX` records per partition, not by the total. A record that was counted as lost and
+//! appears later is no longer lost. Records whose fate cannot be known are not counted: because the
+//! consumer started later, or because retention removed them before they were read.
 //!
 //! Not here: the reason for a loss (the observer knows elections and power failures), and any I/O.
 
@@ -29,10 +31,12 @@ use std::sync::Arc;
 
 /// The name of the header that holds a record's tag.
 pub const TAG_HEADER: &str = "ledger";
-/// How many of the last read records of a partition are kept: they limit how far back a truncation is noticed.
+/// How many of the last read records of a partition are kept: they limit how far back a truncation
+/// is noticed.
 const WINDOW_MAX: usize = 4_096;
 
-/// How many loads are tracked. Beyond it, the one that was idle longest is dropped; its records stay in the counts.
+/// How many loads are tracked. Beyond it, the one that was idle longest is dropped; its records
+/// stay in the counts.
 const LOADS_MAX: usize = 1_000;
 
 /// Identifies a load in the ledger.
@@ -100,7 +104,8 @@ pub struct LedgerReport {
 }
 
 impl LedgerReport {
-    /// The lost records of the producers with an `acks`. With `acks=0` these are all that are not found so far.
+    /// The lost records of the producers with an `acks`. With `acks=0` these are all that are not
+    /// found so far.
     pub fn lost_with(&self, acks: Acks) -> u64 {
         match acks {
             Acks::None => self.counts.unacked_sent.saturating_sub(self.counts.unacked_found),
@@ -165,8 +170,8 @@ struct PartitionLedger {
     newest: BTreeMap<WorkloadId, u64>,
 }
 
-/// Tracks the records of our own producers from acknowledgement to read, and counts the lost, duplicated and
-/// reordered ones.
+/// Tracks the records of our own producers from acknowledgement to read, and counts the lost,
+/// duplicated and reordered ones.
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
     counts: LedgerView,
@@ -224,7 +229,8 @@ impl Ledger {
         positioned.filter(|(partition, _)| topics.contains(&partition.topic)).count()
     }
 
-    /// A record was acknowledged. Offsets below zero are unknown (acks=0, or a retry that the broker had already).
+    /// A record was acknowledged. Offsets below zero are unknown (acks=0, or a retry that the
+    /// broker had already).
     pub fn on_acked(&mut self, tag: LedgerTag, partition: &TopicPartition, offset: i64) {
         let Some(load) = self.loads.get_mut(&tag.load) else { return };
         self.counts.unacked_sent += u64::from(load.acks == Acks::None);
@@ -244,10 +250,12 @@ impl Ledger {
             return;
         }
         match tracked.window.back() {
-            // A consumer passed this offset before the acknowledgement arrived, and the record was not there.
+            // A consumer passed this offset before the acknowledgement arrived, and the record was
+            // not there.
             Some((last, _)) if *last >= offset => self.mark_lost(tag, partition.clone(), offset),
             _ => {
-                // Two records were acknowledged at one offset: a new leader has reused it, and the first is lost.
+                // Two records were acknowledged at one offset: a new leader has reused it, and the
+                // first is lost.
                 if let Some(dropped) =
                     tracked.unread.insert(offset, tag).filter(|dropped| *dropped != tag)
                 {
@@ -257,7 +265,8 @@ impl Ledger {
         }
     }
 
-    /// A record was read. Records without a tag of ours are reported too: they show which offsets were reused.
+    /// A record was read. Records without a tag of ours are reported too: they show which offsets
+    /// were reused.
     pub(crate) fn on_read(
         &mut self,
         partition: &TopicPartition,
@@ -276,7 +285,8 @@ impl Ledger {
                 Some((known, same)) if *known == offset && *same == tag => return,
                 Some((known, _)) if index == 0 && *known > offset => return,
                 Some(_) => {
-                    // The log was truncated and continues with others: the records read from here on are gone.
+                    // The log was truncated and continues with others: the records read from here
+                    // on are gone.
                     let dropped: Vec<_> = tracked.window.drain(index..).collect();
                     self.retract_truncated_reads(partition, dropped);
                 }
@@ -294,7 +304,8 @@ impl Ledger {
         }
     }
 
-    /// The broker reset a consumer's position, because the log ends before it: everything from `log_end` on is gone.
+    /// The broker reset a consumer's position, because the log ends before it: everything from
+    /// `log_end` on is gone.
     pub fn on_truncated(&mut self, partition: &TopicPartition, log_end: i64) {
         let Some(tracked) = self.partitions.get_mut(partition) else { return };
         let index = tracked.window.partition_point(|(known, _)| *known < log_end);
@@ -306,7 +317,8 @@ impl Ledger {
         }
     }
 
-    /// Retention removed everything below an offset before it was read: those records are neither read nor lost.
+    /// Retention removed everything below an offset before it was read: those records are neither
+    /// read nor lost.
     pub(crate) fn on_log_start_advanced(&mut self, partition: &TopicPartition, log_start: i64) {
         if let Some(tracked) = self.partitions.get_mut(partition) {
             tracked.unread = tracked.unread.split_off(&log_start);
@@ -325,7 +337,8 @@ impl Ledger {
         self.counts.lost = self.lost.len() as u64;
     }
 
-    /// Data is missing (a consumer ended, or a response could not be read): the counts are not reliable from here on.
+    /// Data is missing (a consumer ended, or a response could not be read): the counts are not
+    /// reliable from here on.
     pub fn mark_unreliable(&mut self, at_ms: u64) {
         self.counts.unknown_since_ms.get_or_insert(at_ms);
     }
@@ -479,7 +492,8 @@ mod tests {
         TopicPartition::new("orders", 0)
     }
 
-    /// A ledger of a partition that is read from 0, with this many records acknowledged at offsets 0, 1, 2 …
+    /// A ledger of a partition that is read from 0, with this many records acknowledged at offsets
+    /// 0, 1, 2 …
     fn acked(records: u64, acks: Acks) -> Ledger {
         let mut ledger = Ledger::default();
         ledger.start_workload(LOAD, acks);

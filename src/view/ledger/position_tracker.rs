@@ -1,6 +1,8 @@
-//! Reports to the ledger which records a consumer has read, and when a broker has reset its position.
+//! Reports to the ledger which records a consumer has read, and when a broker has reset its
+//! position.
 //!
-//! Invariant: a jump of the position is reported with its cause: a truncated log, or deleted records.
+//! Invariant: a jump of the position is reported with its cause: a truncated log, or deleted
+//! records.
 //!
 //! Not here: the ledger's conclusions, and the consumer.
 
@@ -13,13 +15,16 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct LedgerConsumerPosition {
     next: i64,
-    /// The broker reported that the position is out of range, and the consumer is looking for a new one.
+    /// The broker reported that the position is out of range, and the consumer is looking for a new
+    /// one.
     is_out_of_range: bool,
-    /// The position went back: the records between the new and the old one may be read again, or be gone.
+    /// The position went back: the records between the new and the old one may be read again, or be
+    /// gone.
     is_rewound: bool,
 }
 
-/// Tracks the position of a consumer in each partition, and reports its reads and resets to the ledger.
+/// Tracks the position of a consumer in each partition, and reports its reads and resets to the
+/// ledger.
 #[derive(Debug, Clone, Default)]
 pub struct LedgerConsumerPositionTracker {
     positions: BTreeMap<TopicPartition, LedgerConsumerPosition>,
@@ -66,7 +71,8 @@ impl LedgerConsumerPositionTracker {
         position.is_rewound |= next < position.next;
         position.next = next;
         if position.is_rewound && (0..=next).contains(&high_watermark) {
-            // All remaining records were read again: those that were read before beyond the high watermark are gone.
+            // All remaining records were read again: those that were read before beyond the high
+            // watermark are gone.
             position.is_rewound = false;
             ledger.on_truncated(partition, high_watermark);
         }
@@ -100,7 +106,8 @@ mod tests {
         ConsumerRecord { partition: partition(), record, leader_epoch: 0 }
     }
 
-    /// A ledger and a consumer at 0, with records 1 to 6 acknowledged at offsets 0 to 5 and the first four read.
+    /// A ledger and a consumer at 0, with records 1 to 6 acknowledged at offsets 0 to 5 and the
+    /// first four read.
     fn partly_read() -> (Ledger, LedgerConsumerPositionTracker) {
         let mut ledger = Ledger::default();
         let mut tracker = LedgerConsumerPositionTracker::default();

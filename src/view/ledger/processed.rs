@@ -1,7 +1,8 @@
 //! Counts the records that our own consumers of a group have processed more than once.
 //!
-//! Invariants: a record is identified by its partition, leader epoch and offset, so an offset that a new leader has reused is another record. The
-//! memory is bounded: the oldest offsets are forgotten first, and a group that finds no room has no count.
+//! Invariants: a record is identified by its partition, leader epoch and offset, so an offset that
+//! a new leader has reused is another record. The memory is bounded: the oldest offsets are
+//! forgotten first, and a group that finds no room has no count.
 
 use super::range_set::RangeSet;
 use kafkarium_client::metadata::TopicPartition;
@@ -29,7 +30,8 @@ pub struct ProcessedRecords {
 }
 
 impl ProcessedRecords {
-    /// A member of a group has processed records of a partition, each given as leader epoch and offset.
+    /// A member of a group has processed records of a partition, each given as leader epoch and
+    /// offset.
     pub fn on_processed(
         &mut self,
         group: &str,

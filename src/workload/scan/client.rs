@@ -1,7 +1,7 @@
 //! Sends the requests of a [`TopicScan`] to the leaders.
 //!
-//! Invariants: each broker has at most one request in flight. A broker may hold a fetch only while none of its partitions has a
-//! backlog, so that paging never waits for new records.
+//! Invariants: each broker has at most one request in flight. A broker may hold a fetch only while
+//! none of its partitions has a backlog, so that paging never waits for new records.
 
 use super::{PartitionScan, ScanIsolation, ScanRequest, TopicScan};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};

@@ -1,11 +1,12 @@
-//! Reads a topic forwards or backwards, with its partitions merged by time. It serves the console's tails, on sockets ([`client`])
-//! and in the simulator.
+//! Reads a topic forwards or backwards, with its partitions merged by time. It serves the console's
+//! tails, on sockets ([`client`]) and in the simulator.
 //!
-//! A consumer cannot do this: it returns partitions in the order of its responses, reads only forwards, and either hides aborted
-//! records or does not recognise them.
+//! A consumer cannot do this: it returns partitions in the order of its responses, reads only
+//! forwards, and either hides aborted records or does not recognise them.
 //!
-//! Invariants: no record is skipped or returned twice. At most two responses of each partition are in memory. A record is returned
-//! only when every partition that has more has one to compare it with, except for those that are unavailable.
+//! Invariants: no record is skipped or returned twice. At most two responses of each partition are
+//! in memory. A record is returned only when every partition that has more has one to compare it
+//! with, except for those that are unavailable.
 
 pub mod client;
 mod partition;
@@ -86,7 +87,8 @@ impl TopicScan {
         self.topic = TailTopicState::Exists(id);
     }
 
-    /// Returns the next items, at most `limit`. There are fewer if a partition has to be fetched first.
+    /// Returns the next items, at most `limit`. There are fewer if a partition has to be fetched
+    /// first.
     pub fn take(&mut self, limit: usize) -> Vec<ScanItem> {
         let sign = if self.request.direction == TailDirection::Forward { 1 } else { -1 };
         let rank = |timestamp_ms: i64, number: i32| {

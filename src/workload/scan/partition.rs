@@ -1,7 +1,7 @@
 //! The scan of one partition: which request it needs next, and the records that it has fetched.
 //!
-//! A fetch only reads forwards, and is limited in bytes. So a backward scan guesses how many offsets fit into a response, and keeps
-//! a response only if it reaches the position.
+//! A fetch only reads forwards, and is limited in bytes. So a backward scan guesses how many
+//! offsets fit into a response, and keeps a response only if it reaches the position.
 
 use super::ScanItem;
 use bytes::Buf;
@@ -24,7 +24,8 @@ const INITIAL_SPAN: i64 = 128;
 /// After this many empty responses, compaction has removed all records from the offset on.
 const EMPTY_RESPONSES_MAX: u32 = 3;
 
-/// The isolation level of a fetch. Only `read_committed` lists aborted transactions, but it stops at the last stable offset.
+/// The isolation level of a fetch. Only `read_committed` lists aborted transactions, but it stops
+/// at the last stable offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ScanIsolation {
     ReadCommitted,
@@ -68,7 +69,8 @@ pub struct PartitionScan {
     pub(super) is_end_stale: bool,
     /// How many offsets before the position a backward fetch begins.
     span: i64,
-    /// A backward fetch begins here at the earliest, because one before it did not reach the position.
+    /// A backward fetch begins here at the earliest, because one before it did not reach the
+    /// position.
     lowest_probe: i64,
     empty_responses: u32,
     batches: VecDeque<QueuedBatch>,
@@ -118,7 +120,8 @@ impl PartitionScan {
         self.position.is_none().then_some(self.start)
     }
 
-    /// Sets the offsets of the log, and moves the position into them. `offset` is the position if there is none yet.
+    /// Sets the offsets of the log, and moves the position into them. `offset` is the position if
+    /// there is none yet.
     pub fn set_log(&mut self, log: Range<i64>, offset: i64) {
         let position = self.position.unwrap_or(offset).min(log.end).max(log.start);
         self.log_start = Some(log.start);
@@ -176,7 +179,8 @@ impl PartitionScan {
         }
     }
 
-    /// Handles the response to [`ScanRequest::ListOffsets`]. The offset is negative if no record is that new.
+    /// Handles the response to [`ScanRequest::ListOffsets`]. The offset is negative if no record is
+    /// that new.
     pub(super) fn on_offset(&mut self, timestamp_ms: i64, offset: i64) {
         match timestamp_ms {
             EARLIEST_TIMESTAMP => self.log_start = Some(offset.max(0)),
@@ -203,7 +207,8 @@ impl PartitionScan {
         self.set_log(start..end, offset);
     }
 
-    /// Retention or a truncation has removed the position: it continues at the nearer end of the log.
+    /// Retention or a truncation has removed the position: it continues at the nearer end of the
+    /// log.
     pub(super) fn on_offset_out_of_range(&mut self) {
         if let Some(position) = self.position.take() {
             self.start = TailStart::Offset(position);
@@ -222,7 +227,8 @@ impl PartitionScan {
         };
     }
 
-    /// Handles the response to a fetch from `offset`. `had_room`: no other partition and no quota has kept its records out.
+    /// Handles the response to a fetch from `offset`. `had_room`: no other partition and no quota
+    /// has kept its records out.
     pub fn on_fetched(
         &mut self,
         offset: i64,
@@ -416,7 +422,8 @@ fn queued_batches(
     queued
 }
 
-/// Whether a control record commits a transaction; `None` if it is no marker. Its key is a version and a `ControlRecordType`.
+/// Whether a control record commits a transaction; `None` if it is no marker. Its key is a version
+/// and a `ControlRecordType`.
 fn is_commit_marker(record: &Record) -> Option<bool> {
     let mut key = record.key.clone()?;
     let _version = key.try_get_i16().ok()?;

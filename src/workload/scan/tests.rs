@@ -13,7 +13,8 @@ struct Log {
     end: i64,
 }
 
-/// A log with batches of `size` records. Compaction has removed every third batch, and those at the end.
+/// A log with batches of `size` records. Compaction has removed every third batch, and those at the
+/// end.
 fn compacted_log(size: i64, timestamp_of: impl Fn(i64) -> i64) -> Log {
     let mut batches = Vec::new();
     for base in (0..40).filter(|index| index % 3 != 1).map(|index| index * size) {
@@ -44,7 +45,8 @@ fn respond(partition: &mut PartitionScan, log: &Log) {
     }
 }
 
-/// The timestamp, partition and offset of all records that a scan returns. A partition without a log does not answer.
+/// The timestamp, partition and offset of all records that a scan returns. A partition without a
+/// log does not answer.
 fn scan_all(
     logs: &[Option<Log>],
     from: TailStart,

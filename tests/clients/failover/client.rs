@@ -1,4 +1,5 @@
-//! The requests of a series. The client repeats no change, so that each answer is the broker's first.
+//! The requests of a series. The client repeats no change, so that each answer is the broker's
+//! first.
 
 use crate::clusters::{BROKERS, FailoverCluster};
 use kafka_protocol::messages::alter_partition_reassignments_request::{
@@ -33,7 +34,8 @@ pub(crate) enum ElectionType {
     Unclean = 1,
 }
 
-/// Changes a cluster, and describes the results. A change applies to each topic, and returns its line of the answers.
+/// Changes a cluster, and describes the results. A change applies to each topic, and returns its
+/// line of the answers.
 pub(crate) struct AdminClient<'a> {
     cluster: &'a mut dyn FailoverCluster,
     topics: Vec<TopicName>,
@@ -160,7 +162,8 @@ impl AdminClient<'_> {
         format!("elect {election:?}: {}", format_errors(errors))
     }
 
-    /// Every second call for a partition cancels instead, because a new target during a reassignment is a listed difference.
+    /// Every second call for a partition cancels instead, because a new target during a
+    /// reassignment is a listed difference.
     pub(crate) fn reassign(&mut self, partition: i32, replicas: &[i32]) -> String {
         let cancels = self.reassigned.remove(&partition);
         self.reassigned.extend((!cancels).then_some(partition));
@@ -184,7 +187,8 @@ impl AdminClient<'_> {
         format!("reassign {partition} {target}: {}", format_errors(errors))
     }
 
-    /// Waits until the cluster is stable. Returns the state of each partition, and the result of a write with `acks=all`.
+    /// Waits until the cluster is stable. Returns the state of each partition, and the result of a
+    /// write with `acks=all`.
     pub(crate) fn describe_and_write(&mut self) -> Vec<String> {
         if self.running.is_empty() {
             // No broker is left that could report the fencing of the last one.
@@ -233,7 +237,8 @@ impl AdminClient<'_> {
         }
     }
 
-    /// Waits until all brokers describe the same partitions twice, with every running replica in sync.
+    /// Waits until all brokers describe the same partitions twice, with every running replica in
+    /// sync.
     fn wait_until_stable(&mut self) -> Vec<(TopicName, Partition)> {
         let mut previous = None;
         for _ in 0..POLLS_MAX {

@@ -43,7 +43,8 @@ pub(crate) trait FailoverCluster {
     fn send(&mut self, broker: i32, request: Request) -> Response {
         self.send_within(broker, request, RESPONSE_TIMEOUT).expect("a response")
     }
-    /// `verb` is `kill`, `stop`, `start`, `suspend` or `resume`, or else `isolate` or `rejoin` for the links to all other nodes.
+    /// `verb` is `kill`, `stop`, `start`, `suspend` or `resume`, or else `isolate` or `rejoin` for
+    /// the links to all other nodes.
     fn control_node(&mut self, verb: &str, id: i32);
     fn wait_for_next_poll(&mut self);
     fn wait_for_session_timeout(&mut self);

@@ -1,10 +1,12 @@
 //! Compares failovers of the simulator with those of Apache Kafka.
 //!
-//! A seed gives a series of kills, stops, starts, elections and reassignments on three brokers and a dedicated controller.
-//! `answers/` has what Kafka has answered after each step, and the script `record` writes it with the same client.
-//! In the series of `user_actions`, a user also works with the cluster after each fault.
+//! A seed gives a series of kills, stops, starts, elections and reassignments on three brokers and
+//! a dedicated controller. `answers/` has what Kafka has answered after each step, and the script
+//! `record` writes it with the same client. In the series of `user_actions`, a user also works with
+//! the cluster after each fault.
 //!
-//! Left out, because they vary on Kafka: the order of an ISR, the high watermark after a crash, and all durations.
+//! Left out, because they vary on Kafka: the order of an ISR, the high watermark after a crash, and
+//! all durations.
 
 mod client;
 mod clusters;
@@ -22,7 +24,8 @@ fn answers_path(seed: u64) -> PathBuf {
         .join(format!("tests/clients/failover/answers/{seed:02}.txt"))
 }
 
-/// Removes the brokers without a replica from the `elr` of a line. Kafka keeps them after a reassignment (`docs/compatibility.md`).
+/// Removes the brokers without a replica from the `elr` of a line. Kafka keeps them after a
+/// reassignment (`docs/compatibility.md`).
 fn without_removed_eligible(line: &str) -> String {
     let value_of = |key: &str| line.split(' ').skip_while(|word| *word != key).nth(1);
     let (Some(replicas), Some(elr)) = (value_of("replicas"), value_of("elr")) else {
@@ -35,7 +38,8 @@ fn without_removed_eligible(line: &str) -> String {
     )
 }
 
-/// Whether a partition on Kafka waits only for removed replicas. It stays offline there and recovers here, so the comparison ends.
+/// Whether a partition on Kafka waits only for removed replicas. It stays offline there and
+/// recovers here, so the comparison ends.
 fn waits_for_removed_replica(line: &str) -> bool {
     line.contains(" leader -1 ")
         && !line.contains(" elr - ")

@@ -11,7 +11,8 @@ const ASSIGNMENT: [&[i32]; 3] = [&[1, 2, 3], &[3, 2, 1], &[2, 3, 1]];
 const TOPICS: [(&str, u8, bool); 3] =
     [("min1", 1, false), ("min2", 2, false), ("unclean", 2, true)];
 
-/// Runs a series on a healthy cluster, and leaves it healthy. Returns a line for each step, and an indented line for each partition after it.
+/// Runs a series on a healthy cluster, and leaves it healthy. Returns a line for each step, and an
+/// indented line for each partition after it.
 pub(crate) fn run(seed: u64, cluster: &mut dyn FailoverCluster) -> String {
     let mut rng = Prng::new(seed);
     let mut client = AdminClient::new(cluster);

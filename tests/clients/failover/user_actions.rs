@@ -1,6 +1,7 @@
 //! Compares what a user can do during a failure, in both layouts of nodes.
 //!
-//! Each series has a new cluster, so that its first round of actions creates the cluster's first group and transaction.
+//! Each series has a new cluster, so that its first round of actions creates the cluster's first
+//! group and transaction.
 
 use crate::clusters::{
     ApacheKafka, BROKERS, CONTROLLER, FailoverCluster, Layout, SimulatedCluster,
@@ -23,7 +24,8 @@ const SERIES: [(&str, &str); 4] = [
     ("suspend", "suspend 3!, resume 3, isolate 2!, kill 3!"),
     ("isolate", "isolate 3!, rejoin 3, kill 2!, stop 3!"),
 ];
-/// Further series for a dedicated controller: it works without two brokers, and they work without it.
+/// Further series for a dedicated controller: it works without two brokers, and they work without
+/// it.
 const DEDICATED_SERIES: [(&str, &str); 2] = [
     ("two-brokers", "stop 3, kill 2!, start 2!, start 3, stop 1!"),
     ("controller", "kill 101!, start 101, stop 1!, suspend 101!"),
@@ -81,7 +83,8 @@ impl Series<'_> {
                 if let Some(known) =
                     last_transactional_id.filter(|_| self.unavailable.contains(&CONTROLLER))
                 {
-                    // A new id needs a producer id, and it is chance whether its coordinator still has a block of them.
+                    // A new id needs a producer id, and it is chance whether its coordinator still
+                    // has a block of them.
                     resources.transactional_id = known;
                 }
                 lines.extend(self.try_actions(&resources));
@@ -120,7 +123,8 @@ impl Series<'_> {
     }
 
     fn user<'a>(&'a mut self, resources: &'a UserResources) -> User<'a> {
-        // Kafka may wait 30 s for a node that does not answer. Where actions fail anyway, fewer attempts save time.
+        // Kafka may wait 30 s for a node that does not answer. Where actions fail anyway, fewer
+        // attempts save time.
         let attempts = if self.has_controller() && self.unavailable.len() < 2 { 80 } else { 8 };
         User {
             bootstrap: BrokerId(self.available_brokers()[0]),
@@ -176,7 +180,8 @@ fn run_series(cluster: &mut dyn FailoverCluster, layout: Layout, steps: &str) ->
     Series { cluster, layout, unavailable: BTreeSet::new() }.run(steps)
 }
 
-/// Compares the simulator with the answers of Kafka. With `RECORD_USER_ACTIONS`, it first records those that are missing.
+/// Compares the simulator with the answers of Kafka. With `RECORD_USER_ACTIONS`, it first records
+/// those that are missing.
 fn compare_with_kafka(layout: Layout, series: &[(&str, &str)]) {
     let mut differences = Vec::new();
     for (seed, (name, steps)) in (1..).zip(series) {

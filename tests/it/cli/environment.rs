@@ -1,4 +1,5 @@
-//! The environment of the program: closed pipes and terminals, addresses of the other IP version, secrets of other users.
+//! The environment of the program: closed pipes and terminals, addresses of the other IP version,
+//! secrets of other users.
 
 use crate::support::child_process::ChildProcess;
 use crate::support::cli::{home, kafkarium, run};

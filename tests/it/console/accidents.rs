@@ -1,4 +1,5 @@
-//! Nothing changes by accident: an incomplete command at `:` does not run, and `↵` in a menu shows the effect before it acts.
+//! Nothing changes by accident: an incomplete command at `:` does not run, and `↵` in a menu shows
+//! the effect before it acts.
 
 use super::run_in_palette;
 use crate::support::console::FakeConsole;

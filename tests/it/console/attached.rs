@@ -1,5 +1,5 @@
-//! The console on a remote cluster: it always shows whether changes are allowed and which data is missing, and no single key destroys
-//! anything.
+//! The console on a remote cluster: it always shows whether changes are allowed and which data is
+//! missing, and no single key destroys anything.
 
 use crate::support::console::fake::Scenario;
 use crate::support::console::fake::attached::missing_sizes;

@@ -1,4 +1,5 @@
-//! The Faults screen on a scripted cluster: a dead broker, a link cut one way, one that is slow both ways, and none.
+//! The Faults screen on a scripted cluster: a dead broker, a link cut one way, one that is slow
+//! both ways, and none.
 
 use crate::support::console::assert_shows;
 use crate::support::console::{FakeConsole, dark, faults_console};

@@ -1,4 +1,5 @@
-//! The Groups screen on a scripted cluster: a group whose coordinator died, a stable one of KIP-848, one without members, and many.
+//! The Groups screen on a scripted cluster: a group whose coordinator died, a stable one of
+//! KIP-848, one without members, and many.
 
 use crate::support::console::assert_shows;
 use crate::support::console::fake::Scenario;

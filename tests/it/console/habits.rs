@@ -1,4 +1,5 @@
-//! Expectations of any console: no active control is hidden, everything that looks like a button is one, and input can be left.
+//! Expectations of any console: no active control is hidden, everything that looks like a button is
+//! one, and input can be left.
 
 use crate::support::console::fake::Scenario;
 use crate::support::console::{FakeConsole, patch_view, theme};

@@ -1,4 +1,5 @@
-//! A complete lesson played by keys in a pseudo-terminal, and the screens of lessons that the manual shows.
+//! A complete lesson played by keys in a pseudo-terminal, and the screens of lessons that the
+//! manual shows.
 
 use crate::support::console::lesson::LessonConsole;
 use crate::support::kafkarium_command;
@@ -19,7 +20,8 @@ pub fn question_screenshot() -> Buffer {
     reader.buffer()
 }
 
-/// The data flow in the simulated cluster of a lesson, and the last records: for the page about pipelines.
+/// The data flow in the simulated cluster of a lesson, and the last records: for the page about
+/// pipelines.
 pub fn pipelines_screenshot() -> Buffer {
     let mut reader = LessonConsole::new("slow-not-dead", ThemeName::Dark, 120, 36);
     reader.advance_until(|state| *state == LessonState::Asking);

@@ -1,5 +1,6 @@
-//! The console on a scripted cluster: the screen at every breakpoint and theme, and the commands that keys send to the
-//! cluster; its loop in a pseudo-terminal ([`terminal`]); and the program with brokers of its own ([`end_to_end`]).
+//! The console on a scripted cluster: the screen at every breakpoint and theme, and the commands
+//! that keys send to the cluster; its loop in a pseudo-terminal ([`terminal`]); and the program
+//! with brokers of its own ([`end_to_end`]).
 
 mod access;
 mod accidents;
@@ -45,7 +46,8 @@ fn run_in_palette(console: &mut FakeConsole, line: &str) {
     console.press(KeyCode::Enter);
 }
 
-/// The events of a recording: code and data. Every line is checked by the format's definition (asciicast v3).
+/// The events of a recording: code and data. Every line is checked by the format's definition
+/// (asciicast v3).
 fn parse_asciicast(text: &str) -> Vec<(String, String)> {
     let mut lines = text
         .lines()

@@ -1,4 +1,5 @@
-//! The past of a live cluster in the console: which moment each key views, what every screen looks like then, and what cannot be done.
+//! The past of a live cluster in the console: which moment each key views, what every screen looks
+//! like then, and what cannot be done.
 
 use crate::support::console::FakeConsole;
 use crate::support::console::assert_shows;
@@ -231,7 +232,8 @@ fn the_past_shows_only_records_that_existed_and_were_read() {
     assert_eq!(shown(&console), [true; 3], "nothing was read anew");
 }
 
-/// Records come from the present cluster, so a condition that is accepted here would only apply later.
+/// Records come from the present cluster, so a condition that is accepted here would only apply
+/// later.
 #[test]
 fn no_records_are_requested_in_the_past() {
     let open = || {

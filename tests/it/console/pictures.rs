@@ -1,4 +1,5 @@
-//! The pictures of the README and of the pages in `docs`: one per screen, drawn by the program, and up to date.
+//! The pictures of the README and of the pages in `docs`: one per screen, drawn by the program, and
+//! up to date.
 //!
 //! `KAFKARIUM_WRITE_PICTURE=1` updates them.
 

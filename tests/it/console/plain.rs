@@ -1,4 +1,5 @@
-//! Plain mode: the lines about a simulated cluster with a kill, and the program in pipes, with commands as lines.
+//! Plain mode: the lines about a simulated cluster with a kill, and the program in pipes, with
+//! commands as lines.
 
 use crate::support::child_process::run_with_input;
 use crate::support::kafkarium_command;

@@ -1,4 +1,5 @@
-//! The Quorum screen on a simulated cluster: healthy, an isolated controller, a split vote, a lost quorum, and no broker.
+//! The Quorum screen on a simulated cluster: healthy, an isolated controller, a split vote, a lost
+//! quorum, and no broker.
 
 use crate::support::console::assert_shows;
 use crate::support::console::{dark, style_grid};

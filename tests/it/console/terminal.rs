@@ -1,7 +1,8 @@
-//! The console's loop in a pseudo-terminal: the screen of a real terminal, and the restoration of its state.
+//! The console's loop in a pseudo-terminal: the screen of a real terminal, and the restoration of
+//! its state.
 //!
-//! Here the console runs in a process of its own: this test binary again, which a variable turns into the console of a scripted
-//! cluster. [`super::end_to_end`] runs the program.
+//! Here the console runs in a process of its own: this test binary again, which a variable turns
+//! into the console of a scripted cluster. [`super::end_to_end`] runs the program.
 
 use crate::support::console::fake::{FakeCluster, Scenario};
 use crate::support::terminal::PtyTerminal;
@@ -115,7 +116,8 @@ fn no_color_keeps_the_selection() {
     terminal.wait_restored();
 }
 
-/// The console measures the width of a glyph by printing it: no row of the first picture may contain it.
+/// The console measures the width of a glyph by printing it: no row of the first picture may
+/// contain it.
 #[test]
 fn the_terminal_probe_leaves_nothing_on_the_screen() {
     let mut terminal = open_fake_console("ask", &[]);

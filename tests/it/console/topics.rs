@@ -1,4 +1,5 @@
-//! The Topics screen: a form changes a topic of a simulated cluster, and the selection moves through many topics.
+//! The Topics screen: a form changes a topic of a simulated cluster, and the selection moves
+//! through many topics.
 
 use crate::support::console::fake::Scenario;
 use crate::support::console::simulated::SimulatedConsole;

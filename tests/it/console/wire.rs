@@ -1,4 +1,5 @@
-//! The Wire screen on a simulated cluster: messages of a load, a dropped message, a held link, a killed broker, and rewinding.
+//! The Wire screen on a simulated cluster: messages of a load, a dropped message, a held link, a
+//! killed broker, and rewinding.
 
 use crate::support::console::assert_shows;
 use crate::support::console::{style_grid, theme};

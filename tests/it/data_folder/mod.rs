@@ -1,4 +1,5 @@
-//! The data folder of the real program: one for each compose project, and a store that cannot be opened.
+//! The data folder of the real program: one for each compose project, and a store that cannot be
+//! opened.
 
 mod projects;
 

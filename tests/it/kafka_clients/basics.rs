@@ -1,4 +1,5 @@
-//! What a client does every day: topics, configurations, records of every kind, reading from anywhere.
+//! What a client does every day: topics, configurations, records of every kind, reading from
+//! anywhere.
 
 use crate::support::kafka_clients::{
     ConsumedRecord, admin, admin_options, block_on, client_config, create_topic, plain_consumer,

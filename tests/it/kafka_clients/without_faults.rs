@@ -1,4 +1,5 @@
-//! Groups, transactions and `kafkarium copy`, once each on a healthy cluster. The slow tests have them under faults.
+//! Groups, transactions and `kafkarium copy`, once each on a healthy cluster. The slow tests have
+//! them under faults.
 
 use crate::support::kafka_clients::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};

@@ -28,7 +28,8 @@ fn read_throttle_time_ms(stream: &mut TcpStream) -> u32 {
     u32::from_be_bytes(*response.last_chunk().expect("a throttle time"))
 }
 
-/// Starts a cluster, and returns a connection to it that has just been throttled for one window of the quota.
+/// Starts a cluster, and returns a connection to it that has just been throttled for one window of
+/// the quota.
 fn start_with_throttled_connection(folder: &Path, window_s: u32) -> (LiveCluster, TcpStream) {
     let settings =
         vec![format!("quota.window.size.seconds={window_s}").parse().expect("KEY=VALUE")];
@@ -36,7 +37,8 @@ fn start_with_throttled_connection(folder: &Path, window_s: u32) -> (LiveCluster
         folder,
         ClusterOptions { brokers: 1, settings, ..ClusterOptions::default() },
     );
-    // Any request exceeds this quota by far, and a throttle for request time lasts at most one window.
+    // Any request exceeds this quota by far, and a throttle for request time lasts at most one
+    // window.
     execute_ok(&cluster, "quota set request_percentage=0.000000001 --client greedy");
 
     let mut stream = TcpStream::connect(cluster.bootstrap_servers()).expect("connected");
@@ -108,7 +110,8 @@ fn a_real_client_pushes_what_it_measures() {
     let mut newest = None;
     eventually("it says how long its commits take", || {
         newest = consumer.poll(Duration::from_millis(20)).and_then(Result::ok).or(newest.take());
-        // The client may measure nothing before its first subscription to metrics: it keeps committing.
+        // The client may measure nothing before its first subscription to metrics: it keeps
+        // committing.
         if let Some(message) = &newest {
             consumer.commit_message(message, CommitMode::Async).expect("committed");
         }

@@ -1,4 +1,5 @@
-//! The live host: a real client through a stop and a failover, the replies of commands, and clients that misbehave.
+//! The live host: a real client through a stop and a failover, the replies of commands, and clients
+//! that misbehave.
 
 mod clients;
 mod console;
@@ -36,7 +37,8 @@ fn a_real_client_produces_and_consumes_and_the_data_outlive_a_stop() {
     assert_eq!(count_clean_starts(&cluster), 3, "every store was closed cleanly");
 }
 
-/// While time is paused no timeout of a broker expires, so a stop that waited for one would never end.
+/// While time is paused no timeout of a broker expires, so a stop that waited for one would never
+/// end.
 #[test]
 fn a_cluster_stops_without_waiting_for_a_timeout() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -55,7 +57,8 @@ fn a_cluster_stops_without_waiting_for_a_timeout() {
     assert_eq!(count_clean_starts(&start(folder.path(), Durability::Process)), 3);
 }
 
-/// The last brokers have no controller, so their controlled shutdown would last until the host's timeout.
+/// The last brokers have no controller, so their controlled shutdown would last until the host's
+/// timeout.
 fn assert_no_controlled_shutdown(cluster: &LiveCluster) {
     let events = cluster.events_after(0).0;
     let stopping = events.iter().find(|event| {
@@ -125,7 +128,8 @@ fn a_cluster_that_takes_free_ports_takes_others_when_its_own_are_taken() {
     assert_eq!(same.collect::<Vec<_>>(), [true, false, true]);
 }
 
-/// Whoever deletes a topic wants its records gone: they are no loss, and the load that wrote them does not bring it back.
+/// Whoever deletes a topic wants its records gone: they are no loss, and the load that wrote them
+/// does not bring it back.
 #[test]
 fn a_deleted_topic_takes_its_load_with_it_and_loses_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -239,7 +243,8 @@ fn read_correlation_id(stream: &mut TcpStream, limit: Duration) -> Option<u8> {
     }
 }
 
-/// A cut link is silent, keeps its connections, and continues when it is healed; a slow one keeps the order.
+/// A cut link is silent, keeps its connections, and continues when it is healed; a slow one keeps
+/// the order.
 #[test]
 fn a_link_to_clients_has_its_faults() {
     const SILENCE: Duration = Duration::from_millis(300);

@@ -1,4 +1,5 @@
-//! Logins on the sockets of our brokers: raw SASL frames, limits before a login, unsigned tokens, and rotated keys.
+//! Logins on the sockets of our brokers: raw SASL frames, limits before a login, unsigned tokens,
+//! and rotated keys.
 
 use crate::support::secure::run;
 use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports};
@@ -12,7 +13,8 @@ use std::net::TcpStream;
 /// Metadata version 1 for no topics, without its length.
 const METADATA: &[u8] = b"\0\x03\0\x01\0\0\0\x02\xff\xff\0\0\0\0";
 
-/// A cluster, and the first port of its `SASL_PLAINTEXT` listener. An `SSL` listener begins three ports later.
+/// A cluster, and the first port of its `SASL_PLAINTEXT` listener. An `SSL` listener begins three
+/// ports later.
 fn start(settings: &[&str]) -> (ServerProcess, u16) {
     let plain = free_ports(3);
     let sasl = free_ports(6);

@@ -1,4 +1,5 @@
-//! Clusters that are not ours to walk into: TLS, logins, and slow lines, as a user of the command line meets them.
+//! Clusters that are not ours to walk into: TLS, logins, and slow lines, as a user of the command
+//! line meets them.
 
 mod hosted;
 mod logins;

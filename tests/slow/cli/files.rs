@@ -1,4 +1,5 @@
-//! Files, arguments and pipes of typical users, through the complete program: a broker stores exactly the input.
+//! Files, arguments and pipes of typical users, through the complete program: a broker stores
+//! exactly the input.
 
 use crate::support::ServerProcess;
 use crate::support::child_process::run_with_input;

@@ -1,4 +1,5 @@
-//! What users of Kafka's scripts, kcat and kubectl type: it works, or its error has a command that does.
+//! What users of Kafka's scripts, kcat and kubectl type: it works, or its error has a command that
+//! does.
 
 use crate::support::child_process::run_with_input;
 use crate::support::cli::{home, run};
@@ -11,7 +12,8 @@ use std::io::ErrorKind;
 use std::path::Path;
 use tokio::net::TcpSocket;
 
-/// `LINE => TEXT`: the line succeeds and prints the text; with `=` before it, nothing else. Later lines check the effect of earlier ones.
+/// `LINE => TEXT`: the line succeeds and prints the text; with `=` before it, nothing else. Later
+/// lines check the effect of earlier ones.
 const WORKING: &str = r#"
 topics --create --topic orders --partitions 1 --replication-factor 1 --config retention.ms=7000001 => orders
 configs --describe --entity-type topics --entity-name orders => 7000001
@@ -105,7 +107,8 @@ group reset billing orders --to 0 --dry-run --execute => cannot be used with
 topics describe spare => there is no topic spare
 ";
 
-/// Whether the line succeeds, with its output or else its message. `servers` is the value of the variable.
+/// Whether the line succeeds, with its output or else its message. `servers` is the value of the
+/// variable.
 fn run_line(server: &ServerProcess, servers: Option<&str>, line: &str) -> Result<String, String> {
     let line = line
         .replace("HOST:PORT", &server.bootstrap())

@@ -14,7 +14,8 @@ fn status_in_each_order(server: &ServerProcess) -> Vec<(Option<i32>, String)> {
     (0..3).map(status).collect()
 }
 
-/// A node command that notes its arguments in the file `verbs`, and kills and starts the server's brokers.
+/// A node command that notes its arguments in the file `verbs`, and kills and starts the server's
+/// brokers.
 fn node_command(server: &ServerProcess, placeholders: &str) -> String {
     let socket = server.folder().join("control");
     let script = format!(

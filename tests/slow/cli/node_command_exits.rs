@@ -1,4 +1,5 @@
-//! The ways out of a lesson, a console and a rolling restart that have taken a node of an attached cluster down.
+//! The ways out of a lesson, a console and a rolling restart that have taken a node of an attached
+//! cluster down.
 
 use crate::support::child_process::ChildProcess;
 use crate::support::cli::run_with_stdin;
@@ -13,8 +14,8 @@ use std::process::{Command, Stdio};
 const WAITING_LESSON: &str =
     "topic create t --assignment 3:2:1\nkill 3\nwait leader t-0 = 1 --within 10m\nkill 2";
 
-/// A server, and a node command for it. The command notes each call in `verbs`. After its effect it waits for as long as a file
-/// `hold-VERB` exists, and fails if there is a file `fail-VERB`.
+/// A server, and a node command for it. The command notes each call in `verbs`. After its effect it
+/// waits for as long as a file `hold-VERB` exists, and fails if there is a file `fail-VERB`.
 struct Fixture {
     server: ServerProcess,
     address: String,
@@ -66,7 +67,8 @@ impl Fixture {
         self.write("demo.md", &format!("```kafkarium\n{commands}\n```\n"));
     }
 
-    /// Starts the program without a terminal. Its input stays open, and both outputs go to the file `output`.
+    /// Starts the program without a terminal. Its input stays open, and both outputs go to the file
+    /// `output`.
     fn spawn(&self, words: &[&str], input: &str) -> ChildProcess {
         let output = File::create(self.server.folder().join("output")).expect("a file");
         let errors = output.try_clone().expect("a second handle");
@@ -85,7 +87,8 @@ impl Fixture {
         child
     }
 
-    /// Opens the console, and begins `restart 2 3`, whose command for `stop 2` is held after its effect.
+    /// Opens the console, and begins `restart 2 3`, whose command for `stop 2` is held after its
+    /// effect.
     fn begin_restart(&self, columns: u16, rows: u16) -> PtyTerminal {
         self.server.ctl("topic create t --assignment 1:2:3");
         self.server.ctl("wait isr t-0 = 1,2,3 --within 60s");

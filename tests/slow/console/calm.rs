@@ -1,4 +1,5 @@
-//! The screens stay readable with several faults: the legend, the events, the scene, and texts without room.
+//! The screens stay readable with several faults: the legend, the events, the scene, and texts
+//! without room.
 
 use crate::support::console::fake::Scenario;
 use crate::support::console::simulated::SimulatedConsole;
@@ -191,7 +192,8 @@ fn records_that_only_the_leader_has_have_a_cell_of_their_own_at_every_scale() {
     }
 }
 
-/// Each two neighbouring words of a screen. A word has its punctuation within it, such as the comma of a number, but not at its end.
+/// Each two neighbouring words of a screen. A word has its punctuation within it, such as the comma
+/// of a number, but not at its end.
 fn word_pairs(text: &str) -> BTreeSet<(String, String)> {
     let trim =
         |word: &str| word.trim_matches(|one: char| !one.is_alphanumeric() && one != '…').to_owned();
@@ -206,7 +208,8 @@ fn word_pairs(text: &str) -> BTreeSet<(String, String)> {
         .collect()
 }
 
-/// A word is cut if a very wide terminal never has it after the same word, but has a longer one that starts with it.
+/// A word is cut if a very wide terminal never has it after the same word, but has a longer one
+/// that starts with it.
 #[test]
 fn no_screen_cuts_a_word_or_a_number() {
     let mut cuts = BTreeSet::new();

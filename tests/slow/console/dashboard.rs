@@ -1,4 +1,5 @@
-//! The first screen on a simulated cluster: its rows, where they lead, and headlines about what clients get.
+//! The first screen on a simulated cluster: its rows, where they lead, and headlines about what
+//! clients get.
 
 use crate::support::console::FakeConsole;
 use crate::support::console::fake::Scenario;
@@ -14,7 +15,8 @@ fn rows_with(sim: &mut SimConsoles, text: &str) -> Vec<String> {
     sim.screens().lines().take(24).filter(|row| row.contains(text)).map(str::to_owned).collect()
 }
 
-/// Asserts that both headlines have a chip, and that the wide one, `w` and `status --why` have a text.
+/// Asserts that both headlines have a chip, and that the wide one, `w` and `status --why` have a
+/// text.
 fn assert_diagnosis(sim: &mut SimConsoles, chip: &str, text: &str) {
     let screens = sim.screens();
     let headlines: Vec<&str> =
@@ -140,7 +142,8 @@ fn a_replica_that_only_leaves_the_elr_does_not_make_the_isr_grow() {
         sim.advance(8_000);
     }
 
-    // After a crash, broker 1 may lack records. So it is no longer eligible, and the partitions wait for broker 2.
+    // After a crash, broker 1 may lack records. So it is no longer eligible, and the partitions
+    // wait for broker 2.
     let started_ms = sim.at_ms();
     sim.execute("start 1");
     sim.advance(5_000);

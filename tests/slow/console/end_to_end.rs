@@ -1,4 +1,5 @@
-//! `kafkarium up` in a terminal, with brokers on real ports: queries, the past, the demo's consumers, and the ways to leave.
+//! `kafkarium up` in a terminal, with brokers on real ports: queries, the past, the demo's
+//! consumers, and the ways to leave.
 //!
 //! Every step waits for text on the screen; nothing sleeps.
 
@@ -10,7 +11,8 @@ use crate::support::kafkarium_command;
 use crate::support::terminal::PtyTerminal;
 use std::process::Stdio;
 
-/// The console is busy with the first pair when the second one arrives: its event library then forgets a key in some of the turns.
+/// The console is busy with the first pair when the second one arrives: its event library then
+/// forgets a key in some of the turns.
 #[test]
 fn a_key_and_a_new_size_that_arrive_together_both_count() {
     let home = tempfile::tempdir().expect("a folder");
@@ -112,7 +114,8 @@ fn quitting_needs_confirmation_while_another_program_is_connected() {
     let mut command = kafkarium_command(home.path());
     command.args(["consume", "orders", "--group", "outside", "--follow", "-b", &server]);
     let reader = ChildProcess::spawn(command.stdout(Stdio::null()).stderr(Stdio::null()));
-    // The process of a connection is determined from time to time: until then its number is unknown.
+    // The process of a connection is determined from time to time: until then its number is
+    // unknown.
     terminal.keys("8");
     terminal.wait_for_text(" outside ");
     terminal.keys("/outside\r");

@@ -1,5 +1,5 @@
-//! The first jobs of a new user, on the real program in a terminal, with only the keys that the screen shows at that moment, and those
-//! that select and open a row.
+//! The first jobs of a new user, on the real program in a terminal, with only the keys that the
+//! screen shows at that moment, and those that select and open a row.
 
 use crate::support::console::demo::up_command;
 use crate::support::terminal::PtyTerminal;

@@ -199,7 +199,8 @@ fn text_rows(lesson: &LessonView, width: u16) -> Vec<String> {
     texts.filter(|text| !text.is_empty()).collect()
 }
 
-/// A reader who only presses `↵` sees every line of a lesson, no pane covers another, and the smallest picture shows what its page names.
+/// A reader who only presses `↵` sees every line of a lesson, no pane covers another, and the
+/// smallest picture shows what its page names.
 #[test]
 fn each_lesson_passes_and_shows_every_line_and_subject() {
     let cases = lessons().iter().flat_map(|lesson| [(lesson, 80, 24), (lesson, 160, 45)]);

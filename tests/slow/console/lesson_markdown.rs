@@ -1,4 +1,5 @@
-//! No word of a lesson's Markdown gets lost: in the model, in the console, in the page, as plain text and in a handout.
+//! No word of a lesson's Markdown gets lost: in the model, in the console, in the page, as plain
+//! text and in a handout.
 
 use crate::support::console::lesson::LessonConsole;
 use crate::support::kafkarium_command;

@@ -1,4 +1,5 @@
-//! The messages screen on a simulated cluster: conditions, offsets, times, following; records that are sent, and resent.
+//! The messages screen on a simulated cluster: conditions, offsets, times, following; records that
+//! are sent, and resent.
 
 use crate::support::console::assert_shows;
 use crate::support::console::dark;

@@ -1,4 +1,5 @@
-//! The console at odd sizes and with random keys. Most of the modules run it on a simulated cluster.
+//! The console at odd sizes and with random keys. Most of the modules run it on a simulated
+//! cluster.
 
 mod accidents;
 mod calm;
@@ -30,7 +31,8 @@ use crate::support::sample;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
 
-/// Around every breakpoint and far from them, each state and each dialog must be drawn without leaving the buffer.
+/// Around every breakpoint and far from them, each state and each dialog must be drawn without
+/// leaving the buffer.
 #[test]
 fn no_size_is_too_odd() {
     const COLUMNS: [u16; 17] =

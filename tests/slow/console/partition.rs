@@ -1,4 +1,5 @@
-//! The Partition screen at odd sizes, and on a simulated cluster where an isolated leader truncates its own records.
+//! The Partition screen at odd sizes, and on a simulated cluster where an isolated leader truncates
+//! its own records.
 
 use crate::support::console::assert_shows;
 use crate::support::console::fake::Scenario;
@@ -27,7 +28,8 @@ fn no_size_is_too_odd_for_a_partition() {
     }
 }
 
-/// An isolated leader accepts records that no follower gets, and truncates them when it hears of its successor.
+/// An isolated leader accepts records that no follower gets, and truncates them when it hears of
+/// its successor.
 #[test]
 fn a_zombie_truncates_in_a_simulated_world() {
     let mut watched = SimConsoles::new(7);

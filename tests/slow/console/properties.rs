@@ -1,5 +1,5 @@
-//! What holds for every list, form and key bar, on every screen and in every dialog, at several sizes. The cluster has nine brokers, and
-//! long names that differ only in their middle.
+//! What holds for every list, form and key bar, on every screen and in every dialog, at several
+//! sizes. The cluster has nine brokers, and long names that differ only in their middle.
 
 use crate::support::console::dark;
 use crate::support::console::simulated::SimulatedConsole;
@@ -103,7 +103,8 @@ fn lists(model: &Model) -> Vec<DrawnList> {
     regions.reachable().filter_map(list).collect()
 }
 
-/// The keys in the last row, each with its area. The area of an entry's first key is the whole entry.
+/// The keys in the last row, each with its area. The area of an entry's first key is the whole
+/// entry.
 fn key_bar(model: &Model) -> Vec<(Rect, KeyEvent)> {
     let keys = Regions::of(model).0.into_iter().filter(|(area, _)| area.y + 1 == model.area.height);
     keys.filter_map(
@@ -140,7 +141,8 @@ fn different_items_never_look_the_same_and_the_selected_one_is_visible_with_its_
                 );
                 assert!(screen.contains('▍'), "{screen}");
 
-                // The rows of these lists have the same numbers, so only their names distinguish them.
+                // The rows of these lists have the same numbers, so only their names distinguish
+                // them.
                 let names = screen.lines().filter_map(|row| {
                     row.split_whitespace().find(|word| word.contains('…') && word.len() > 12)
                 });
@@ -190,7 +192,8 @@ fn a_wider_terminal_never_shows_less_and_what_is_left_out_is_counted() {
             console.send(Msg::Resize(columns, 24));
             let screen = console.text();
 
-            // On a wide terminal the Partition screen has all its tables, and needs no key for them.
+            // On a wide terminal the Partition screen has all its tables, and needs no key for
+            // them.
             let mut bar: Vec<KeyCode> =
                 key_bar(&console.model).into_iter().map(|(_, key)| key.code).collect();
             bar.retain(|key| *key != KeyCode::Tab || *keys != "2");

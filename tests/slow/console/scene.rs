@@ -67,7 +67,8 @@ fn stored_epochs(world: &World, broker: BrokerId, partition: PartitionId) -> Vec
         .collect()
 }
 
-/// Compares the rows of a partition with metadata, disks and the leader itself. Returns how many cells are diverged.
+/// Compares the rows of a partition with metadata, disks and the leader itself. Returns how many
+/// cells are diverged.
 fn assert_agreement(scene: &Scene, world: &World, number: i32, context: &str) -> usize {
     let image = world.newest_image().expect("metadata");
     let topic = image.topic_by_name("orders").expect("the topic");

@@ -1,5 +1,5 @@
-//! The console on a simulated cluster: states after a seed and a few commands, the same on every machine; and `kafkarium replay`
-//! in a pseudo-terminal.
+//! The console on a simulated cluster: states after a seed and a few commands, the same on every
+//! machine; and `kafkarium replay` in a pseudo-terminal.
 
 use crate::support::console::assert_shows;
 use crate::support::console::simulated::{SimConsoles, SimulatedConsole};
@@ -130,7 +130,8 @@ fn a_cut_link_is_reported_as_the_cause() {
     assert!(!text.contains("✕ broker"), "both live: {text}");
 }
 
-/// After a kill, the Partition screen still shows the broker's replica: from its store, since the broker cannot answer.
+/// After a kill, the Partition screen still shows the broker's replica: from its store, since the
+/// broker cannot answer.
 #[test]
 fn the_replica_of_a_dead_broker_can_be_inspected() {
     let mut sim = SimConsoles::new(7);

@@ -1,4 +1,5 @@
-//! The Topics screen on a simulated cluster: topics with settings, a broker that died, and the forms that change them.
+//! The Topics screen on a simulated cluster: topics with settings, a broker that died, and the
+//! forms that change them.
 
 use crate::support::console::assert_shows;
 use crate::support::console::dark;
@@ -129,7 +130,8 @@ fn keys_of_the_screen_open_partitions_and_dialogs() {
     assert!(world.text().contains("Produce"), "{}", world.text());
 }
 
-/// Keys come faster than pictures: what is done is done to the topic that was selected, not to the one that is still shown.
+/// Keys come faster than pictures: what is done is done to the topic that was selected, not to the
+/// one that is still shown.
 #[test]
 fn keys_act_on_what_they_selected() {
     let typed = |keys: &str| {

@@ -1,4 +1,5 @@
-//! The obvious keys have the obvious effect: producing, creating a topic, pausing a consumer, changing a retention.
+//! The obvious keys have the obvious effect: producing, creating a topic, pausing a consumer,
+//! changing a retention.
 
 use crate::support::console::simulated::SimulatedConsole;
 use crate::support::console::theme;

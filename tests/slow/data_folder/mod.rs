@@ -1,4 +1,5 @@
-//! The data folder of the real program: after each command that touches it, clients read what they wrote.
+//! The data folder of the real program: after each command that touches it, clients read what they
+//! wrote.
 
 pub mod compaction;
 mod demo;

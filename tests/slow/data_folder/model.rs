@@ -1,4 +1,5 @@
-//! Everything that touches a data folder, in random order, with the real program. After each step a client reads exactly what a model holds.
+//! Everything that touches a data folder, in random order, with the real program. After each step a
+//! client reads exactly what a model holds.
 //!
 //! `FOLDER_SEEDS` runs of `FOLDER_STEPS` steps each, from `FOLDER_SEED` on.
 

@@ -1,4 +1,5 @@
-//! Every fault and every way to end a broker, on both hosts: one event, an explanation of its own, and `undo`.
+//! Every fault and every way to end a broker, on both hosts: one event, an explanation of its own,
+//! and `undo`.
 
 mod pinned;
 
@@ -114,7 +115,8 @@ fn explanation_text(view: &ClusterView) -> String {
     steps.map(|step| step.text.as_str()).collect::<Vec<_>>().join("\n")
 }
 
-/// A command that injects a fault of this kind, and a phrase of its explanation. `None`: see [`ENDINGS`].
+/// A command that injects a fault of this kind, and a phrase of its explanation. `None`: see
+/// [`ENDINGS`].
 fn example(kind: FaultKind) -> Option<(&'static str, &'static str)> {
     Some(match kind {
         FaultKind::Down | FaultKind::Suspended => return None,
@@ -143,7 +145,8 @@ fn example(kind: FaultKind) -> Option<(&'static str, &'static str)> {
     })
 }
 
-/// Each way to end broker 2, the text of its fault, phrases of its explanation, and a phrase that would be false.
+/// Each way to end broker 2, the text of its fault, phrases of its explanation, and a phrase that
+/// would be false.
 const ENDINGS: [(&str, &str, &[&str], &str); 6] = [
     ("stop 2", "broker 2 stopped", &["hands over", "ISR", "controlled shutdown"], "heartbeat"),
     ("kill 2", "broker 2 killed", &["was killed", "no heartbeat"], "shutdown"),

@@ -1,5 +1,5 @@
-//! What programs and files rely on: the JSON of faults, and the faults in a recording of an earlier version.
-//! `.ci/simulator` compares the hashes of seeds.
+//! What programs and files rely on: the JSON of faults, and the faults in a recording of an earlier
+//! version. `.ci/simulator` compares the hashes of seeds.
 
 use super::{Host, explanation_text};
 use kafkarium_cluster::recorded::PlaybackBackend;

@@ -1,5 +1,5 @@
-//! A compacted topic as librdkafka reads it: the last committed value of each key stays at its offset, deleted keys are
-//! gone, and SIGKILL of the program changes none of it.
+//! A compacted topic as librdkafka reads it: the last committed value of each key stays at its
+//! offset, deleted keys are gone, and SIGKILL of the program changes none of it.
 
 use crate::support::kafka_clients::{
     admin, admin_options, block_on, client_config, read_partition,
@@ -93,7 +93,8 @@ fn a_compacted_topic_keeps_the_last_value_of_each_key() {
 
     server.kill_process();
     server.start_process();
-    // Another replica may lead, which cleans by itself and may not be as far: a deleted key may still be there as deleted.
+    // Another replica may lead, which cleans by itself and may not be as far: a deleted key may
+    // still be there as deleted.
     let after = eventually("a leader", || Some(latest_values(&server).0));
     let after: BTreeMap<String, String> =
         after.into_iter().filter(|(_, value)| !value.is_empty()).collect();

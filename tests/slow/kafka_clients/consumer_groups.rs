@@ -1,5 +1,6 @@
-//! Consumer groups of KIP-848 with librdkafka's consumers (`group.protocol=consumer`): they share, one dies without a word, the
-//! coordinator dies, and a classic group becomes one and is one no more while it reads.
+//! Consumer groups of KIP-848 with librdkafka's consumers (`group.protocol=consumer`): they share,
+//! one dies without a word, the coordinator dies, and a classic group becomes one and is one no
+//! more while it reads.
 
 use super::groups::{
     GROUP, GroupProgress, PARTITIONS, TOPIC, classic_member, committed_offsets, coordinator,
@@ -92,7 +93,8 @@ fn members_share_partitions_and_survive_a_dead_member_and_a_dead_coordinator() {
         progress.poll(&members);
         has_assignment_sizes(&members, &[3, 3]).then_some(())
     });
-    // A third one joins, and is never heard of again: what it is to have comes back when its session has ended.
+    // A third one joins, and is never heard of again: what it is to have comes back when its
+    // session has ended.
     let at = coordinator(&members[0]);
     let joined = heartbeat(&server, at, "silent", 0);
     assert_eq!((joined.error_code, joined.member_id.as_deref()), (0, Some("silent")));

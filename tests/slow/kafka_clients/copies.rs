@@ -1,5 +1,5 @@
-//! `kafkarium copy` and `kafkarium resend` between clusters of ours, with what an ordinary client reads of the result: librdkafka, which shows no
-//! record of an aborted transaction.
+//! `kafkarium copy` and `kafkarium resend` between clusters of ours, with what an ordinary client
+//! reads of the result: librdkafka, which shows no record of an aborted transaction.
 
 use crate::support::child_process::ChildProcess;
 use crate::support::kafka_clients::{ConsumedRecord, client_config, plain_consumer};
@@ -75,15 +75,16 @@ fn without_offsets(records: Vec<ConsumedRecord>) -> Vec<ConsumedRecord> {
     records.into_iter().map(|record| ConsumedRecord { offset: 0, ..record }).collect()
 }
 
-/// What committed readers see of every partition, in its order; each cluster gives offsets of its own.
+/// What committed readers see of every partition, in its order; each cluster gives offsets of its
+/// own.
 fn all_records(server: &ServerProcess, topic: &str) -> Vec<Vec<ConsumedRecord>> {
     (0..PARTITIONS)
         .map(|partition| without_offsets(read_committed(server, topic, partition, 0)))
         .collect()
 }
 
-/// Writes records of so many bytes, in turn to every partition, some of them in transactions that are aborted.
-/// Their timestamps are years old, so the topic needs `retention.ms=-1`.
+/// Writes records of so many bytes, in turn to every partition, some of them in transactions that
+/// are aborted. Their timestamps are years old, so the topic needs `retention.ms=-1`.
 fn write_transactions(server: &ServerProcess, topic: &str, count: i32, bytes: usize) {
     let mut config = client_config(server);
     config.set("transactional.id", "writer").set("compression.type", "lz4").set("linger.ms", "5");

@@ -1,4 +1,5 @@
-//! Groups of librdkafka's consumers: they share partitions, continue from their offsets, and outlive a coordinator.
+//! Groups of librdkafka's consumers: they share partitions, continue from their offsets, and
+//! outlive a coordinator.
 //!
 
 use crate::support::kafka_clients::{client_config, create_topic};
@@ -52,7 +53,8 @@ pub(super) fn classic_member(
     consumer
 }
 
-/// What a group reads: each partition's next offset, which no member may be given from an earlier one twice.
+/// What a group reads: each partition's next offset, which no member may be given from an earlier
+/// one twice.
 #[derive(Default)]
 pub(super) struct GroupProgress {
     next: BTreeMap<i32, i64>,

@@ -1,7 +1,9 @@
-//! Brokers and links fail one after the other under load, and nothing that was acknowledged is lost, there twice or out of order.
+//! Brokers and links fail one after the other under load, and nothing that was acknowledged is
+//! lost, there twice or out of order.
 //!
-//! Invariants: one fault at a time, and a broker only fails while another in-sync replica of each of its partitions lives: then
-//! Kafka's contract holds for every fault here, a loss of power included.
+//! Invariants: one fault at a time, and a broker only fails while another in-sync replica of each
+//! of its partitions lives: then Kafka's contract holds for every fault here, a loss of power
+//! included.
 
 use super::load::{Load, PARTITIONS};
 use super::replicas;
@@ -18,7 +20,8 @@ const CUT_TIME: Duration = Duration::from_secs(10);
 /// So many kinds of faults there are.
 const FAULT_KINDS: usize = 7;
 
-/// A fault, and the command that ends it if it does not end by itself. Each kind comes once before any comes again.
+/// A fault, and the command that ends it if it does not end by itself. Each kind comes once before
+/// any comes again.
 fn pick_fault(random: &mut Prng, left: &mut Vec<usize>) -> (String, Option<String>) {
     if left.is_empty() {
         left.extend(0..FAULT_KINDS);
@@ -52,7 +55,8 @@ fn nothing_acknowledged_is_lost_while_brokers_and_links_fail() {
     let events = env_number("KILL_EVENTS", FAULT_KINDS as u64);
     let seed = env_number("KILL_SEED", 20_251_123);
     let mut random = Prng::new(seed);
-    // Power takes what only the operating system had: with files, and not synced, there is something to take.
+    // Power takes what only the operating system had: with files, and not synced, there is
+    // something to take.
     let server = ServerProcess::start(&["--durability=process"]);
     create_topic(&server, TOPIC, PARTITIONS);
     let client: BaseConsumer = client_config(&server).create().expect("a client");
@@ -72,8 +76,8 @@ fn nothing_acknowledged_is_lost_while_brokers_and_links_fail() {
         );
         // Between two controllers there is none to kill.
         eventually("the fault can be made", || server.try_ctl(&fault).ok());
-        // librdkafka repeats requests that time out at an isolated leader, without new metadata: if it has no other leader,
-        // it learns of the new ones only when the links are healed.
+        // librdkafka repeats requests that time out at an isolated leader, without new metadata: if
+        // it has no other leader, it learns of the new ones only when the links are healed.
         let has_progress = !fault.starts_with("link cut") || load.wait_progress(CUT_TIME).is_ok();
         if has_progress {
             load.await_progress(&server, &format!("seed {seed}, after `{fault}`"));

@@ -1,7 +1,8 @@
-//! A steady load from an idempotent producer with acks=all, and the ledger of what was acknowledged.
+//! A steady load from an idempotent producer with acks=all, and the ledger of what was
+//! acknowledged.
 //!
-//! Invariants: the records of a partition are numbered from 0 without a gap, so the record at an offset has to be of that number:
-//! lost, twice and out of order all show.
+//! Invariants: the records of a partition are numbered from 0 without a gap, so the record at an
+//! offset has to be of that number: lost, twice and out of order all show.
 
 use crate::support::kafka_clients::{client_config, read_partition};
 use crate::support::{ServerProcess, TIMEOUT};
@@ -25,7 +26,8 @@ const MAX_IN_FLIGHT: i32 = 20_000;
 struct Ledger {
     /// Per partition: how many were given to the producer.
     sent: [u64; PARTITIONS],
-    /// Per partition: number and offset, as acknowledged; offset -1 where the broker only knew that it has the record already.
+    /// Per partition: number and offset, as acknowledged; offset -1 where the broker only knew that
+    /// it has the record already.
     acknowledged: [Vec<(u64, i64)>; PARTITIONS],
     /// What was given up, and why.
     failed: Vec<String>,
@@ -120,7 +122,8 @@ impl Load {
         }
     }
 
-    /// Whether a record that was sent after this call began is acknowledged in every partition, in so much time.
+    /// Whether a record that was sent after this call began is acknowledged in every partition, in
+    /// so much time.
     ///
     /// # Errors
     /// What failed, or where nothing was acknowledged.
@@ -157,7 +160,8 @@ impl Load {
         self.shared.ledger.lock().expect("not poisoned").acknowledged.iter().map(Vec::len).sum()
     }
 
-    /// Ends it when every record is acknowledged; gives how many, and the longest time without an acknowledgement.
+    /// Ends it when every record is acknowledged; gives how many, and the longest time without an
+    /// acknowledgement.
     pub fn stop(&mut self) -> (usize, Duration) {
         self.shared.is_stopped.store(true, Ordering::Relaxed);
         self.thread.take().expect("stopped once").join().expect("the load did not panic");

@@ -1,5 +1,6 @@
-//! `kafkarium consume --group` and the demo's readers as members of groups: they share the work with each other and with librdkafka's
-//! consumers, replace failed members, and survive their coordinator.
+//! `kafkarium consume --group` and the demo's readers as members of groups: they share the work
+//! with each other and with librdkafka's consumers, replace failed members, and survive their
+//! coordinator.
 
 use super::groups::group_command;
 use crate::support::child_process::ChildProcess;

@@ -1,4 +1,5 @@
-//! The pipelines of librdkafka's clients are found without configuration: their topics, also while a broker fails.
+//! The pipelines of librdkafka's clients are found without configuration: their topics, also while
+//! a broker fails.
 
 use crate::support::kafka_clients::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT};
@@ -66,7 +67,8 @@ fn copy_orders(client: &ClientConfig, is_over: &AtomicBool) -> Result<(), KafkaE
     Ok(())
 }
 
-/// Runs a client until `is_over`. The test does not wait for its end: a client may take long to leave a stopped cluster.
+/// Runs a client until `is_over`. The test does not wait for its end: a client may take long to
+/// leave a stopped cluster.
 fn spawn_client(
     client: &ClientConfig,
     is_over: &Arc<AtomicBool>,

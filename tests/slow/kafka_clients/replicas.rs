@@ -1,4 +1,5 @@
-//! What each replica of a partition holds, read from the broker itself: since KIP-392 a consumer may ask a follower.
+//! What each replica of a partition holds, read from the broker itself: since KIP-392 a consumer
+//! may ask a follower.
 
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use bytes::{Bytes, BytesMut};
@@ -35,7 +36,8 @@ pub fn assert_equal(server: &ServerProcess, topic: &str, partitions: usize) {
     }
 }
 
-/// A replica's high watermark and the batches below it, once nothing moves: all replicas have the same mark.
+/// A replica's high watermark and the batches below it, once nothing moves: all replicas have the
+/// same mark.
 fn read_replica_log(
     server: &ServerProcess,
     broker: u16,
@@ -64,7 +66,8 @@ fn read_replica_log(
     (watermark, log)
 }
 
-/// The high watermark and complete batches from an offset; `None` while the broker returns an error.
+/// The high watermark and complete batches from an offset; `None` while the broker returns an
+/// error.
 fn fetch(stream: &mut TcpStream, topic: &str, partition: i32, offset: i64) -> Option<(i64, Bytes)> {
     let fetch_partition = FetchPartition::default()
         .with_partition(partition)
@@ -106,8 +109,8 @@ fn fetch(stream: &mut TcpStream, topic: &str, partition: i32, offset: i64) -> Op
         .then(|| (found.high_watermark, found.records.clone().unwrap_or_default()))
 }
 
-/// The offset after the last of some batches: each begins with base offset and length, and has the last record's distance
-/// from the base at 23.
+/// The offset after the last of some batches: each begins with base offset and length, and has the
+/// last record's distance from the base at 23.
 fn next_offset(mut batches: &[u8]) -> i64 {
     let mut next = -1;
     while let Some((head, _)) = batches.split_first_chunk::<27>() {

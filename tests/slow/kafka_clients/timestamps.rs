@@ -1,4 +1,5 @@
-//! Records without a timestamp, of which librdkafka says in the batch's header that the latest is of 1970.
+//! Records without a timestamp, of which librdkafka says in the batch's header that the latest is
+//! of 1970.
 
 use crate::support::kafka_clients::{
     ConsumedRecord, client_config, plain_consumer, read_partition,
@@ -33,12 +34,14 @@ fn watermarks(server: &ServerProcess, topic: &str) -> (i64, i64) {
 #[test]
 fn records_without_a_timestamp_are_accepted_retained_and_read() {
     let server = ServerProcess::start(&["--durability=memory"]);
-    // What bounds the age of records at their arrival does not concern them, nor what deletes them by their age.
+    // What bounds the age of records at their arrival does not concern them, nor what deletes them
+    // by their age.
     let limits = "--config retention.ms=600000 --config message.timestamp.before.max.ms=600000";
     server.ctl(&format!("topic create timeless --partitions 1 --replicas 3 {limits}"));
     produce(&server, "timeless", &[NO_TIMESTAMP, NO_TIMESTAMP]);
     assert_eq!(watermarks(&server, "timeless"), (0, 2));
-    // Two that are old go, one after the other: between them retention has looked at every partition.
+    // Two that are old go, one after the other: between them retention has looked at every
+    // partition.
     for old in ["old", "older"] {
         server.ctl(&format!(
             "topic create {old} --partitions 1 --replicas 3 --config retention.ms=600000"

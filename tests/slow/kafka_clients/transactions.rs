@@ -1,5 +1,5 @@
-//! librdkafka's transactional producer: it copies a topic, offsets and all, in transactions, while their coordinator dies
-//! under it. Whoever reads committed records alone sees each record once.
+//! librdkafka's transactional producer: it copies a topic, offsets and all, in transactions, while
+//! their coordinator dies under it. Whoever reads committed records alone sees each record once.
 
 use crate::support::kafka_clients::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
@@ -107,8 +107,9 @@ fn coordinator(source: &BaseConsumer, topic: &str, key: &str) -> i32 {
     })
 }
 
-/// A group whose coordinator is not that of the transactions. librdkafka 2.12 keeps a coordinator of groups in mind that
-/// the metadata did not list for a while, and waits for it for ever, so that this one must not die.
+/// A group whose coordinator is not that of the transactions. librdkafka 2.12 keeps a coordinator
+/// of groups in mind that the metadata did not list for a while, and waits for it for ever, so that
+/// this one must not die.
 fn group_on_other_broker(server: &ServerProcess) -> String {
     let any = source(server, "copiers");
     eventually("coordinators of groups", || {

@@ -1,5 +1,5 @@
-//! A cluster is killed after each call that changes its data folder. It starts at the first try, reports no damage, and has
-//! every acknowledged record.
+//! A cluster is killed after each call that changes its data folder. It starts at the first try,
+//! reports no damage, and has every acknowledged record.
 
 use crate::crash_points::{is_exhaustive, record_crash_points, sample_crash_points};
 use crate::support::live::{consume, execute_ok, produce};
@@ -59,7 +59,8 @@ fn move_replica(cluster: &LiveCluster) {
     });
 }
 
-/// A first start, a second one with more log directories, a move between them, and a replaced disk if there are other brokers.
+/// A first start, a second one with more log directories, a move between them, and a replaced disk
+/// if there are other brokers.
 fn run_workload(folder: &Path, options: &ClusterOptions, acknowledged: &AtomicUsize) {
     let write = |cluster: &LiveCluster| {
         produce(cluster, "orders", 20);

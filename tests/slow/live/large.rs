@@ -4,7 +4,8 @@ use crate::support::live::execute_ok;
 use crate::support::{start_live_cluster, tolerant_settings};
 use kafkarium_config::options::{ClusterOptions, Durability};
 
-/// Snapshots of a large cluster have its partitions in turn, which must not make a condition wait for its turn.
+/// Snapshots of a large cluster have its partitions in turn, which must not make a condition wait
+/// for its turn.
 #[test]
 fn a_condition_in_a_large_cluster_has_the_present_offsets() {
     let folder = tempfile::tempdir().expect("a folder");

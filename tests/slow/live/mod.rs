@@ -78,7 +78,8 @@ fn nothing_acknowledged_is_lost_in_memory_and_with_every_write_synced() {
     );
 }
 
-/// A batch on a broker's disk goes bad: its reader is refused by the CRC, another replica leads, and the damaged one fetches its log again.
+/// A batch on a broker's disk goes bad: its reader is refused by the CRC, another replica leads,
+/// and the damaged one fetches its log again.
 #[test]
 fn a_corrupt_batch_is_detected_on_read_and_repaired_from_a_replica() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -240,7 +241,8 @@ fn members_that_stay_are_stopped_killed_paused_and_slowed() {
 #[test]
 fn slow_disks_on_all_brokers_do_not_shrink_the_isr() {
     let folder = tempfile::tempdir().expect("a folder");
-    // Whether a slow disk counts as a slow follower is the question, and not how busy this machine is.
+    // Whether a slow disk counts as a slow follower is the question, and not how busy this machine
+    // is.
     let options = ClusterOptions { settings: tolerant_settings(3), ..ClusterOptions::default() };
     let cluster = start_live_cluster(folder.path(), options);
     execute_ok(&cluster, "topic create orders --partitions 3 --replicas 3");
@@ -311,7 +313,8 @@ fn a_client_that_does_not_read_is_not_read_from() {
 fn a_broker_killed_right_after_the_start_does_not_get_its_leaders_back() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    // The restore waits while a replica is out of sync. Broker 4 is no voter, so the quorum survives the second kill.
+    // The restore waits while a replica is out of sync. Broker 4 is no voter, so the quorum
+    // survives the second kill.
     execute_ok(&cluster, "broker add");
     execute_ok(&cluster, "topic create orders --assignment 1:2:4");
     execute_ok(&cluster, "kill 4");

@@ -1,6 +1,6 @@
-//! After a series of faults on real brokers, the console's rows and details agree with the logs, whatever it has shown before.
-//! The simulator's rule cannot cover this, because a live host gets reports and events at other moments, and reads a dead broker's
-//! logs in another way.
+//! After a series of faults on real brokers, the console's rows and details agree with the logs,
+//! whatever it has shown before. The simulator's rule cannot cover this, because a live host gets
+//! reports and events at other moments, and reads a dead broker's logs in another way.
 
 use crate::support::eventually;
 use crate::support::live::{execute_ok, reply_data, start};
@@ -30,7 +30,8 @@ fn record_epochs(replica: &Value) -> Option<Vec<i64>> {
         .collect()
 }
 
-/// Reads the logs of `t-0`, also from the disks of dead brokers, and compares them with the leader's record by record.
+/// Reads the logs of `t-0`, also from the disks of dead brokers, and compares them with the
+/// leader's record by record.
 fn values_in_logs(cluster: &LiveCluster) -> Option<BTreeMap<i64, ReplicaValues>> {
     let xray = reply_data(cluster, "xray t-0");
     let replicas = xray["replicas"].as_array()?;
@@ -88,8 +89,9 @@ fn values_in_detail(console: &mut LiveBackend) -> Option<BTreeMap<i64, ReplicaVa
     values.collect()
 }
 
-/// Runs commands under a load, after the console has shown the partition and left it again. Then it checks the values on both screens,
-/// heals the cluster, and checks that each broker truncates as many records as were shown. Returns the sum of those.
+/// Runs commands under a load, after the console has shown the partition and left it again. Then it
+/// checks the values on both screens, heals the cluster, and checks that each broker truncates as
+/// many records as were shown. Returns the sum of those.
 fn check_series(commands: &[&str]) -> u64 {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);

@@ -1,4 +1,5 @@
-//! A cluster that writes to all its partitions, as its host reports it to an observer: fake snapshots, at any speed.
+//! A cluster that writes to all its partitions, as its host reports it to an observer: fake
+//! snapshots, at any speed.
 
 use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_base::time::Instant;

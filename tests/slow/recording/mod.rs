@@ -1,4 +1,5 @@
-//! What the recording of a live cluster takes in memory, counted by the allocator and not by the recording itself.
+//! What the recording of a live cluster takes in memory, counted by the allocator and not by the
+//! recording itself.
 
 mod feed;
 
@@ -14,7 +15,8 @@ use kafkarium_protocol::ids::ConnectionId;
 use kafkarium_view::ViewRequest;
 use std::sync::Arc;
 
-/// Half a minute of a cluster: what is held beyond what its observer alone holds, and what the recording says it is.
+/// Half a minute of a cluster: what is held beyond what its observer alone holds, and what the
+/// recording says it is.
 fn measure_recording(
     partitions: usize,
     busy: usize,
@@ -50,7 +52,8 @@ fn a_recording_reports_its_size_and_ten_busy_minutes_take_less_than_150_mib() {
     for (partitions, busy) in [(60, 60), (300, 20), (300, 0)] {
         let (held, reported, recorder, mut feed) = measure_recording(partitions, busy);
         assert!(recorder.len() >= 119, "every picture is there");
-        // Data that pictures share (decisions about partitions) counts once, with the first one, or never.
+        // Data that pictures share (decisions about partitions) counts once, with the first one, or
+        // never.
         assert!(
             held < reported * 5 / 4 + (1 << 20),
             "{partitions}, {busy} of them busy: {held} bytes are held, {reported} told"

@@ -1,5 +1,5 @@
-//! The store is killed after each call that changes a file. It opens again with everything that was acknowledged, and
-//! reports no damage.
+//! The store is killed after each call that changes a file. It opens again with everything that was
+//! acknowledged, and reports no damage.
 
 use super::{
     StoreAction, StoreHarness, StoreModel, arb_action, batch, busy_options, eager_options,
@@ -18,7 +18,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Every operation, with segments that are created, flushed, retired and reused, a kill and a clean stop.
+/// Every operation, with segments that are created, flushed, retired and reused, a kill and a clean
+/// stop.
 fn every_operation() -> Vec<StoreAction> {
     let append = |log| StoreAction::Append { log, gap: 0, records: 10, body: 11_000 };
     let persist = StoreAction::Persist { sync: false };
@@ -61,7 +62,8 @@ fn every_operation() -> Vec<StoreAction> {
     .concat()
 }
 
-/// Runs the steps, a simulated power loss and a compaction of the database. Returns each state of the model, and the crash points.
+/// Runs the steps, a simulated power loss and a compaction of the database. Returns each state of
+/// the model, and the crash points.
 fn collect_crash_points(
     options: &StoreOptions,
     steps: &[StoreAction],
@@ -88,7 +90,8 @@ fn collect_crash_points(
     (history, points)
 }
 
-/// Opens a store, and compares it with the allowed states. A note about a loss is a value that no state has.
+/// Opens a store, and compares it with the allowed states. A note about a loss is a value that no
+/// state has.
 pub(super) fn check_recovery(folder: &Path, allowed: &[StoreModel]) -> Result<(), String> {
     let store = BrokerStore::open(folder, busy_options(), noop_listener())
         .map_err(|error| error.to_string())?;
@@ -102,7 +105,8 @@ pub(super) fn check_recovery(folder: &Path, allowed: &[StoreModel]) -> Result<()
     store.close().map(drop).map_err(|error| error.to_string())
 }
 
-/// Checks each crash point, and those of the recovery from every `nested`-th one. Returns how many they are together.
+/// Checks each crash point, and those of the recovery from every `nested`-th one. Returns how many
+/// they are together.
 pub(super) fn check_crash_points(
     history: &[StoreModel],
     points: &[CrashPoint],

@@ -1,4 +1,5 @@
-//! A store under load: what it flushes, syncs and leaves out, and what becomes of the journal's files.
+//! A store under load: what it flushes, syncs and leaves out, and what becomes of the journal's
+//! files.
 
 use super::{StoreAction, StoreHarness, StoreModel, batch, create_filled_log, flooded_options};
 use crate::support::TIMEOUT;
@@ -40,7 +41,8 @@ fn used_segment_count(directory: &Path) -> usize {
         .count()
 }
 
-/// Writes forty segments, each with 200 kB of a new log and 100 bytes of log 0. Returns the new log.
+/// Writes forty segments, each with 200 kB of a new log and 100 bytes of log 0. Returns the new
+/// log.
 fn fill_segments(rig: &mut StoreHarness) -> LogId {
     let log = LogId(rig.next_log);
     rig.step(&StoreAction::Create);
@@ -261,7 +263,8 @@ fn a_few_segments_that_stay_do_not_keep_deleted_ones_on_the_disk_in_a_flood() {
     assert!(StoreModel::read_from(rig.store.as_ref().expect("open")) == *rig.model());
 }
 
-/// A store after a reboot, with a damaged batch in the oldest of forty waiting segments. Returns that batch's log.
+/// A store after a reboot, with a damaged batch in the oldest of forty waiting segments. Returns
+/// that batch's log.
 fn rebooted_with_damage<'a>(
     directory: &'a Path,
     stop: impl FnOnce(BrokerStore),

@@ -1,4 +1,5 @@
-//! The stores against a simple model: whatever is written, however a life ends, what comes back is what the model says.
+//! The stores against a simple model: whatever is written, however a life ends, what comes back is
+//! what the model says.
 
 mod crash_points;
 mod disk_space;
@@ -617,12 +618,14 @@ fn a_log_that_is_made_in_the_place_of_a_deleted_one_keeps_its_records() {
     assert_eq!(rig.store().log_summaries()[0].end_offset, 20);
 }
 
-/// A synced write may wait long for its flush. A later one that is not synced may not, because a power loss would take it.
+/// A synced write may wait long for its flush. A later one that is not synced may not, because a
+/// power loss would take it.
 #[test]
 fn a_write_after_synced_ones_is_flushed_soon() {
     // A synced write waits for 30 intervals, which has to be longer than this test waits.
     let flush_interval = TIMEOUT / 20;
-    // The write has to bypass the journal's thread, which checks the deadline anyway. It does so only if that thread is idle.
+    // The write has to bypass the journal's thread, which checks the deadline anyway. It does so
+    // only if that thread is idle.
     eventually("a write on this thread", || {
         let directory = tempfile::tempdir().expect("a directory");
         let mut rig = StoreHarness::new(

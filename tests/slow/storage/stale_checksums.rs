@@ -16,7 +16,8 @@ use tempfile::TempDir;
 /// The bytes of redb's header.
 const HEADER_BYTES: usize = 320;
 
-/// A closed store with unused space, its content, and the header of its database before the compaction.
+/// A closed store with unused space, its content, and the header of its database before the
+/// compaction.
 fn compacted_store() -> (TempDir, StoreModel, Vec<u8>) {
     let folder = tempfile::tempdir().expect("a folder");
     let mut rig = StoreHarness::new(Some(folder.path()), eager_options());
@@ -89,7 +90,8 @@ fn damage_in_it_is_reported() {
     assert_eq!(store.read(LogId(1), 490, 1).expect("intact"), [batch(490, 10, 1_000)]);
 }
 
-/// The start of an earlier version restored the old header from the stale checksums before it set the file aside.
+/// The start of an earlier version restored the old header from the stale checksums before it set
+/// the file aside.
 #[test]
 fn its_records_are_found_after_an_earlier_version_has_set_it_aside() {
     let (folder, model, old_header) = compacted_store();

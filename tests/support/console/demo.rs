@@ -1,4 +1,5 @@
-//! Starts `kafkarium up` with its demo workload, and reads the state of the cluster from a terminal.
+//! Starts `kafkarium up` with its demo workload, and reads the state of the cluster from a
+//! terminal.
 
 use crate::support::terminal::PtyTerminal;
 use crate::support::{kafkarium_command, tolerant_flags};

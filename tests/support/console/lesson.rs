@@ -19,7 +19,8 @@ use ratatui::layout::Rect;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A reader of a lesson. The test steps its cluster, so that every picture is the same on every machine.
+/// A reader of a lesson. The test steps its cluster, so that every picture is the same on every
+/// machine.
 pub struct LessonConsole {
     pub model: Model,
     pub stage: InteractiveSim,

@@ -1,4 +1,5 @@
-//! Consoles without a terminal. The one in this file shows a scripted cluster, and the modules have the others.
+//! Consoles without a terminal. The one in this file shows a scripted cluster, and the modules have
+//! the others.
 
 pub mod demo;
 pub mod fake;
@@ -117,7 +118,8 @@ pub fn assert_shows(screen: &str, texts: &[&str]) {
     }
 }
 
-/// Every cell's style as a grid of letters, with the meaning of each letter. `.` is plain text on the canvas.
+/// Every cell's style as a grid of letters, with the meaning of each letter. `.` is plain text on
+/// the canvas.
 pub fn style_grid(buffer: &Buffer) -> String {
     let mut letters: BTreeMap<String, char> = BTreeMap::new();
     let mut order = Vec::new();

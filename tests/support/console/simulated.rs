@@ -1,4 +1,5 @@
-//! Consoles without a terminal on a simulated cluster, whose state after a seed and some commands is the same on every machine.
+//! Consoles without a terminal on a simulated cluster, whose state after a seed and some commands
+//! is the same on every machine.
 
 use super::style_grid;
 use kafkarium_command::{ConsoleCommandOutcome, ProduceFormInput, parse_line};

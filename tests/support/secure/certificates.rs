@@ -43,7 +43,8 @@ impl TestCa {
     }
 }
 
-/// How a broker that is `leaf` speaks TLS. With `clients` it wants certificates that this authority vouches for.
+/// How a broker that is `leaf` speaks TLS. With `clients` it wants certificates that this authority
+/// vouches for.
 pub fn server_tls_config(leaf: &IssuedCertificate, clients: Option<&TestCa>) -> Arc<ServerConfig> {
     let provider = Arc::new(kafkarium_net::tls::crypto_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))

@@ -1,6 +1,8 @@
-//! A proxy for our brokers with TLS and SASL: it requires a login as Kafka's brokers do, and forwards everything else. It can also be a slow line.
+//! A proxy for our brokers with TLS and SASL: it requires a login as Kafka's brokers do, and
+//! forwards everything else. It can also be a slow line.
 //!
-//! As in Kafka, only ApiVersions is answered before the login, and a client without a new login after its session's end is disconnected (KIP-368).
+//! As in Kafka, only ApiVersions is answered before the login, and a client without a new login
+//! after its session's end is disconnected (KIP-368).
 
 use super::scram::{SaslReply, SaslServer};
 use bytes::{Buf, BufMut, Bytes, BytesMut};

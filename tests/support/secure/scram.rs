@@ -85,7 +85,8 @@ impl SaslServer {
         let sign = |key: &[u8], text: &[u8]| hmac::sign(&hmac::Key::new(mac, key), text);
         let (without_proof, proof) = text.rsplit_once(",p=").expect("a proof");
         let messages = format!("{first},{challenge},{without_proof}");
-        // What is stored of a password is the hash of the client's key: the proof gives the key itself.
+        // What is stored of a password is the hash of the client's key: the proof gives the key
+        // itself.
         let stored = digest::digest(hash, sign(&salted, b"Client Key").as_ref());
         let signature = sign(stored.as_ref(), messages.as_bytes());
         let proof = BASE64_STANDARD.decode(proof).expect("base64");

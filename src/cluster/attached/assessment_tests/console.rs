@@ -1,4 +1,5 @@
-//! A console that is attached to a simulated cluster. It has the poller and the views of a real one, and only its sockets are replaced.
+//! A console that is attached to a simulated cluster. It has the poller and the views of a real
+//! one, and only its sockets are replaced.
 
 use crate::observer_state::AttachedObserverState;
 use crate::poller::ClusterPoller;
@@ -44,7 +45,8 @@ fn connection_refused() -> ClientRequestResult {
     ))
 }
 
-/// The process of a broker that accepts connections. It does so once it has finished its start, also while it is suspended.
+/// The process of a broker that accepts connections. It does so once it has finished its start,
+/// also while it is suspended.
 fn listening_incarnation(world: &World, broker: BrokerId) -> Option<u32> {
     let node = world.nodes.get(&broker)?;
     node.broker.as_ref().filter(|process| process.serves_clients()).map(|_| node.incarnation)

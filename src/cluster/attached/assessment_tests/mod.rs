@@ -1,5 +1,5 @@
-//! The simulator's rule for consoles (`cluster/sim/assessment`), on a hosted and on an attached console: both pass it, it reaches every kind of
-//! finding, and it finds planted bugs.
+//! The simulator's rule for consoles (`cluster/sim/assessment`), on a hosted and on an attached
+//! console: both pass it, it reaches every kind of finding, and it finds planted bugs.
 
 pub(crate) mod console;
 mod planted_bugs;

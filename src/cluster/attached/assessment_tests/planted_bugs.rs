@@ -1,4 +1,5 @@
-//! Bugs for a console: constant answers, omissions and wrong values. Each names the kind of mistake that the rule has to report.
+//! Bugs for a console: constant answers, omissions and wrong values. Each names the kind of mistake
+//! that the rule has to report.
 
 use kafkarium_sim::assessment::{ConsoleOutput, PlantedConsoleBug};
 use kafkarium_view::assessment::{Finding, Problem, Remedy};

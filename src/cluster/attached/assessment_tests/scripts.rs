@@ -16,7 +16,8 @@ use std::collections::BTreeSet;
 /// Commands for a cluster of three brokers, and the kinds of findings that they have to cause.
 struct Script {
     dedicated_controllers: u8,
-    /// Each step has its commands, one on a line, and the seconds until the next step. One after `?` is only previewed.
+    /// Each step has its commands, one on a line, and the seconds until the next step. One after
+    /// `?` is only previewed.
     steps: &'static [(&'static str, u64)],
     reaches: &'static [&'static str],
 }
@@ -112,7 +113,8 @@ const LINKS: Script = Script {
     reaches: &["catching_up", "disk_loss", "reassigning"],
 };
 
-/// The two voters that are left have a round trip that is longer than the timeout of their requests.
+/// The two voters that are left have a round trip that is longer than the timeout of their
+/// requests.
 const SLOW_QUORUM: Script = Script {
     dedicated_controllers: 0,
     steps: &[

@@ -1,4 +1,5 @@
-//! A simulated cluster with two consoles: its own, and one that is attached to it and sees only responses to client requests.
+//! A simulated cluster with two consoles: its own, and one that is attached to it and sees only
+//! responses to client requests.
 
 use crate::assessment_tests::console::{AttachedConsole, POLL_MS};
 use kafkarium_command::parse_line;

@@ -1,5 +1,6 @@
-//! The table of faults and diagnoses. The simulator injects each fault, and so knows the answer. Both consoles are read four times
-//! a second: no diagnosis may ever be wrong, and the cluster's own console has to name the cause. `--nocapture` prints the table.
+//! The table of faults and diagnoses. The simulator injects each fault, and so knows the answer.
+//! Both consoles are read four times a second: no diagnosis may ever be wrong, and the cluster's
+//! own console has to name the cause. `--nocapture` prints the table.
 
 mod consoles;
 mod findings;
@@ -17,8 +18,8 @@ struct DiagnosisCase {
     fault: String,
     /// Everything that is at fault.
     culprits: Vec<FaultSuspect>,
-    /// The cause, and a text that headline and `w` need. `None` for a fault that may have no symptom: if it has one, any
-    /// certain diagnosis has to name it.
+    /// The cause, and a text that headline and `w` need. `None` for a fault that may have no
+    /// symptom: if it has one, any certain diagnosis has to name it.
     expected: Option<(DiagnosisCause, String)>,
 }
 
@@ -64,7 +65,8 @@ impl DiagnosisCase {
         })
     }
 
-    /// Injects the fault, and reads both consoles for a while. `each_second` runs meanwhile. Returns what was wrong.
+    /// Injects the fault, and reads both consoles for a while. `each_second` runs meanwhile.
+    /// Returns what was wrong.
     fn run(
         &self,
         simulation: &mut ObservedSimulation,
@@ -139,7 +141,8 @@ fn assert_all_right(wrong: impl Iterator<Item = Option<String>>) {
     assert!(wrong.is_empty(), "{} wrong:\n{}", wrong.len(), wrong.join("\n"));
 }
 
-/// A cluster with a load on `orders-0`. Returns its leader, a follower, and the controller, which is its other follower.
+/// A cluster with a load on `orders-0`. Returns its leader, a follower, and the controller, which
+/// is its other follower.
 fn replicated_partition() -> (ObservedSimulation, [BrokerId; 3]) {
     let mut simulation = ObservedSimulation::new(7, false);
     simulation.run_for(1_000);
@@ -237,7 +240,8 @@ fn every_fault_of_the_controller_is_named() {
     check_broker_faults(|[leader, follower, controller]| [controller, leader, follower]);
 }
 
-/// A cluster in which the group `billing` keeps up with `orders`. Broker `n` leads partition `n - 1`.
+/// A cluster in which the group `billing` keeps up with `orders`. Broker `n` leads partition
+/// `n - 1`.
 fn reading_group(options: &str) -> ObservedSimulation {
     let mut simulation = ObservedSimulation::new(7, true);
     simulation.execute(&format!(

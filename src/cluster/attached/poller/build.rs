@@ -55,7 +55,8 @@ impl ClusterPoller {
             ),
             Kind::EndOffsets(broker) => hosted(broker, LATEST),
             Kind::StartOffsets(broker) => hosted(broker, EARLIEST),
-            // A broker holds a forwarded request until the controller answers, so those have a connection of their own.
+            // A broker holds a forwarded request until the controller answers, so those have a
+            // connection of their own.
             Kind::Quorum(broker) => {
                 alone(DestinationBroker::Coordinator(broker), requests::build_describe_quorum())
             }
@@ -131,14 +132,16 @@ impl ClusterPoller {
         }
     }
 
-    /// On a large cluster, the metadata of the topics in view is requested more often than that of all.
+    /// On a large cluster, the metadata of the topics in view is requested more often than that of
+    /// all.
     fn build_metadata_in_view_request(&self) -> Option<Request> {
         let topics = self.topics_in_view();
         let is_due = self.partition_count() > FULL_POLL_PARTITIONS_MAX && !topics.is_empty();
         is_due.then(|| ClientMetadataCache::build_request(Some(&topics), false))
     }
 
-    /// All metadata, if that is little or the broker may be a zombie. Otherwise the topics in view are enough to compare epochs.
+    /// All metadata, if that is little or the broker may be a zombie. Otherwise the topics in view
+    /// are enough to compare epochs.
     fn build_comparison_request(&self, broker: BrokerId) -> Request {
         let needs_all =
             self.partition_count() <= FULL_POLL_PARTITIONS_MAX || !self.remote.is_listed(broker);
@@ -146,7 +149,8 @@ impl ClusterPoller {
         ClientMetadataCache::build_request(topics.as_deref(), false)
     }
 
-    /// The request for the settings of the topics in view: `min.insync.replicas` decides whether a partition accepts writes.
+    /// The request for the settings of the topics in view: `min.insync.replicas` decides whether a
+    /// partition accepts writes.
     fn build_topic_configs_request(&self) -> Option<Request> {
         let known =
             self.scope.topics.iter().filter(|name| self.remote.image.topic_ids.contains_key(*name));
@@ -229,7 +233,8 @@ impl ClusterPoller {
                 (DestinationBroker::Broker(broker), requests::build_offset_fetch(&names), names)
             });
         }
-        // The group that was asked for longest ago comes next, so that a group whose offsets are denied holds up no other.
+        // The group that was asked for longest ago comes next, so that a group whose offsets are
+        // denied holds up no other.
         let groups = self.groups_with_offsets_in_scope(broker);
         let name = Arc::clone(groups.min_by_key(|(_, group)| group.offsets_requested_ms)?.0);
         Some((

@@ -1,6 +1,8 @@
-//! Derives from the results of requests which brokers answer, and which of them reach the controller.
+//! Derives from the results of requests which brokers answer, and which of them reach the
+//! controller.
 //!
-//! Invariant: a broker that holds a forwarded request is not silent. That request only says something about the controller.
+//! Invariant: a broker that holds a forwarded request is not silent. That request only says
+//! something about the controller.
 
 use super::poll_kind::AttachedClusterPollKind;
 use super::{BrokerPollFailure, ClusterPoller, InFlightClusterPoll};
@@ -23,8 +25,8 @@ impl ClusterPoller {
         self.responding.keys().copied().filter(|broker| !self.suspect.contains(broker)).collect()
     }
 
-    /// The timeout of a request, in milliseconds. A health check waits for the controller and for brokers that the metadata omits,
-    /// so their timeout depends only on measured times.
+    /// The timeout of a request, in milliseconds. A health check waits for the controller and for
+    /// brokers that the metadata omits, so their timeout depends only on measured times.
     pub(super) fn request_timeout_ms(&self, to: DestinationBroker) -> u64 {
         let usual_ms = (self.slowest_ms * TIMEOUT_FACTOR).clamp(TIMEOUT_MS.0, TIMEOUT_MS.1);
         let short_ms =
@@ -38,7 +40,8 @@ impl ClusterPoller {
         }
     }
 
-    /// Notes the time of a response, and that its broker is alive. Any response shows that, even a refusal.
+    /// Notes the time of a response, and that its broker is alive. Any response shows that, even a
+    /// refusal.
     pub(super) fn on_request_success(&mut self, now_ms: u64, pending: &InFlightClusterPoll) {
         self.login_error = None;
 
@@ -64,7 +67,8 @@ impl ClusterPoller {
             self.poll_faster_temporarily(now_ms);
             self.remote.returning_brokers.insert(broker);
 
-            // Metadata in flight is too old, and a request to the bootstrap servers may wait for its timeout.
+            // Metadata in flight is too old, and a request to the bootstrap servers may wait for
+            // its timeout.
             self.in_flight.retain(|_, poll| {
                 poll.kind != AttachedClusterPollKind::Metadata && poll.to != DestinationBroker::Any
             });
@@ -97,7 +101,8 @@ impl ClusterPoller {
             _ => {}
         }
 
-        // A login that cannot be renewed is our problem. The data gets old, and the brokers are not dead.
+        // A login that cannot be renewed is our problem. The data gets old, and the brokers are not
+        // dead.
         let is_of_login = matches!(
             error.kind,
             ClientRequestErrorKind::Authentication | ClientRequestErrorKind::NoToken
@@ -155,7 +160,8 @@ impl ClusterPoller {
         self.sources.forget(broker);
         self.choose_metadata_source();
 
-        // One failure is enough for a broker that has never answered, and that the controller has fenced.
+        // One failure is enough for a broker that has never answered, and that the controller has
+        // fenced.
         let was_suspect = !self.suspect.insert(broker);
         let is_fenced = !self.remote.is_listed(broker) && !self.responding.contains_key(&broker);
         if !(is_fenced || was_suspect && matches!(kind, AttachedClusterPollKind::Probe(_))) {
@@ -173,7 +179,8 @@ impl ClusterPoller {
         self.poll_leaders_now();
     }
 
-    /// A broker has not passed a request from `sent_ms` on to a controller. `is_denial`: it has answered that there is none.
+    /// A broker has not passed a request from `sent_ms` on to a controller. `is_denial`: it has
+    /// answered that there is none.
     pub(super) fn on_controller_failure(
         &mut self,
         sent_ms: u64,

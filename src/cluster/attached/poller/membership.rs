@@ -1,13 +1,15 @@
 //! Forgets brokers that were removed from the cluster.
 //!
-//! Invariant: a broker that has replicas, is a voter, or is still registered stays known, however long it is down.
+//! Invariant: a broker that has replicas, is a voter, or is still registered stays known, however
+//! long it is down.
 
 use super::ClusterPoller;
 use super::poll_kind::AttachedClusterPollKind;
 use kafka_protocol::messages::DescribeClusterResponse;
 use kafkarium_protocol::ids::BrokerId;
 
-/// A cluster that does not list its fenced brokers (KIP-1073) has removed one after this long without replicas or responses, in milliseconds.
+/// A cluster that does not list its fenced brokers (KIP-1073) has removed one after this long
+/// without replicas or responses, in milliseconds.
 const REMOVAL_DELAY_MS: u64 = 30_000;
 
 impl ClusterPoller {

@@ -1,8 +1,9 @@
 //! Decides whose metadata describes the cluster, and whether any broker reaches the controller.
 //!
-//! A broker that is cut off from the controller keeps answering with the metadata that it had. So every broker is asked, and the
-//! highest leader epoch decides. An ISR can change within an epoch, so of the brokers with the highest epochs, one that reaches the
-//! controller counts first, and then the one that most brokers list as alive.
+//! A broker that is cut off from the controller keeps answering with the metadata that it had. So
+//! every broker is asked, and the highest leader epoch decides. An ISR can change within an epoch,
+//! so of the brokers with the highest epochs, one that reaches the controller counts first, and
+//! then the one that most brokers list as alive.
 //!
 //! Invariant: the choice depends on the responses, and not on the order of the bootstrap servers.
 
@@ -25,9 +26,11 @@ struct BrokerMetadata {
     listed: BTreeSet<BrokerId>,
     /// Another broker has returned a higher leader epoch.
     is_behind: bool,
-    /// Since when each of its responses has named it as the leader of a partition that has a later leader.
+    /// Since when each of its responses has named it as the leader of a partition that has a later
+    /// leader.
     claims_since_ms: Option<u64>,
-    /// It has been fenced since its last response, which may name it as a leader that is now replaced.
+    /// It has been fenced since its last response, which may name it as a leader that is now
+    /// replaced.
     needs_comparison: bool,
     /// That has lasted for longer than new metadata takes to arrive.
     is_zombie: bool,
@@ -38,11 +41,13 @@ struct BrokerMetadata {
 pub(super) struct MetadataSources {
     metadata: BTreeMap<BrokerId, BrokerMetadata>,
     source: Option<BrokerId>,
-    /// The broker that passes requests on to the controller; `None` until one has done so, and after it has failed.
+    /// The broker that passes requests on to the controller; `None` until one has done so, and
+    /// after it has failed.
     controller_path: Option<BrokerId>,
     /// When the controller has last answered.
     controller_response_ms: Option<u64>,
-    /// The brokers that have not reached the controller since then, and the number of their failures.
+    /// The brokers that have not reached the controller since then, and the number of their
+    /// failures.
     without_controller: BTreeSet<BrokerId>,
     failure_count: u32,
 }
@@ -114,7 +119,8 @@ impl MetadataSources {
             let listed_by =
                 self.metadata.values().filter(|other| other.listed.contains(id)).count();
 
-            // Brokers learn of a change one after the other, so a needless change of the source could take one back.
+            // Brokers learn of a change one after the other, so a needless change of the source
+            // could take one back.
             let is_source = self.source == Some(*id);
             (
                 !known.is_behind,
@@ -129,7 +135,8 @@ impl MetadataSources {
         std::mem::replace(&mut self.source, best) != best
     }
 
-    /// The brokers to ask for the quorum: the one that reaches the controller, or else brokers from all parts of `responding`.
+    /// The brokers to ask for the quorum: the one that reaches the controller, or else brokers from
+    /// all parts of `responding`.
     pub(super) fn quorum_brokers(&self, responding: &[BrokerId]) -> Vec<BrokerId> {
         match self.controller_path {
             Some(broker) => vec![broker],
@@ -149,7 +156,8 @@ impl MetadataSources {
         self.failure_count = 0;
     }
 
-    /// A broker has not reached the controller with a request from `sent_ms`. Returns whether none of those that are asked does.
+    /// A broker has not reached the controller with a request from `sent_ms`. Returns whether none
+    /// of those that are asked does.
     pub(super) fn on_controller_failure(
         &mut self,
         sent_ms: u64,

@@ -1,10 +1,12 @@
-//! Decides which requests to send to which broker, and when: a state machine like every client, that runs while the cluster is shown.
+//! Decides which requests to send to which broker, and when: a state machine like every client,
+//! that runs while the cluster is shown.
 //!
-//! Invariants: only data in view is requested, expensive data rarely, and no request is repeated before its response. The budget always holds. A
-//! broker that does not answer gets one small request from time to time, until it answers.
+//! Invariants: only data in view is requested, expensive data rarely, and no request is repeated
+//! before its response. The budget always holds. A broker that does not answer gets one small
+//! request from time to time, until it answers.
 //!
-//! Not here: connections and API versions (`net`), which brokers answer (`liveness`), whose metadata counts (`metadata_source`), and
-//! the meaning of responses (`remote_state`, `feed`).
+//! Not here: connections and API versions (`net`), which brokers answer (`liveness`), whose
+//! metadata counts (`metadata_source`), and the meaning of responses (`remote_state`, `feed`).
 
 mod build;
 mod liveness;
@@ -37,7 +39,8 @@ use std::sync::Arc;
 /// This many brokers answer within the first second, even with the smallest budget.
 pub(super) const INITIAL_POLL_BROKERS_MAX: usize = 30;
 
-/// Pause before a broker is asked again that has just failed, and one that is silent, in milliseconds.
+/// Pause before a broker is asked again that has just failed, and one that is silent, in
+/// milliseconds.
 const SUSPECT_PROBE_MS: u64 = 100;
 
 const SILENT_PROBE_MS: u64 = 2_000;
@@ -46,21 +49,25 @@ const FAST_POLL_MS: u64 = 1_000;
 const SLOW_POLL_MS: u64 = 2_000;
 /// How often moves and sizes are requested while partitions move, in milliseconds.
 const REASSIGNMENT_POLL_MS: u64 = 3_000;
-/// The shortest pause between requests for the offsets of two groups, if the cluster returns one group at a time, in milliseconds.
+/// The shortest pause between requests for the offsets of two groups, if the cluster returns one
+/// group at a time, in milliseconds.
 const NEXT_GROUP_MS: u64 = 50;
 /// How often groups are described and their offsets requested, in milliseconds.
 const GROUP_POLL_MS: u64 = 2_000;
 /// How often the metadata of each broker is compared with that of the source, in milliseconds.
 const COMPARISON_POLL_MS: u64 = 4_000;
-/// The first version of Produce in Kafka 3.7 (KIP-951). That release has begun to limit `min.insync.replicas` to the number of replicas.
+/// The first version of Produce in Kafka 3.7 (KIP-951). That release has begun to limit
+/// `min.insync.replicas` to the number of replicas.
 const LIMITED_MIN_ISR_PRODUCE_VERSION: i16 = 10;
 /// How long an event counts as recent, in milliseconds.
 const FAST_POLL_WINDOW_MS: u64 = 30_000;
 /// With up to this many partitions, all metadata is requested each time; with more, less often.
 const FULL_POLL_PARTITIONS_MAX: u64 = 2_000;
-/// The same for partitions of which only the end is needed. The trend of a lag needs one every few seconds.
+/// The same for partitions of which only the end is needed. The trend of a lag needs one every few
+/// seconds.
 const FULL_POLL_ENDS_MAX: u64 = 5_000;
-/// Requests to every broker take at most a quarter of the budget, and those for the view a half. The rest is for what comes into view.
+/// Requests to every broker take at most a quarter of the budget, and those for the view a half.
+/// The rest is for what comes into view.
 const BROKER_BUDGET_DIVISOR: u64 = 4;
 const VIEW_BUDGET_DIVISOR: u64 = 2;
 /// Topics whose leaders coordinate groups and transactions. Services may hide them.
@@ -96,7 +103,8 @@ pub(super) struct AttachedClusterPollScope {
     pub(super) topics: Vec<String>,
     /// The quorum is in view.
     pub(super) quorum: bool,
-    /// Predicates that callers wait for: their data is requested again, and as often as changing data.
+    /// Predicates that callers wait for: their data is requested again, and as often as changing
+    /// data.
     pub(super) predicates: Vec<AwaitedPredicate>,
 }
 
@@ -158,8 +166,8 @@ pub(super) struct ClusterPoller {
     bootstrap_servers: Vec<BrokerAddress>,
     /// Where the last response with eligible leader replicas has ended, if it did not have all.
     eligible_leaders_cursor: Option<Cursor>,
-    /// The response that ends an outage of the quorum. It counts with the next metadata, because the known metadata may be old.
-    /// The number is the time of its request, in milliseconds.
+    /// The response that ends an outage of the quorum. It counts with the next metadata, because
+    /// the known metadata may be old. The number is the time of its request, in milliseconds.
     deferred_quorum: Option<(u64, DescribeQuorumResponse)>,
     /// Brokers that failed once since they answered last.
     suspect: BTreeSet<BrokerId>,
@@ -173,7 +181,8 @@ pub(super) struct ClusterPoller {
     pub(super) login_error: Option<ClientRequestError>,
     /// How many requests were sent.
     pub(super) request_count: u64,
-    /// The response time that timeouts allow for, in milliseconds. It starts high, and rises with each timeout.
+    /// The response time that timeouts allow for, in milliseconds. It starts high, and rises with
+    /// each timeout.
     slowest_ms: u64,
     /// The slowest recent response time that was measured, in milliseconds.
     slowest_measured_ms: u64,
@@ -299,7 +308,8 @@ impl ClusterPoller {
         self.scope = scope;
     }
 
-    /// Whether the response to a poll affects a predicate. Only the brokers that the predicate concerns are polled.
+    /// Whether the response to a poll affects a predicate. Only the brokers that the predicate
+    /// concerns are polled.
     fn affects_predicate(
         &self,
         kind: AttachedClusterPollKind,
@@ -362,7 +372,8 @@ impl ClusterPoller {
         self.fast_poll_until_ms = now_ms + FAST_POLL_WINDOW_MS;
     }
 
-    /// Whether every request for `scope` was answered once, except by silent brokers and for rarely requested data, such as sizes.
+    /// Whether every request for `scope` was answered once, except by silent brokers and for rarely
+    /// requested data, such as sizes.
     pub(super) fn has_polled_scope(&self, scope: &AttachedClusterPollScope) -> bool {
         let is_pending = |kind: AttachedClusterPollKind| {
             !self.last_sent_ms.contains_key(&kind)
@@ -391,7 +402,8 @@ impl ClusterPoller {
         !is_in_flight && (is_sent || self.build_request(kind).is_none())
     }
 
-    /// Whether the log directories of every broker that responds, and the settings that decide about writes, were requested.
+    /// Whether the log directories of every broker that responds, and the settings that decide
+    /// about writes, were requested.
     pub(super) fn has_polled_disks_and_settings(&self) -> bool {
         let log_dirs =
             self.responding.keys().map(|broker| AttachedClusterPollKind::LogDirs(*broker));
@@ -400,7 +412,8 @@ impl ClusterPoller {
         log_dirs.chain(settings).all(|kind| self.has_polled(kind))
     }
 
-    /// Whether the high watermarks and the log end offsets in the scope were requested from every broker that responds.
+    /// Whether the high watermarks and the log end offsets in the scope were requested from every
+    /// broker that responds.
     pub(super) fn has_polled_offsets(&self) -> bool {
         let kinds = |broker: &BrokerId| {
             [
@@ -411,8 +424,8 @@ impl ClusterPoller {
         self.responding.keys().flat_map(kinds).all(|kind| self.has_polled(kind))
     }
 
-    /// Whether a partition's leader answers, and has not returned its high watermark lately. A new leader refuses that request until it has
-    /// committed all records of its predecessor (KIP-207).
+    /// Whether a partition's leader answers, and has not returned its high watermark lately. A new
+    /// leader refuses that request until it has committed all records of its predecessor (KIP-207).
     pub(super) fn is_high_watermark_outdated(&self, id: PartitionId, now_ms: u64) -> bool {
         const MISSED_POLLS: u64 = 3;
         const AGE_MIN_MS: u64 = 10_000;
@@ -428,7 +441,8 @@ impl ClusterPoller {
             return false;
         };
 
-        // This runs for each partition in view, so the period is computed only for the few old ones.
+        // This runs for each partition in view, so the period is computed only for the few old
+        // ones.
         let period_ms = || {
             self.base_period_ms(
                 AttachedClusterPollKind::HighWatermarks(leader),
@@ -438,7 +452,8 @@ impl ClusterPoller {
         now_ms > polled_ms + AGE_MIN_MS && now_ms > polled_ms + MISSED_POLLS * period_ms()
     }
 
-    /// The requests that can find the address of a broker that has replicas, and that the metadata omits.
+    /// The requests that can find the address of a broker that has replicas, and that the metadata
+    /// omits.
     fn address_polls(&self) -> Vec<AttachedClusterPollKind> {
         if self.remote.hosts_without_address.is_empty() {
             return Vec::new();
@@ -461,7 +476,8 @@ impl ClusterPoller {
         !self.address_polls().into_iter().all(|kind| self.has_polled(kind))
     }
 
-    /// Whether the known metadata is that of the best source among all brokers that answer, and no broker may be an unconfirmed zombie.
+    /// Whether the known metadata is that of the best source among all brokers that answer, and no
+    /// broker may be an unconfirmed zombie.
     pub(super) fn has_compared_brokers(&self) -> bool {
         // Of very many brokers, it is enough that one reaches the controller.
         let is_large = self.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX;
@@ -520,7 +536,8 @@ impl ClusterPoller {
         self.remote.reassignment_count.is_some_and(|moves| moves > 0)
     }
 
-    /// How often the data in view is requested, in milliseconds: more often while something happens, less often if it takes many requests.
+    /// How often the data in view is requested, in milliseconds: more often while something
+    /// happens, less often if it takes many requests.
     fn view_period_ms(&self, now_ms: u64) -> u64 {
         let mut leaders = BTreeSet::new();
         let mut hosts = BTreeSet::new();
@@ -544,7 +561,8 @@ impl ClusterPoller {
         )
     }
 
-    /// How often a kind of request is sent, in milliseconds, if data in view is requested every `view_ms`.
+    /// How often a kind of request is sent, in milliseconds, if data in view is requested every
+    /// `view_ms`.
     fn period_ms(&self, kind: AttachedClusterPollKind, view_ms: u64) -> u64 {
         let period_ms = self.base_period_ms(kind, view_ms);
         let is_infrequent = period_ms > view_ms && kind != AttachedClusterPollKind::Metadata;
@@ -597,7 +615,8 @@ impl ClusterPoller {
                 view_ms * (self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX + 1)
             }
             AttachedClusterPollKind::CommittedOffsets(broker) if self.one_group_at_a_time => {
-                // The groups take turns, and together they get at most the view's share of the budget.
+                // The groups take turns, and together they get at most the view's share of the
+                // budget.
                 let groups = self.groups_with_offsets_in_scope(broker).count().max(1) as u64;
                 let least_ms = NEXT_GROUP_MS
                     .max(self.budget.cost_ms(self.remote.groups.len()) * VIEW_BUDGET_DIVISOR);
@@ -682,7 +701,8 @@ impl ClusterPoller {
                 kinds.push(AttachedClusterPollKind::Probe(broker));
             }
 
-            // The first response of a broker shows that it can be reached. Until then, more requests would only wait behind that one.
+            // The first response of a broker shows that it can be reached. Until then, more
+            // requests would only wait behind that one.
             if !self.responding.contains_key(&broker) && !self.remote.is_listed(broker) {
                 continue;
             }
@@ -705,7 +725,8 @@ impl ClusterPoller {
         let is_free = |kind: &AttachedClusterPollKind| {
             !self.in_flight.values().any(|pending| pending.kind == *kind)
         };
-        // Comparing very many brokers would use up the budget, so it comes after all other first requests.
+        // Comparing very many brokers would use up the budget, so it comes after all other first
+        // requests.
         let is_large = self.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX;
         let is_deferred = |kind| {
             is_large
@@ -764,7 +785,8 @@ impl ClusterPoller {
             .is_none_or(|topic| topic.partitions.values().any(|state| state.leader == Some(broker)))
     }
 
-    /// Whether a request to a broker without failures is in flight: any response shows that it is alive.
+    /// Whether a request to a broker without failures is in flight: any response shows that it is
+    /// alive.
     fn awaits_response_from(&self, broker: BrokerId) -> bool {
         let has_request =
             self.in_flight.values().any(|pending| pending.to == DestinationBroker::Broker(broker));
@@ -793,7 +815,8 @@ impl ClusterPoller {
         names
     }
 
-    /// The groups whose offsets a broker is asked for next: those in view, then as many others as fit, in turn.
+    /// The groups whose offsets a broker is asked for next: those in view, then as many others as
+    /// fit, in turn.
     fn next_offset_fetch_groups(&self, broker: BrokerId) -> Vec<Arc<str>> {
         let mut names = self.groups_in_view(broker, DescribedGroupType::commits_offsets);
         let coordinated = self.remote.groups.get(&broker);
@@ -845,7 +868,8 @@ impl ClusterPoller {
             .filter(|(_, group)| group.kind.commits_offsets())
     }
 
-    /// The receiver of requests that any broker answers: the source of the metadata, or until there is one, any broker that answers.
+    /// The receiver of requests that any broker answers: the source of the metadata, or until there
+    /// is one, any broker that answers.
     fn any_broker(&self) -> DestinationBroker {
         let broker = self.sources.source().or_else(|| self.healthy_brokers().first().copied());
         broker.map_or(DestinationBroker::Any, DestinationBroker::Broker)

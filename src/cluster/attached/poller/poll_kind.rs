@@ -1,4 +1,5 @@
-//! The kinds of requests: the name, the part of the view, and the conditions that depend on the response.
+//! The kinds of requests: the name, the part of the view, and the conditions that depend on the
+//! response.
 //!
 //! Not here: when and to which broker they are sent (`poller`).
 
@@ -78,7 +79,8 @@ impl AttachedClusterPollKind {
         }
     }
 
-    /// The part of the view that is missing without a response; `None`: older clusters do not have it, or return it in another way.
+    /// The part of the view that is missing without a response; `None`: older clusters do not have
+    /// it, or return it in another way.
     pub(super) fn data_kind(self) -> Option<AttachedClusterDataKind> {
         Some(match self {
             AttachedClusterPollKind::HighWatermarks(_)

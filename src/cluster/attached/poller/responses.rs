@@ -41,7 +41,8 @@ impl ClusterPoller {
         }
     }
 
-    /// Compares a broker's metadata with that of the others, and adopts it if it is the one that counts.
+    /// Compares a broker's metadata with that of the others, and adopts it if it is the one that
+    /// counts.
     fn on_metadata(
         &mut self,
         now_ms: u64,
@@ -70,7 +71,8 @@ impl ClusterPoller {
             self.remote.updated_brokers.insert(broker);
         }
 
-        // It is unknown which broker a bootstrap server is, so its metadata only counts while there is no other.
+        // It is unknown which broker a bootstrap server is, so its metadata only counts while there
+        // is no other.
         let counts = match from {
             Some(_) => from == self.sources.source(),
             None => pending.to == DestinationBroker::Any && self.sources.source().is_none(),
@@ -116,7 +118,8 @@ impl ClusterPoller {
         self.poll_new_leaders_now(&before);
     }
 
-    /// Makes the requests for offsets and groups due at the brokers that lead a partition in a new epoch.
+    /// Makes the requests for offsets and groups due at the brokers that lead a partition in a new
+    /// epoch.
     fn poll_new_leaders_now(&mut self, before: &MetadataImage) {
         use AttachedClusterPollKind::{EndOffsets, Groups, HighWatermarks};
 

@@ -125,7 +125,8 @@ impl PolledClusterState {
                 ));
             }
         }
-        // A topic's settings include its inherited `min.insync.replicas`, even if those of brokers are refused.
+        // A topic's settings include its inherited `min.insync.replicas`, even if those of brokers
+        // are refused.
         let is_inherited = |setting: &TopicConfigRow| {
             setting.name == MIN_ISR && setting.set_by != TopicConfigSourceView::Default
         };

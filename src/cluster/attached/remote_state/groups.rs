@@ -1,8 +1,9 @@
 //! Groups as their coordinators describe them: state, members, subscriptions and committed offsets.
 //!
-//! Invariants: details that only a request for one group returns keep their last value. A rebalance between two
-//! responses follows from the assignments, and from the epoch if the protocol has one. The classic protocol reports its
-//! generation only to members: it is [`UNKNOWN_GENERATION`] unless a reader of this program is one.
+//! Invariants: details that only a request for one group returns keep their last value. A rebalance
+//! between two responses follows from the assignments, and from the epoch if the protocol has one.
+//! The classic protocol reports its generation only to members: it is [`UNKNOWN_GENERATION`] unless
+//! a reader of this program is one.
 
 use super::{PolledClusterState, cluster_describe_acl};
 use kafka_protocol::messages::{
@@ -198,7 +199,8 @@ fn member_name(member: &GroupMemberSnapshot) -> &str {
     if member.client_id.is_empty() { "a member" } else { &member.client_id }
 }
 
-/// The cause of a rebalance between two responses: members that joined or left; `None`: the assignment is the same.
+/// The cause of a rebalance between two responses: members that joined or left; `None`: the
+/// assignment is the same.
 fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<String> {
     let has = |group: &GroupSnapshot, member: &GroupMemberSnapshot| {
         group.members.iter().any(|one| one.member == member.member)
@@ -226,7 +228,8 @@ impl PolledClusterState {
     /// Records an error about a group. Returns true if there is none.
     pub(super) fn check_group_success(&mut self, name: &str, code: i16) -> bool {
         if ErrorCode::from_code(code) == ErrorCode::TopicAuthorizationFailed {
-            // A group of the newer protocol needs Describe on all topics that it reads (KIP-848). The error does not name the topics.
+            // A group of the newer protocol needs Describe on all topics that it reads (KIP-848).
+            // The error does not name the topics.
             return self.check_success(
                 AttachedClusterDataKind::Groups,
                 code,
@@ -410,7 +413,8 @@ impl PolledClusterState {
         self.updated_brokers.insert(broker);
     }
 
-    /// Stores committed offsets. Clusters before 3.0 return one group without its name: `requested` has it.
+    /// Stores committed offsets. Clusters before 3.0 return one group without its name: `requested`
+    /// has it.
     pub(crate) fn on_offset_fetch(
         &mut self,
         now_ms: u64,

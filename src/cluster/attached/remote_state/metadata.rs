@@ -30,12 +30,13 @@ pub(crate) struct MetadataComparison {
     pub(crate) is_ahead: bool,
     /// It has a lower one.
     pub(crate) is_behind: bool,
-    /// The partitions that it leads by that metadata and that have a later leader, each with its old leader epoch.
+    /// The partitions that it leads by that metadata and that have a later leader, each with its
+    /// old leader epoch.
     pub(crate) stale_leaderships: BTreeMap<PartitionId, i32>,
 }
 
-/// Whether a topic without an id is another one than the known topic of that name. The metadata of one broker never goes back,
-/// so this only holds if both are from the same broker.
+/// Whether a topic without an id is another one than the known topic of that name. The metadata of
+/// one broker never goes back, so this only holds if both are from the same broker.
 fn is_recreated(known: &TopicImage, reported: &MetadataResponseTopic) -> bool {
     let has_lower_epoch = |partition: &MetadataResponsePartition| {
         let known = known.partitions.get(&partition.partition_index);
@@ -76,7 +77,8 @@ fn to_partition_state(
             replicas = vec![leader];
             isr = vec![leader];
         }
-        // Kafka takes a broker out of its ISRs when it fences it. Redpanda's ISR always has all replicas (its issue 1928).
+        // Kafka takes a broker out of its ISRs when it fences it. Redpanda's ISR always has all
+        // replicas (its issue 1928).
         isr.retain(|broker| *broker == leader || !is_down(*broker));
     }
 
@@ -114,7 +116,8 @@ fn to_partition_state(
 }
 
 impl PolledClusterState {
-    /// The known topic of a response. Clusters before 2.8 have no topic ids, so there the name decides.
+    /// The known topic of a response. Clusters before 2.8 have no topic ids, so there the name
+    /// decides.
     fn known_topic(&self, reported: &MetadataResponseTopic) -> Option<&TopicImage> {
         match reported.topic_id.is_nil() {
             true => {
@@ -170,7 +173,8 @@ impl PolledClusterState {
             && is_recreated(known, reported)
     }
 
-    /// Adopts the Metadata response of a broker, or of a bootstrap server. `is_full`: it lists all topics.
+    /// Adopts the Metadata response of a broker, or of a bootstrap server. `is_full`: it lists all
+    /// topics.
     pub(crate) fn on_metadata(
         &mut self,
         now_ms: u64,
@@ -205,7 +209,8 @@ impl PolledClusterState {
         self.metadata_source = from;
     }
 
-    /// Adds the brokers of metadata that is not adopted. They are known from now on, but not listed as alive.
+    /// Adds the brokers of metadata that is not adopted. They are known from now on, but not listed
+    /// as alive.
     pub(crate) fn learn_addresses(&mut self, response: &MetadataResponse) {
         let new: Vec<_> =
             listed_nodes(response).filter(|(id, _)| !self.nodes.contains_key(id)).collect();
@@ -217,7 +222,8 @@ impl PolledClusterState {
         }
     }
 
-    /// Adds the fenced brokers that have replicas (KIP-1073). One without any may be decommissioned, and only still registered.
+    /// Adds the fenced brokers that have replicas (KIP-1073). One without any may be
+    /// decommissioned, and only still registered.
     pub(crate) fn on_describe_cluster(&mut self, response: &DescribeClusterResponse) {
         for broker in &response.brokers {
             let Some(id) =

@@ -1,7 +1,9 @@
-//! The responses of the brokers, in the form that the observer takes: metadata as an image, and the replicas of each broker.
+//! The responses of the brokers, in the form that the observer takes: metadata as an image, and the
+//! replicas of each broker.
 //!
-//! Invariants: no value is invented. Data that no broker has returned is left out, with the reason in [`PolledClusterState::unavailable`]. A late response
-//! never returns a partition to an earlier leader epoch (KIP-320).
+//! Invariants: no value is invented. Data that no broker has returned is left out, with the reason
+//! in [`PolledClusterState::unavailable`]. A late response never returns a partition to an earlier
+//! leader epoch (KIP-320).
 //!
 //! Not here: requests (`poller`), and the events that follow from differences (`feed`).
 
@@ -84,7 +86,8 @@ pub(super) struct PolledClusterState {
     pub(super) metadata_ms: Option<u64>,
     /// The broker that has returned that metadata; `None` for a bootstrap server.
     pub(super) metadata_source: Option<BrokerId>,
-    /// The image has changed because it is from another broker, and not because something has just happened.
+    /// The image has changed because it is from another broker, and not because something has just
+    /// happened.
     pub(super) is_metadata_corrected: bool,
     /// The brokers that have replicas, and that no response has listed.
     pub(super) hosts_without_address: BTreeSet<BrokerId>,
@@ -109,11 +112,13 @@ pub(super) struct PolledClusterState {
     /// The cluster has reported that it has no client quota.
     pub(super) is_without_quotas: bool,
     replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, PolledReplicaLog>>,
-    /// The replicas whose known log end is old, because their broker has refused the last request for it.
+    /// The replicas whose known log end is old, because their broker has refused the last request
+    /// for it.
     pub(super) refused_log_ends: BTreeSet<(PartitionId, BrokerId)>,
     high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
     pub(super) quorum: Option<PolledQuorum>,
-    /// When a broker last returned an answer of the controller. It may have been cut off since, and then its metadata is old.
+    /// When a broker last returned an answer of the controller. It may have been cut off since, and
+    /// then its metadata is old.
     pub(super) controller_seen_ms: Option<u64>,
     /// None of the brokers that answer reaches a controller.
     controller_outage: Option<ControllerOutage>,
@@ -289,7 +294,8 @@ impl PolledClusterState {
             _ if follower_responded => {
                 self.mark_data_available(AttachedClusterDataKind::FollowerOffsets)
             }
-            // Its metadata may be a moment older than ours; a service that answers for leaders only always says so.
+            // Its metadata may be a moment older than ours; a service that answers for leaders only
+            // always says so.
             Some(
                 ErrorCode::NotLeaderOrFollower
                 | ErrorCode::UnsupportedVersion
@@ -344,7 +350,8 @@ impl PolledClusterState {
         let leader_epoch = state.leader_epoch;
         let isr_size = state.isr.len();
 
-        // The leader has at least the records below the high watermark. It may have truncated the log that it had in an earlier epoch.
+        // The leader has at least the records below the high watermark. It may have truncated the
+        // log that it had in an earlier epoch.
         let log = self.replica_log_mut(leader, id);
         let log_end =
             log.log_end.filter(|_| log.leader_epoch == leader_epoch).max(Some(high_watermark));
@@ -372,7 +379,8 @@ impl PolledClusterState {
         self.high_watermarks.get(&id).map(|mark| mark.polled_ms)
     }
 
-    /// Since when records have been uncommitted in some partition whose high watermark has not been requested again.
+    /// Since when records have been uncommitted in some partition whose high watermark has not been
+    /// requested again.
     pub(super) fn oldest_unconfirmed_stall_ms(&self) -> Option<u64> {
         self.high_watermarks
             .values()
@@ -381,7 +389,8 @@ impl PolledClusterState {
             .min()
     }
 
-    /// Marks the high watermarks of a leader that does not answer as old. They can move unobserved, which also ends a stall.
+    /// Marks the high watermarks of a leader that does not answer as old. They can move unobserved,
+    /// which also ends a stall.
     pub(super) fn expire_high_watermarks(&mut self, leader: BrokerId) {
         for (id, mark) in &mut self.high_watermarks {
             if self.image.partition(*id).is_some_and(|state| state.leader == Some(leader)) {
@@ -464,7 +473,8 @@ impl PolledClusterState {
         self.mark_data_available(AttachedClusterDataKind::Sizes);
         self.failed_log_dirs.insert(broker, failed);
 
-        // Space in one log directory does not help the partitions in another, so the fullest one counts.
+        // Space in one log directory does not help the partitions in another, so the fullest one
+        // counts.
         let used_permille = |volume: &DiskUsage| {
             u128::from(volume.bytes) * 1_000 / u128::from(volume.limit.unwrap_or(1))
         };
@@ -609,7 +619,8 @@ impl PolledClusterState {
         let log_end = log.log_end?;
         let high_watermark = mark.map_or(log_end, |mark| mark.high_watermark.min(log_end));
 
-        // A leader has taken over once it returns a high watermark. A fenced broker may be a zombie that has not been confirmed yet.
+        // A leader has taken over once it returns a high watermark. A fenced broker may be a zombie
+        // that has not been confirmed yet.
         let claimed_epoch = self
             .stale_leaderships
             .get(&broker)
@@ -658,7 +669,8 @@ impl PolledClusterState {
         })
     }
 
-    /// The offsets between the starts of a topic's logs and their high watermarks; `None` unless all are known and current.
+    /// The offsets between the starts of a topic's logs and their high watermarks; `None` unless
+    /// all are known and current.
     pub(super) fn count_records(
         &self,
         topic: &str,
@@ -675,7 +687,8 @@ impl PolledClusterState {
         Some(count)
     }
 
-    /// Whether the brokers require all of `min.insync.replicas` even of a partition with fewer replicas. During an upgrade only some do.
+    /// Whether the brokers require all of `min.insync.replicas` even of a partition with fewer
+    /// replicas. During an upgrade only some do.
     pub(super) fn has_unlimited_min_isr(&self) -> bool {
         let knows_replicas = !self.unavailable.contains_key(&AttachedClusterDataKind::Replicas);
         knows_replicas

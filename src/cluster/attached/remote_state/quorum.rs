@@ -10,11 +10,12 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::AttachedClusterDataKind;
 use std::collections::BTreeMap;
 
-/// A member that has fetched nothing for this long does not take part, in milliseconds (Kafka's `controller.quorum.fetch.timeout.ms` is 2 s).
+/// A member that has fetched nothing for this long does not take part, in milliseconds (Kafka's
+/// `controller.quorum.fetch.timeout.ms` is 2 s).
 const ABSENT_MS: i64 = 6_000;
 
-/// For this long a broker of Kafka can forward requests to a controller that is frozen or cut off, although that one has a successor,
-/// in milliseconds (`request.timeout.ms`).
+/// For this long a broker of Kafka can forward requests to a controller that is frozen or cut off,
+/// although that one has a successor, in milliseconds (`request.timeout.ms`).
 const FORWARDING_TIMEOUT_MS: u64 = 30_000;
 
 /// A time in which no broker that answers reaches a controller.
@@ -49,8 +50,8 @@ pub(crate) struct PolledQuorum {
     /// The leader, which is the active controller; `None`: there is none.
     pub(crate) leader: Option<BrokerId>,
     pub(crate) epoch: i32,
-    /// No later leader was elected before this time, in milliseconds. A deposed leader still answers, so it is the time when a
-    /// majority last fetched from this one.
+    /// No later leader was elected before this time, in milliseconds. A deposed leader still
+    /// answers, so it is the time when a majority last fetched from this one.
     pub(crate) confirmed_ms: Option<u64>,
     high_watermark: i64,
     /// Voters and observers.
@@ -89,8 +90,9 @@ fn unknown_quorum() -> QuorumNodeStatus {
 }
 
 impl PolledClusterState {
-    /// Whether a response shows that its broker reaches the active controller, which also is the one that denies the request. A
-    /// controller that is cut off answers with an old epoch until it resigns.
+    /// Whether a response shows that its broker reaches the active controller, which also is the
+    /// one that denies the request. A controller that is cut off answers with an old epoch until it
+    /// resigns.
     pub(crate) fn is_from_active_controller(&self, response: &DescribeQuorumResponse) -> bool {
         let partition = response.topics.iter().flat_map(|topic| &topic.partitions).next();
         let error_code = partition
@@ -113,7 +115,8 @@ impl PolledClusterState {
         }
     }
 
-    /// Stores the quorum, requested at `sent_ms` and received at `now_ms` (`wall_ms` on the wall clock).
+    /// Stores the quorum, requested at `sent_ms` and received at `now_ms` (`wall_ms` on the wall
+    /// clock).
     pub(crate) fn on_describe_quorum(
         &mut self,
         sent_ms: u64,
@@ -204,7 +207,8 @@ impl PolledClusterState {
         self.controller_outage.is_some() || (self.is_zookeeper && self.controller.is_none())
     }
 
-    /// Whether there is evidence that the cluster has no controller, beyond requests that have timed out for a short while.
+    /// Whether there is evidence that the cluster has no controller, beyond requests that have
+    /// timed out for a short while.
     pub(crate) fn has_lost_controller(
         &self,
         now_ms: u64,

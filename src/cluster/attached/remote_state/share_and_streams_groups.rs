@@ -1,8 +1,10 @@
-//! Share groups and Streams groups as their coordinators describe them: members, subscriptions and start offsets.
+//! Share groups and Streams groups as their coordinators describe them: members, subscriptions and
+//! start offsets.
 //!
 //! Invariant: the observer treats the start offset of a share partition as a committed offset.
 //!
-//! Not here: the states of single records and the tasks of members, which the screens show only for a hosted cluster.
+//! Not here: the states of single records and the tasks of members, which the screens show only for
+//! a hosted cluster.
 
 use super::groups::{new_committed_offset, parse_group_state};
 use super::{PolledClusterState, is_temporary_error};
@@ -104,7 +106,8 @@ impl PolledClusterState {
         }
     }
 
-    /// Stores the start offsets of share groups. Records beyond them that are already acknowledged count as lag.
+    /// Stores the start offsets of share groups. Records beyond them that are already acknowledged
+    /// count as lag.
     pub(crate) fn on_share_start_offsets(
         &mut self,
         now_ms: u64,
@@ -116,7 +119,8 @@ impl PolledClusterState {
                 continue;
             }
 
-            // Without a share coordinator for each partition, the others would pass for the whole group.
+            // Without a share coordinator for each partition, the others would pass for the whole
+            // group.
             let mut errors = reported
                 .topics
                 .iter()

@@ -1,12 +1,14 @@
 //! `chaos`: random faults for a while, determined by a seed.
 //!
-//! Invariants: the seed and the brokers determine the faults, their order and their durations. How many fit into the
-//! time depends on how fast the cluster recovers. There is one fault at a time, and the next one waits until every
-//! partition has a leader and all replicas in sync, so records that all replicas had are never lost. At the end every
-//! fault is removed; `heal` ends it early. The first fault is shortened if it does not fit, so there is at least one.
+//! Invariants: the seed and the brokers determine the faults, their order and their durations. How
+//! many fit into the time depends on how fast the cluster recovers. There is one fault at a time,
+//! and the next one waits until every partition has a leader and all replicas in sync, so records
+//! that all replicas had are never lost. At the end every fault is removed; `heal` ends it early.
+//! The first fault is shortened if it does not fit, so there is at least one.
 //!
-//! As in the simulator, each seed leaves out some kinds of faults, so that rare combinations of the others occur. Only
-//! the simulator can inject a fault within microseconds of a vote or a write (`sim/faults`).
+//! As in the simulator, each seed leaves out some kinds of faults, so that rare combinations of the
+//! others occur. Only the simulator can inject a fault within microseconds of a vote or a write
+//! (`sim/faults`).
 
 use super::undo::undo_fault;
 use super::{ClusterCommandHost, CommandError, CommandResult, execute};
@@ -169,7 +171,8 @@ pub(super) fn run_chaos(
     }
 }
 
-/// Executes the line that ends a fault. `undo FAULT` is a special case, because [`execute`] does not handle it.
+/// Executes the line that ends a fault. `undo FAULT` is a special case, because [`execute`] does
+/// not handle it.
 fn heal_fault(host: &mut impl ClusterCommandHost, line: &str) -> Result<(), String> {
     let command = parse_line(line).map_err(|error| error.to_string())?;
     let Command::Undo { fault } = &command else { return execute_line(host, line) };
@@ -188,8 +191,9 @@ fn execute_line(host: &mut impl ClusterCommandHost, line: &str) -> Result<(), St
     }
 }
 
-/// Waits until every partition has a leader and all replicas in sync, or a command heals the cluster. `heals` is the
-/// count of `heal` at the start of `chaos`. `seed` and `after`, the last fault, are for the error.
+/// Waits until every partition has a leader and all replicas in sync, or a command heals the
+/// cluster. `heals` is the count of `heal` at the start of `chaos`. `seed` and `after`, the last
+/// fault, are for the error.
 fn wait_for_recovery(
     host: &mut impl ClusterCommandHost,
     heals: u64,
@@ -208,7 +212,8 @@ fn wait_for_recovery(
             return Ok(());
         }
 
-        // The polls end the wait if time is paused, so the error has the time that has really passed.
+        // The polls end the wait if time is paused, so the error has the time that has really
+        // passed.
         let waited = host.cluster_time().duration_since(started_at);
         if polls_left == 0 || waited >= RECOVERY_TIMEOUT {
             let count = |count: Option<u64>| {

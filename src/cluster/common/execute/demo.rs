@@ -60,7 +60,8 @@ pub fn start_demo(host: &mut impl ClusterCommandHost) -> Result<Option<String>, 
     Ok((!changes.is_empty()).then(|| format!("the demo workload {}", changes.join(", and "))))
 }
 
-/// Whether a topic exists, and neither its settings nor its oldest records show that the workload has created it.
+/// Whether a topic exists, and neither its settings nor its oldest records show that the workload
+/// has created it.
 fn is_topic_taken(host: &mut impl ClusterCommandHost, image: &MetadataImage, name: &str) -> bool {
     let configs = image.configs.get(&ConfigResource::Topic(name.to_owned()));
     let has_config = |key: &str, value: &str| {
@@ -76,7 +77,8 @@ fn is_topic_taken(host: &mut impl ClusterCommandHost, image: &MetadataImage, nam
     image.topic_by_name(name).is_some() && !demo::is_own_topic(has_config, read_records)
 }
 
-/// Whether the group has members before the workload has a topic, or may have offsets of other topics.
+/// Whether the group has members before the workload has a topic, or may have offsets of other
+/// topics.
 fn is_group_taken(
     host: &mut impl ClusterCommandHost,
     image: &MetadataImage,

@@ -1,5 +1,5 @@
-//! Commands that inject and remove faults. Each edits the host's [`FaultSet`](kafkarium_faults::FaultSet), lets the host
-//! apply the result, and reports an event.
+//! Commands that inject and remove faults. Each edits the host's
+//! [`FaultSet`](kafkarium_faults::FaultSet), lets the host apply the result, and reports an event.
 
 use super::{
     ClusterCommandHost, CommandError, CommandResult, brokers_json, check_brokers_exist,
@@ -115,7 +115,8 @@ pub(super) fn apply_change(
     Ok(())
 }
 
-/// The events of a command: one for a command about links and for `undo`, and otherwise one for each edit.
+/// The events of a command: one for a command about links and for `undo`, and otherwise one for
+/// each edit.
 fn fault_events(command: &Command, edits: &[FaultEdit], change: &FaultChange) -> Vec<FaultEvent> {
     if !matches!(command, Command::Link(_) | Command::Undo { .. }) {
         return edits.iter().map(|edit| event_of_edit(edit, change)).collect();
@@ -185,7 +186,8 @@ pub(super) fn edit_reply(
     }
 }
 
-/// A sentence if the requests of the quorum time out on one of these links. Our timeouts are shorter than Kafka's by default.
+/// A sentence if the requests of the quorum time out on one of these links. Our timeouts are
+/// shorter than Kafka's by default.
 fn round_trip_warning(
     host: &mut impl ClusterCommandHost,
     links: &[(BrokerId, BrokerId)],
@@ -245,7 +247,8 @@ pub(super) fn execute_cert_rotation(host: &mut impl ClusterCommandHost) -> Comma
     Ok(Reply::success("Every broker has a new certificate."))
 }
 
-/// Ends the faults that `is_ended` accepts without an event, because their disk, broker or consumer is gone.
+/// Ends the faults that `is_ended` accepts without an event, because their disk, broker or consumer
+/// is gone.
 pub(super) fn remove_faults(
     host: &mut impl ClusterCommandHost,
     is_ended: impl Fn(&Fault) -> bool,

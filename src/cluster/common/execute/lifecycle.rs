@@ -77,7 +77,8 @@ pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]
     Ok(Reply::success_with_data(format!("{} up.", format_nodes_are(host, ids)), brokers_json(ids)))
 }
 
-/// Waits until a broker that has started serves clients. The error has what is known about the reason.
+/// Waits until a broker that has started serves clients. The error has what is known about the
+/// reason.
 fn wait_until_up(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), CommandError> {
     host.wait_serving(id).map_err(|error| match error {
         CommandError::StillFenced { .. } => {
@@ -133,7 +134,8 @@ fn check_process_state(
     }
 }
 
-/// Whether the quorum survives new disks of these brokers: a majority of the voters has to keep theirs.
+/// Whether the quorum survives new disks of these brokers: a majority of the voters has to keep
+/// theirs.
 fn check_quorum_survives(
     host: &mut impl ClusterCommandHost,
     wiped: &[BrokerId],

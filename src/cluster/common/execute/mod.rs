@@ -1,10 +1,13 @@
-//! Executes the command language on a host with brokers, live or simulated. All decisions and replies are here, and exist once.
+//! Executes the command language on a host with brokers, live or simulated. All decisions and
+//! replies are here, and exist once.
 //!
-//! Invariants: a command returns when its effect is complete (`kill`: the broker is dead; `start`: it accepts requests and is unfenced), or with the
-//! reason why it is not. The brokers that a command means are resolved before it changes anything.
+//! Invariants: a command returns when its effect is complete (`kill`: the broker is dead; `start`:
+//! it accepts requests and is unfenced), or with the reason why it is not. The brokers that a
+//! command means are resolved before it changes anything.
 //!
-//! Not here: the grammar (`command`), requests to the cluster (`admin`), clients that commands start (`workload`), and what differs between hosts:
-//! how time passes, and the physical effects of faults.
+//! Not here: the grammar (`command`), requests to the cluster (`admin`), clients that commands
+//! start (`workload`), and what differs between hosts: how time passes, and the physical effects of
+//! faults.
 
 mod chaos;
 mod client_faults;
@@ -86,19 +89,21 @@ pub struct BrokerListCommandRow {
     pub rack: Option<String>,
 }
 
-/// What a host can do with its brokers, their links, disks and clocks, without checking whether it makes sense.
+/// What a host can do with its brokers, their links, disks and clocks, without checking whether it
+/// makes sense.
 pub trait ClusterCommandHost {
-    /// Executes commands that only this kind of host has, or refuses them: time, single messages, planted bugs. `None`: it is a command like any other.
+    /// Executes commands that only this kind of host has, or refuses them: time, single messages,
+    /// planted bugs. `None`: it is a command like any other.
     fn execute_host_command(&mut self, command: &Command) -> Option<Reply>;
 
-    /// The brokers that a selector means now, or an error message if there is none. It waits for a leader that is
-    /// about to be elected.
+    /// The brokers that a selector means now, or an error message if there is none. It waits for a
+    /// leader that is about to be elected.
     ///
     /// # Errors
     /// A message if there is none.
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String>;
-    /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
-    /// date.
+    /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing,
+    /// and may be out of date.
     fn query_state<T>(
         &mut self,
         scope: &ClusterReportScope,
@@ -110,8 +115,8 @@ pub trait ClusterCommandHost {
     }
     /// Looks for lost records of other programs' producers, so that the next query counts them.
     fn audit_records(&mut self) {}
-    /// The causes of the present problems; `None` if nothing observes this cluster. With `needs_trends`, a host may first
-    /// observe it for a while.
+    /// The causes of the present problems; `None` if nothing observes this cluster. With
+    /// `needs_trends`, a host may first observe it for a while.
     fn diagnose(&mut self, needs_trends: bool) -> Option<ClusterDiagnosisReport>;
     /// The brokers that refuse records because their real disk is full.
     fn brokers_with_full_disk(&mut self) -> Vec<BrokerId> {
@@ -119,7 +124,8 @@ pub trait ClusterCommandHost {
     }
     /// What clients do with topics.
     fn pipeline_graph(&mut self) -> PipelineGraph;
-    /// The replicas of a partition as the Partition screen shows them, without a change of any console. `None`: there is no such partition.
+    /// The replicas of a partition as the Partition screen shows them, without a change of any
+    /// console. `None`: there is no such partition.
     ///
     /// # Errors
     /// If nothing observes this cluster.
@@ -190,7 +196,8 @@ pub trait ClusterCommandHost {
     /// If its folder cannot be removed.
     fn remove_broker(&mut self, id: BrokerId) -> Result<(), String>;
 
-    /// Closes the connections of the clients that match a pattern, at one broker or at all. Returns their number.
+    /// Closes the connections of the clients that match a pattern, at one broker or at all. Returns
+    /// their number.
     fn close_client_connections(&mut self, client: &str, broker: Option<BrokerId>) -> usize;
     /// The members of a group; `None` if the broker has not loaded it.
     fn group_member_ids(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<Arc<str>>>;
@@ -221,23 +228,27 @@ pub trait ClusterCommandHost {
     fn heal_count(&mut self) -> u64;
     /// The cluster's time.
     fn cluster_time(&self) -> Instant;
-    /// Lets time pass. Returns false, and earlier, if [`ClusterCommandHost::heal_count`] rises above `heals`.
+    /// Lets time pass. Returns false, and earlier, if [`ClusterCommandHost::heal_count`] rises
+    /// above `heals`.
     fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool;
 
-    /// Whether commands that need time have to fail. A simulated cluster advances its time for them.
+    /// Whether commands that need time have to fail. A simulated cluster advances its time for
+    /// them.
     fn is_paused(&self) -> bool {
         false
     }
 
-    /// Reads or changes the active faults. [`ClusterCommandHost::apply_faults`] gives a change its effect.
+    /// Reads or changes the active faults. [`ClusterCommandHost::apply_faults`] gives a change its
+    /// effect.
     fn with_faults<T>(&mut self, access: impl FnOnce(&mut FaultSet) -> T) -> T;
-    /// Makes a link, disk, clock, certificate, user or consumer behave as the active faults describe it.
+    /// Makes a link, disk, clock, certificate, user or consumer behave as the active faults
+    /// describe it.
     ///
     /// # Errors
     /// If the cluster has no such target, or the brokers refuse.
     fn apply_faults(&mut self, target: &FaultTarget) -> Result<(), CommandError>;
-    /// Adds the event of a command to the host's history. A simulated cluster reports each new fault by itself,
-    /// because its plan injects faults too.
+    /// Adds the event of a command to the host's history. A simulated cluster reports each new
+    /// fault by itself, because its plan injects faults too.
     fn report_fault_event(&mut self, _event: FaultEvent) {}
     fn with_undo_stack<T>(&mut self, access: impl FnOnce(&mut UndoStack) -> T) -> T;
 
@@ -371,8 +382,8 @@ fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceOrStopCo
     if is_missing { commands::append_new_topic_note(reply, command) } else { reply }
 }
 
-/// Refuses a consumer that would join a share group. The coordinator would refuse it too, but a background consumer has no
-/// output to report that.
+/// Refuses a consumer that would join a share group. The coordinator would refuse it too, but a
+/// background consumer has no output to report that.
 fn reject_consumer_in_share_group(
     host: &mut impl ClusterCommandHost,
     command: &ConsumeCommand,
@@ -411,7 +422,8 @@ fn execute_wait(
     Reply::timed_out(format!("{predicate} is still false: {observed}"))
 }
 
-/// The offsets and groups that a condition needs. Leaders, replicas and counts come from the metadata.
+/// The offsets and groups that a condition needs. Leaders, replicas and counts come from the
+/// metadata.
 pub fn required_report_scope(predicate: &ClusterPredicate) -> ClusterReportScope {
     match predicate {
         // Applications are distinguished by their groups.

@@ -1,8 +1,9 @@
-//! `pipelines APPLICATION --records`: the last records that an application has read, and what it wrote for each.
+//! `pipelines APPLICATION --records`: the last records that an application has read, and what it
+//! wrote for each.
 //!
-//! The command first reads the newest output records, then the input records shortly before them. The distance is
-//! unknown, so it reads further back until it has found most of them. With a high rate there can be more records than
-//! the limit; the output then has a note.
+//! The command first reads the newest output records, then the input records shortly before them.
+//! The distance is unknown, so it reads further back until it has found most of them. With a high
+//! rate there can be more records than the limit; the output then has a note.
 //!
 //! Invariant: a topic that cannot be read is reported, and does not hide the others.
 //!
@@ -152,7 +153,8 @@ struct PipelineRecordSampler<'a> {
     lag_ms: i64,
 }
 
-/// How old records are when an application reads them. It follows from the group's lag, because clients fetch ahead.
+/// How old records are when an application reads them. It follows from the group's lag, because
+/// clients fetch ahead.
 fn record_age_ms(pipelines: &PipelineGraph, application: &PipelineApplication) -> i64 {
     // The time in which the topic gets as many records as the lag has.
     let lag_ms_of = |edge: &PipelineEdge| {
@@ -212,7 +214,8 @@ impl PipelineRecordSampler<'_> {
                 continue;
             };
 
-            // The application has not read the newest records yet, only those that are older than its lag.
+            // The application has not read the newest records yet, only those that are older than
+            // its lag.
             let mut read =
                 self.read_records(topics, TailStart::Time(until_ms - LOOKBACK_MS[0])).records;
             read.retain(|record| record.timestamp <= until_ms);
@@ -235,8 +238,8 @@ impl PipelineRecordSampler<'_> {
         let keyed = || written.iter().filter(|record| record.key.is_some());
         let with_key = keyed().count();
 
-        // Try several distances, the one that the lag suggests first. Stop when another one is no better, and more than half
-        // of the records have a pair.
+        // Try several distances, the one that the lag suggests first. Stop when another one is no
+        // better, and more than half of the records have a pair.
         let mut best = InputOutputRecordPairing::default();
         let mut is_truncated = false;
         if let Some(oldest_ms) = keyed().map(|record| record.timestamp).min() {
@@ -339,7 +342,8 @@ mod tests {
         }
     }
 
-    /// A record of a key every 10 ms in `orders`; `slow` has them 20 s later, `other` by other keys.
+    /// A record of a key every 10 ms in `orders`; `slow` has them 20 s later, `other` by other
+    /// keys.
     fn records(request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         let (late_ms, prefix) = match request.topic.as_str() {
             "orders" => (0, "eu"),

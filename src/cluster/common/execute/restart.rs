@@ -19,7 +19,8 @@ use std::time::Duration;
 const ISR_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Restarts brokers one after the other. The reply warns of each that has not returned to its ISRs in time.
+/// Restarts brokers one after the other. The reply warns of each that has not returned to its ISRs
+/// in time.
 pub(super) fn execute_restart(
     host: &mut impl ClusterCommandHost,
     ids: &[BrokerId],
@@ -27,8 +28,8 @@ pub(super) fn execute_restart(
     let (running, down): (Vec<BrokerId>, Vec<BrokerId>) =
         ids.iter().partition(|id| host.process_state(**id) == Some(BrokerProcessRunState::Running));
 
-    // Brokers that do not run come first, or the first restart would be a second failure. They start together, because the
-    // quorum may need several of them.
+    // Brokers that do not run come first, or the first restart would be a second failure. They
+    // start together, because the quorum may need several of them.
     let mut out_of_sync = restart_together(host, &down, |state| &state.replicas)?;
     for id in running {
         out_of_sync.extend(restart_together(host, &[id], |state| &state.isr)?);
@@ -62,7 +63,8 @@ impl OutOfSyncBroker {
     }
 }
 
-/// Restarts brokers, and waits until each is in the ISR of the partitions whose `members` had it before.
+/// Restarts brokers, and waits until each is in the ISR of the partitions whose `members` had it
+/// before.
 fn restart_together(
     host: &mut impl ClusterCommandHost,
     ids: &[BrokerId],

@@ -33,7 +33,8 @@ pub struct StatusPartitionCounts {
     pub leaderless: u64,
     /// A replica on a broker that is down counts as out of sync, even while the ISR lists it.
     pub under_replicated: u64,
-    /// The smaller count of the metadata, while no controller has removed such replicas from the ISRs.
+    /// The smaller count of the metadata, while no controller has removed such replicas from the
+    /// ISRs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub under_replicated_in_metadata: Option<u64>,
 }
@@ -83,7 +84,8 @@ impl ClusterStatus<'_> {
         self.brokers.iter().filter(|(_, state, _)| **state == BrokerState::Running).count()
     }
 
-    /// The lines of the reply, from `headline` on, and its JSON object. A host appends what only it knows.
+    /// The lines of the reply, from `headline` on, and its JSON object. A host appends what only it
+    /// knows.
     pub fn describe(
         &self,
         headline: String,
@@ -163,7 +165,8 @@ pub(super) fn execute_status_with_diagnosis(host: &mut impl ClusterCommandHost) 
     Ok(observe(host, true)?.append_to(execute_status(host)))
 }
 
-/// The diagnoses and their measurements. With `needs_trends`, a host may first observe the cluster for a while.
+/// The diagnoses and their measurements. With `needs_trends`, a host may first observe the cluster
+/// for a while.
 pub(super) fn observe(
     host: &mut impl ClusterCommandHost,
     needs_trends: bool,
@@ -205,7 +208,8 @@ impl StatusMetrics {
     }
 }
 
-/// What became of the records of the cluster's own producers. Only `lost` includes those of other producers.
+/// What became of the records of the cluster's own producers. Only `lost` includes those of other
+/// producers.
 #[derive(Clone, Copy, Serialize)]
 struct RecordCounts {
     acked: u64,

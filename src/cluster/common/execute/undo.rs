@@ -15,7 +15,8 @@ pub struct ExecutedCommand {
     pub opposite: Option<Command>,
 }
 
-/// Executes a user's command, whose brokers are resolved to ids. `undo` can revert it if it succeeds.
+/// Executes a user's command, whose brokers are resolved to ids. `undo` can revert it if it
+/// succeeds.
 pub fn execute_undoable(host: &mut impl ClusterCommandHost, command: &Command) -> ExecutedCommand {
     let result = match (command, fault_edits(command)) {
         (Command::Undo { fault }, _) if fault.is_empty() || *fault == [Command::LAST_FAULT] => {
@@ -40,7 +41,8 @@ pub fn execute_undoable(host: &mut impl ClusterCommandHost, command: &Command) -
     ExecutedCommand { reply: result.unwrap_or_else(Reply::from), opposite: None }
 }
 
-/// Reverts the newest command that still has something to revert. With `is_for_fault` it passes over loads and readers.
+/// Reverts the newest command that still has something to revert. With `is_for_fault` it passes
+/// over loads and readers.
 fn undo_last(
     host: &mut impl ClusterCommandHost,
     is_for_fault: bool,
@@ -72,7 +74,8 @@ fn undo_last(
     })
 }
 
-/// Removes the brokers that a later command has started, ended or removed. Returns whether anything is left to do.
+/// Removes the brokers that a later command has started, ended or removed. Returns whether anything
+/// is left to do.
 fn retain_pending_brokers(host: &mut impl ClusterCommandHost, entry: &mut UndoEntry) -> bool {
     let (ids, state) = match entry {
         UndoEntry::Opposite(Command::Start { who: BrokerSelector::Ids(ids) }) => {

@@ -1,4 +1,5 @@
-//! `xray` outside a console: the leader epochs and batches of a partition's replicas, as text and as JSON.
+//! `xray` outside a console: the leader epochs and batches of a partition's replicas, as text and
+//! as JSON.
 
 use super::{ClusterCommandHost, CommandError, CommandResult};
 use kafkarium_base::format::format_table;
@@ -11,7 +12,8 @@ use kafkarium_view::{
 };
 use serde_json::{Value, json};
 
-/// Shows every replica from an offset on. Each broker reports a limited number of batches, so the reply names the next offset.
+/// Shows every replica from an offset on. Each broker reports a limited number of batches, so the
+/// reply names the next offset.
 pub(super) fn execute_xray(
     host: &mut impl ClusterCommandHost,
     partition: Option<&PartitionArg>,

@@ -1,4 +1,5 @@
-//! The shell's own commands, and the usual forms of the text tools with which scripts take lists of topics apart.
+//! The shell's own commands, and the usual forms of the text tools with which scripts take lists of
+//! topics apart.
 //!
 //! Invariant: any other form counts as an unknown program.
 
@@ -7,7 +8,8 @@ use super::{Jump, ProgramResult, Shell, Status, UNKNOWN, scalar};
 use regex_lite::Regex;
 use std::collections::VecDeque;
 
-/// Programs that wait, or change nothing in a cluster. They succeed, because the brokers run by then.
+/// Programs that wait, or change nothing in a cluster. They succeed, because the brokers run by
+/// then.
 const IRRELEVANT: [&str; 15] = [
     "chmod", "chown", "cub", "date", "dub", "hostname", "ls", "mkdir", "nc", "ping", "sleep",
     "tail", "touch", "trap", "wait",

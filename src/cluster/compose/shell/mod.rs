@@ -1,10 +1,12 @@
 //! Evaluates a subset of Bash, to find the programs that a container would start. It starts none.
 //!
-//! `syntax.rs` parses a script, this file follows its statements, `expansion.rs` expands words, and `builtins.rs` has tests and text
-//! tools. The libraries that evaluate a script are whole shells, which execute it.
+//! `syntax.rs` parses a script, this file follows its statements, `expansion.rs` expands words, and
+//! `builtins.rs` has tests and text tools. The libraries that evaluate a script are whole shells,
+//! which execute it.
 //!
-//! Invariants: a value that only a running shell knows contains [`UNKNOWN`]. A statement beyond the subset gets a remark with its
-//! line, and so does a condition with an unknown result. The work has a limit.
+//! Invariants: a value that only a running shell knows contains [`UNKNOWN`]. A statement beyond the
+//! subset gets a remark with its line, and so does a condition with an unknown result. The work has
+//! a limit.
 
 mod builtins;
 mod expansion;
@@ -54,7 +56,8 @@ pub(crate) struct Evaluation {
     pub remarks: BTreeMap<String, String>,
 }
 
-/// Evaluates a command line of a service. `on_program` gets the words of each program that would start.
+/// Evaluates a command line of a service. `on_program` gets the words of each program that would
+/// start.
 pub(crate) fn evaluate(
     words: &[String],
     service: &Service,
@@ -276,7 +279,8 @@ impl Shell<'_> {
         flow.map(|()| self.status)
     }
 
-    /// Runs each branch of an unknown condition. A variable that one of them changes is unknown afterwards.
+    /// Runs each branch of an unknown condition. A variable that one of them changes is unknown
+    /// afterwards.
     fn run_perhaps<'s>(&mut self, branches: impl IntoIterator<Item = &'s Statement>) {
         self.remark("the result of a condition, so each branch counts");
         let mut changed = Vec::new();

@@ -1,8 +1,10 @@
 //! Parses a script into statements, with tree-sitter's grammar of Bash.
 //!
-//! Invariant: what the grammar refuses, and what has no variant here, becomes [`Kind::Unsupported`] with its line.
+//! Invariant: what the grammar refuses, and what has no variant here, becomes [`Kind::Unsupported`]
+//! with its line.
 //!
-//! Not here: the inside of a word (`expansion`). The grammar splits some words in two, so they are taken from the source.
+//! Not here: the inside of a word (`expansion`). The grammar splits some words in two, so they are
+//! taken from the source.
 
 use std::ops::{ControlFlow, Range};
 use std::rc::Rc;
@@ -329,7 +331,8 @@ impl Converter<'_> {
             _ if text_of("<").is_some() => Some(Redirect::FromFile(target)),
             _ => Some(Redirect::ToFile(target)),
         };
-        // The grammar gives a redirection to the whole list, and takes the words after it for its own.
+        // The grammar gives a redirection to the whole list, and takes the words after it for its
+        // own.
         let last = last_command(&mut body);
         match &mut last.kind {
             Kind::Command { words, .. } => words.extend(destinations),

@@ -1,5 +1,5 @@
-//! The certificate authority (CA) of a cluster. It is created at the first start and kept, so that clients continue to
-//! trust it.
+//! The certificate authority (CA) of a cluster. It is created at the first start and kept, so that
+//! clients continue to trust it.
 //!
 //! Invariant: its key and certificate are in one file, which is written completely or not at all.
 //!
@@ -108,7 +108,8 @@ impl CertAuthority {
         if x509::parse(&certificate)?.public_key().raw != key.subject_public_key_info() {
             return None;
         }
-        // This takes name and key identifier from the certificate, which clients compare with those in the issued ones.
+        // This takes name and key identifier from the certificate, which clients compare with those
+        // in the issued ones.
         let issuer = Issuer::from_ca_cert_der(&certificate, key).ok()?;
         Some(CertAuthority { certificate, issuer })
     }
@@ -186,7 +187,8 @@ mod tests {
         ["localhost", "127.0.0.1", "::1", "lab.example"].map(str::to_owned).to_vec()
     }
 
-    /// Does a TLS handshake in memory, as a client that trusts an authority. Returns the client's identity.
+    /// Does a TLS handshake in memory, as a client that trusts an authority. Returns the client's
+    /// identity.
     fn handshake(
         trusted: &CertAuthority,
         resolver: &CertResolver,
@@ -330,7 +332,8 @@ mod tests {
         );
     }
 
-    /// Its key identifier is not the one that `rcgen` would compute. OpenSSL and Java find the issuer by it.
+    /// Its key identifier is not the one that `rcgen` would compute. OpenSSL and Java find the
+    /// issuer by it.
     #[test]
     fn a_ca_of_version_0_1_issues_certificates_with_its_key_identifier() {
         let authority = Arc::new(

@@ -1,6 +1,7 @@
 //! A broker's certificate for TLS clients, which can be replaced while the broker runs.
 //!
-//! Invariant: new connections get the new certificate, also if the client resumes an earlier session.
+//! Invariant: new connections get the new certificate, also if the client resumes an earlier
+//! session.
 //!
 //! Not here: connections (`cluster/live/tls.rs`).
 
@@ -100,7 +101,8 @@ pub enum CertExpiryStatus {
     Expired,
 }
 
-/// Provides the TLS configuration with a broker's current certificate, which can be replaced at run time.
+/// Provides the TLS configuration with a broker's current certificate, which can be replaced at run
+/// time.
 #[derive(Debug)]
 pub struct CertResolver {
     authority: Arc<CertAuthority>,

@@ -1,7 +1,7 @@
 //! The contents of the cluster's certificates, which `rcgen` encodes and signs.
 //!
-//! Invariant: a certificate has everything that Kafka's strictest clients check: names in `subjectAltName`, the issuer's
-//! key identifier, and the key usage.
+//! Invariant: a certificate has everything that Kafka's strictest clients check: names in
+//! `subjectAltName`, the issuer's key identifier, and the key usage.
 //!
 //! Not here: where certificates are stored (`authority.rs`), and reading other certificates
 //! (`net/client_config/keystores.rs`).
@@ -31,7 +31,8 @@ pub enum CertPurpose {
     Client,
 }
 
-/// The parameters of a certificate with a common name. `hosts` are a broker's names and addresses, in ASCII.
+/// The parameters of a certificate with a common name. `hosts` are a broker's names and addresses,
+/// in ASCII.
 pub(crate) fn cert_params(
     name: &str,
     hosts: &[String],

@@ -1,4 +1,5 @@
-//! The settings for clients of a secured cluster: a folder for each user, with a file for each kind of client.
+//! The settings for clients of a secured cluster: a folder for each user, with a file for each kind
+//! of client.
 //!
 //! Invariant: files refer to others by absolute paths, so a program can use them from any folder.
 //!
@@ -252,7 +253,8 @@ pub fn write_ca_files(root: &Path, authority: &CertAuthority) -> io::Result<()> 
     )
 }
 
-/// Writes the files of every user into a folder. Without passwords they are for clients that show a certificate.
+/// Writes the files of every user into a folder. Without passwords they are for clients that show a
+/// certificate.
 ///
 /// # Errors
 /// The error of the disk.

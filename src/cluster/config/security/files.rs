@@ -1,7 +1,7 @@
 //! Writes files with keys and passwords, with their paths in errors.
 //!
-//! Invariants: only its owner can read a file. It appears under its name with all its content, so a process that is
-//! killed leaves the old or the new one.
+//! Invariants: only its owner can read a file. It appears under its name with all its content, so a
+//! process that is killed leaves the old or the new one.
 
 use kafkarium_storage::{durable_file, files};
 use std::io;

@@ -1,4 +1,5 @@
-//! Writes PKCS12 stores for Java clients with `p12-keystore`: a key with its certificates, or a trusted CA.
+//! Writes PKCS12 stores for Java clients with `p12-keystore`: a key with its certificates, or a
+//! trusted CA.
 //!
 //! Not here: reading them (`net/client_config/pkcs12.rs`).
 
@@ -7,7 +8,8 @@ use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyC
 use rcgen::KeyPair;
 use rustls::pki_types::CertificateDer;
 
-/// Of the key derivations. Few, since the password is kept beside the store; one in unit tests, which write thousands.
+/// Of the key derivations. Few, since the password is kept beside the store; one in unit tests,
+/// which write thousands.
 const ITERATIONS: u32 = if cfg!(test) { 1 } else { 1_000 };
 
 fn parse_certificate(der: &CertificateDer<'_>) -> Certificate {

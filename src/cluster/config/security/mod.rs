@@ -1,9 +1,11 @@
-//! `--secure`: the cluster's own CA, certificates and users, and the settings files for each kind of client.
+//! `--secure`: the cluster's own CA, certificates and users, and the settings files for each kind
+//! of client.
 //!
-//! Invariants: only the owner can read the files with keys and passwords, and `Debug` never prints them; without a secured listener none of this
-//! runs.
+//! Invariants: only the owner can read the files with keys and passwords, and `Debug` never prints
+//! them; without a secured listener none of this runs.
 //!
-//! Not here: connections (`cluster/live`), authorization (`engine/access`), and connections to other clusters (`net/client_config`).
+//! Not here: connections (`cluster/live`), authorization (`engine/access`), and connections to
+//! other clusters (`net/client_config`).
 
 pub mod authority;
 pub mod cert_resolver;

@@ -1,4 +1,5 @@
-//! What a cluster with `--secure` or TLS stores in its folder `secure/`, and the settings that it implies.
+//! What a cluster with `--secure` or TLS stores in its folder `secure/`, and the settings that it
+//! implies.
 
 use crate::options::{ClusterOptions, ExtraListenerOptions};
 use crate::security::authority::CertAuthority;
@@ -35,7 +36,8 @@ pub struct ClusterSecrets {
 }
 
 impl ClusterSecrets {
-    /// Reads it from a cluster's data folder; the first start creates it. `None`: no listener needs it.
+    /// Reads it from a cluster's data folder; the first start creates it. `None`: no listener needs
+    /// it.
     ///
     /// # Errors
     /// The error of the disk, or which file is damaged.
@@ -55,7 +57,8 @@ impl ClusterSecrets {
         } else {
             BTreeMap::default()
         };
-        // The files for clients need the password that the settings give to `admin`, `app` or `reader`.
+        // The files for clients need the password that the settings give to `admin`, `app` or
+        // `reader`.
         for (user, password) in &mut passwords {
             *password = options.users.get(user).unwrap_or(password).clone();
         }
@@ -79,8 +82,8 @@ impl ClusterSecrets {
     }
 }
 
-/// Adds `User:ANONYMOUS` to the super users of a cluster with `--secure` or an internal plain listener: the cluster creates
-/// its users, and the console works, through the plain listener.
+/// Adds `User:ANONYMOUS` to the super users of a cluster with `--secure` or an internal plain
+/// listener: the cluster creates its users, and the console works, through the plain listener.
 ///
 /// # Errors
 /// If that would give all rights to the anonymous clients of another listener too.
@@ -119,7 +122,8 @@ mod tests {
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
 
-    /// Everything in a data folder by its relative path: the permissions, and the content of a file.
+    /// Everything in a data folder by its relative path: the permissions, and the content of a
+    /// file.
     type FolderSnapshot = BTreeMap<PathBuf, (u32, Option<Vec<u8>>)>;
 
     fn snapshot(data: &Path) -> FolderSnapshot {
@@ -166,7 +170,8 @@ mod tests {
         security
     }
 
-    /// Kills a start at each crash point, and starts again. `kept` are the files that both starts must not change.
+    /// Kills a start at each crash point, and starts again. `kept` are the files that both starts
+    /// must not change.
     fn start_after_each_crash(before: &FolderSnapshot, kept: &[&str]) {
         let data = restore(before);
         let (sender, receiver) = std::sync::mpsc::channel();

@@ -1,7 +1,8 @@
-//! The principal of a certificate, as Kafka's authorizer names it: the subject as `X500Principal.getName` writes it.
+//! The principal of a certificate, as Kafka's authorizer names it: the subject as
+//! `X500Principal.getName` writes it.
 //!
-//! `x509-parser` has another spelling. Java 17 reads every string type as UTF-8, which garbles some: the rules here are
-//! those of Java 25.
+//! `x509-parser` has another spelling. Java 17 reads every string type as UTF-8, which garbles
+//! some: the rules here are those of Java 25.
 
 use kafkarium_net::x509;
 use x509_parser::asn1_rs::{Any, Class, Tag, ToDer};
@@ -56,7 +57,8 @@ fn escape_value(value: &str) -> String {
     output
 }
 
-/// An object identifier with dots (X.690, section 8.19). The parser's own text is wrong for large numbers below arc 2.
+/// An object identifier with dots (X.690, section 8.19). The parser's own text is wrong for large
+/// numbers below arc 2.
 fn format_oid(oid: &[u8]) -> Option<String> {
     let mut numbers = oid.split_inclusive(|byte| byte & 0x80 == 0).map(|bytes| {
         bytes.iter().fold(BigUint::default(), |number, byte| (number << 7_u8) + (byte & 0x7F))

@@ -1,7 +1,7 @@
 //! The users of a secured cluster, with their passwords and ACLs from the first start on.
 //!
-//! Invariants: passwords stay the same at every start, so the clients' settings stay valid. An existing user gets no
-//! new ACLs, so removed ones stay removed.
+//! Invariants: passwords stay the same at every start, so the clients' settings stay valid. An
+//! existing user gets no new ACLs, so removed ones stay removed.
 
 use super::files;
 use base64::Engine;
@@ -118,7 +118,8 @@ pub fn delete_credentials(user: &str, transport: &mut dyn Transport) -> Result<(
     scram_users::delete_credentials(user, &scram_users::MECHANISMS, transport)
 }
 
-/// Sets the credentials of all users with a password, and creates the ACLs of those that are new to the cluster.
+/// Sets the credentials of all users with a password, and creates the ACLs of those that are new to
+/// the cluster.
 ///
 /// # Errors
 /// Why the cluster does not.

@@ -1,5 +1,5 @@
-//! Checks the certificates of clients against the cluster's CA or a trust store: version 3 with `rustls`, version 1 with
-//! `net/x509.rs`.
+//! Checks the certificates of clients against the cluster's CA or a trust store: version 3 with
+//! `rustls`, version 1 with `net/x509.rs`.
 //!
 //! Invariant: an accepted certificate has a subject that can be written as a principal.
 
@@ -20,7 +20,8 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(crate) struct CaClientCertVerifier {
     cas: Vec<CertificateDer<'static>>,
-    /// The names by which a client chooses its certificate: the subjects and the issuers of the trusted ones.
+    /// The names by which a client chooses its certificate: the subjects and the issuers of the
+    /// trusted ones.
     root_hints: Vec<DistinguishedName>,
     webpki: Arc<dyn ClientCertVerifier>,
     algorithms: WebPkiSupportedAlgorithms,

@@ -1,7 +1,8 @@
-//! Several `server.properties`: one for each node, as tutorials have them, or parts of the settings of one node.
+//! Several `server.properties`: one for each node, as tutorials have them, or parts of the settings
+//! of one node.
 //!
-//! Invariants: files with different node ids are different nodes, and a file without an id applies to all. No two
-//! listeners get the same port.
+//! Invariants: files with different node ids are different nodes, and a file without an id applies
+//! to all. No two listeners get the same port.
 
 use super::nodes::{ClusterNodes, DeclaredListener, PublishedListener};
 use super::settings::BrokerSettings;
@@ -52,8 +53,9 @@ impl ConfiguredNode {
     }
 }
 
-/// Reads the files of `--config`. `add_overrides` adds what overrides the files of each node. The result has the settings of the
-/// first broker, and the ids and ports of all. What differs from the files is added to the options' notices and warnings.
+/// Reads the files of `--config`. `add_overrides` adds what overrides the files of each node. The
+/// result has the settings of the first broker, and the ids and ports of all. What differs from the
+/// files is added to the options' notices and warnings.
 ///
 /// # Errors
 /// Why a file cannot be read, or why the nodes form no cluster.
@@ -233,7 +235,8 @@ fn assign_ports(
 }
 
 impl BrokerSettings {
-    /// The settings in which a node differs from the first broker, whose settings all nodes get. Ids, ports and paths do not count.
+    /// The settings in which a node differs from the first broker, whose settings all nodes get.
+    /// Ids, ports and paths do not count.
     pub fn differing_keys<'a>(
         &'a self,
         first: &'a BrokerSettings,

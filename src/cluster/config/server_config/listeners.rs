@@ -1,10 +1,12 @@
-//! Kafka's settings for listeners: their addresses and protocols, and their settings for TLS and SASL.
+//! Kafka's settings for listeners: their addresses and protocols, and their settings for TLS and
+//! SASL.
 //!
-//! A port is that of broker 1, and the others get the next free ones, unless the ports of all nodes are known. Brokers and
-//! controllers exchange messages without sockets, so the controller's listener gets no port.
+//! A port is that of broker 1, and the others get the next free ones, unless the ports of all nodes
+//! are known. Brokers and controllers exchange messages without sockets, so the controller's
+//! listener gets no port.
 //!
-//! Invariant: the cluster has a `PLAINTEXT` listener whose advertised address this process reaches, because the console
-//! uses it. If the settings have none, it is an internal one on loopback.
+//! Invariant: the cluster has a `PLAINTEXT` listener whose advertised address this process reaches,
+//! because the console uses it. If the settings have none, it is an internal one on loopback.
 
 use super::nodes::PublishedListener;
 use super::settings::{BrokerSetting, BrokerSettings, SettingOrigin};
@@ -30,7 +32,8 @@ const LISTENER_PREFIX: &str = "listener.name.";
 /// The prefixes of the settings that describe a key store or a trust store.
 const STORE_PREFIXES: [&str; 4] =
     ["ssl.certificate.", "ssl.key.", "ssl.keystore.", "ssl.truststore."];
-/// The prefixes of the settings that Kafka has for each listener, and the brokers here for all listeners.
+/// The prefixes of the settings that Kafka has for each listener, and the brokers here for all
+/// listeners.
 const SHARED_PREFIXES: [&str; 3] =
     ["connections.max.reauth.ms", "sasl.oauthbearer.", "ssl.principal.mapping.rules"];
 /// The prefixes of the settings for one SASL mechanism, after [`normalize`].
@@ -252,7 +255,8 @@ fn advertised_host(
     }
 }
 
-/// Gives each further broker the next ports that no listener has. Broker 1 keeps its ports, also if they are neighbours.
+/// Gives each further broker the next ports that no listener has. Broker 1 keeps its ports, also if
+/// they are neighbours.
 fn interleave_ports(listeners: &mut [ExtraListenerOptions], brokers: u8) -> Result<(), String> {
     let mut fixed: Vec<_> =
         listeners.iter_mut().filter(|listener| listener.first_port != 0).collect();
@@ -276,7 +280,8 @@ fn interleave_ports(listeners: &mut [ExtraListenerOptions], brokers: u8) -> Resu
     Ok(())
 }
 
-/// Makes one of the listeners from `first_own` on the cluster's plain listener, or else adds an internal one.
+/// Makes one of the listeners from `first_own` on the cluster's plain listener, or else adds an
+/// internal one.
 fn choose_plain_listener(options: &mut ClusterOptions, first_own: usize, is_imported: bool) {
     // The name of a container need not resolve where the console runs.
     let is_usable = |listener: &ExtraListenerOptions| {
@@ -306,7 +311,8 @@ fn choose_plain_listener(options: &mut ClusterOptions, first_own: usize, is_impo
     }
 }
 
-/// A key or a listener's name with dots between its words. Variables have `_` for all three separators.
+/// A key or a listener's name with dots between its words. Variables have `_` for all three
+/// separators.
 fn normalize(name: &str) -> String {
     name.to_ascii_lowercase().replace(['_', '-'], ".")
 }
@@ -373,7 +379,8 @@ fn ignore_unused(
     }
 }
 
-/// Takes the settings with the prefix of a listener, and returns those for TLS and SASL by the listener's name.
+/// Takes the settings with the prefix of a listener, and returns those for TLS and SASL by the
+/// listener's name.
 fn take_prefixed(
     options: &mut ClusterOptions,
     settings: &mut BrokerSettings,
@@ -447,7 +454,8 @@ fn parse_mechanisms(
     parsed.map_err(|reason| settings.refuse(setting, reason)).ok()
 }
 
-/// Reads the key store and the trust store of a listener. Of settings with the same key the last one counts.
+/// Reads the key store and the trust store of a listener. Of settings with the same key the last
+/// one counts.
 fn load_stores<'a>(
     listener: &str,
     security: impl Iterator<Item = (&'a String, &'a BrokerSetting)>,

@@ -1,6 +1,8 @@
-//! The users in the JAAS configurations of brokers: `user_NAME="PASSWORD"` of Kafka's `PlainLoginModule`.
+//! The users in the JAAS configurations of brokers: `user_NAME="PASSWORD"` of Kafka's
+//! `PlainLoginModule`.
 //!
-//! They become SCRAM users, because the brokers check PLAIN logins against those. So they can use every listener.
+//! They become SCRAM users, because the brokers check PLAIN logins against those. So they can use
+//! every listener.
 
 use super::settings::{BrokerSetting, BrokerSettings};
 use crate::options::ClusterOptions;
@@ -36,7 +38,8 @@ pub(super) fn apply_general(options: &mut ClusterOptions, settings: &mut BrokerS
     let text = read_text_file(Path::new(&file.value)).map_err(|error| error.to_string());
     match text.and_then(|text| jaas::parse_file(&text)) {
         Ok(sections) => {
-            // A section for one listener is `NAME.KafkaServer`. The others are for the broker's own clients.
+            // A section for one listener is `NAME.KafkaServer`. The others are for the broker's own
+            // clients.
             for (_, login) in sections.iter().filter(|(name, _)| name.ends_with("KafkaServer")) {
                 apply_login(login, &file, options, settings);
             }
@@ -70,7 +73,8 @@ fn apply_login(
                       user_NAME=\"PASSWORD\", or `kafkarium users add`";
         return settings.refuse(origin, reason);
     }
-    // `username` and `password` are the broker's login at other brokers, which it does not need here.
+    // `username` and `password` are the broker's login at other brokers, which it does not need
+    // here.
     for (option, password) in &login.options {
         if let Some(user) = option.strip_prefix(USER_PREFIX) {
             add_user(user, password.clone(), origin, options, settings);
@@ -100,7 +104,8 @@ fn add_user(
     }
 }
 
-/// Refuses ACL settings under which the cluster could not create the users. It does that without a login.
+/// Refuses ACL settings under which the cluster could not create the users. It does that without a
+/// login.
 pub(super) fn check_provisioning(
     options: &ClusterOptions,
     config: &ClusterConfig,

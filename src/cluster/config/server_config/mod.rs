@@ -1,10 +1,11 @@
-//! Kafka's broker settings from a `server.properties`, from the variables of its container images, and from `--set`.
+//! Kafka's broker settings from a `server.properties`, from the variables of its container images,
+//! and from `--set`.
 //!
-//! Kafka's settings describe one node. All brokers are in one process here, so they describe broker 1, and the others get
-//! the next ports, unless there is a file for each node.
+//! Kafka's settings describe one node. All brokers are in one process here, so they describe broker
+//! 1, and the others get the next ports, unless there is a file for each node.
 //!
-//! Invariants: each setting but those for ZooKeeper is applied, listed as one without effect, or refused. One error has all refusals. No message
-//! contains a value that may be secret.
+//! Invariants: each setting but those for ZooKeeper is applied, listed as one without effect, or
+//! refused. One error has all refusals. No message contains a value that may be secret.
 //!
 //! Not here: the meaning of the settings that the engine reads (`base/static_config.rs`).
 
@@ -30,7 +31,8 @@ use kafkarium_base::static_config::{StaticConfigError, has_no_effect, set_static
 use kafkarium_command::values::KeyValueArg;
 use settings::BrokerSetting;
 
-/// Settings that name a Java class which decides something, with the classes whose behaviour the brokers have.
+/// Settings that name a Java class which decides something, with the classes whose behaviour the
+/// brokers have.
 const PLUGIN_SETTINGS: [(&str, &[&str]); 7] = [
     ("alter.config.policy.class.name", &[]),
     ("client.quota.callback.class", &[]),
@@ -66,7 +68,8 @@ const REPLICATION_FACTORS: [&str; 4] = [
 /// The authorizers of clusters with ZooKeeper, which have the rules of the standard one.
 const ZOOKEEPER_AUTHORIZERS: [&str; 2] =
     ["kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"];
-/// The prefixes of names that configure what surrounds a broker of Kafka: its JVM, its image, ZooKeeper, or a vendor's additions.
+/// The prefixes of names that configure what surrounds a broker of Kafka: its JVM, its image,
+/// ZooKeeper, or a vendor's additions.
 const ENVIRONMENT_PREFIXES: &str = "broker.id.generation confluent. controller.password controller.user daemon. debug \
      enable.kraft gc.log heap.opts home inter.broker. jmx. jvm. kraft. log.message.format. log4j \
      opts reserved.broker. rest. schema.registry. tools.log4j version zookeeper.";
@@ -81,8 +84,8 @@ pub fn apply_own_settings(options: ClusterOptions) -> Result<ClusterOptions, Set
     apply_settings(options, BrokerSettings::default())
 }
 
-/// Applies the settings of a file and of variables, and over them those in `options.settings`. The result keeps only the
-/// settings for the engine there, and lists those without effect.
+/// Applies the settings of a file and of variables, and over them those in `options.settings`. The
+/// result keeps only the settings for the engine there, and lists those without effect.
 ///
 /// # Errors
 /// All settings that cannot work.
@@ -110,8 +113,8 @@ pub fn apply_settings(
     Ok(options)
 }
 
-/// The number of brokers of the cluster that the settings of a file or of variables belong to. `None`: they do not describe
-/// a node.
+/// The number of brokers of the cluster that the settings of a file or of variables belong to.
+/// `None`: they do not describe a node.
 pub fn implied_broker_count(settings: &BrokerSettings) -> Option<u8> {
     if let Some(nodes) = &settings.nodes {
         return u8::try_from(nodes.ids.len()).ok();
@@ -212,7 +215,8 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
     }
 }
 
-/// Refuses imported replication factors above the number of brokers. Kafka starts with them, and fails when it creates such a topic.
+/// Refuses imported replication factors above the number of brokers. Kafka starts with them, and
+/// fails when it creates such a topic.
 fn check_replication_factors(brokers: u8, settings: &mut BrokerSettings) {
     for name in REPLICATION_FACTORS {
         let too_many = settings.get(name).filter(|factor| factor.is_imported()).cloned();
@@ -299,7 +303,8 @@ fn check_engine_setting(
             return Some(KeyValueArg { key: setting.key, value: setting.value });
         }
         Err(StaticConfigError::NoEffect { .. }) => settings.ignore(&setting),
-        // Kafka starts with unknown settings too. Files and variables have those of other versions, vendors and programs.
+        // Kafka starts with unknown settings too. Files and variables have those of other versions,
+        // vendors and programs.
         Err(StaticConfigError::UnknownName { .. })
             if setting.is_imported() && is_of_environment(&setting.key) =>
         {
@@ -316,17 +321,20 @@ fn check_engine_setting(
     None
 }
 
-/// Whether a name that Kafka 4 does not have is one of Java, an image, a vendor or an earlier Kafka, and so no typo.
+/// Whether a name that Kafka 4 does not have is one of Java, an image, a vendor or an earlier
+/// Kafka, and so no typo.
 fn is_of_environment(key: &str) -> bool {
     ENVIRONMENT_PREFIXES.split(' ').any(|prefix| key.starts_with(prefix))
 }
 
-/// Whether an unknown name is close enough to a known one to suggest it, in a list of names of other programs.
+/// Whether an unknown name is close enough to a known one to suggest it, in a list of names of
+/// other programs.
 fn is_misspelling(unknown: &str, known: &str) -> bool {
     unknown.len().abs_diff(known.len()) <= 2 || known.ends_with(unknown)
 }
 
-/// Why the brokers cannot do what a setting asks for; `None` if they can, or if it is harmless to ignore.
+/// Why the brokers cannot do what a setting asks for; `None` if they can, or if it is harmless to
+/// ignore.
 fn unsupported_reason(key: &str, value: &str) -> Option<String> {
     let value = value.trim();
     if let Some((_, feature)) = MISSING_FEATURES.iter().find(|(name, _)| *name == key) {

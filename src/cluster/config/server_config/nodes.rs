@@ -1,4 +1,5 @@
-//! The listeners that the settings of a node declare, and the ids and ports of all nodes of a cluster.
+//! The listeners that the settings of a node declare, and the ids and ports of all nodes of a
+//! cluster.
 //!
 //! Not here: where the nodes come from (`compose`), and the listeners' security (`listeners.rs`).
 
@@ -57,7 +58,8 @@ fn split_listeners(list: &str) -> impl Iterator<Item = (String, &str, Option<u16
 }
 
 impl BrokerSettings {
-    /// The listeners for clients. Unlike a start, it accepts hosts that only a container can resolve or fill in.
+    /// The listeners for clients. Unlike a start, it accepts hosts that only a container can
+    /// resolve or fill in.
     pub fn client_listeners(&mut self) -> Vec<DeclaredListener> {
         self.complete_listeners(DEFAULT_PORT);
         let controllers = self.value(CONTROLLER_NAMES).unwrap_or_default().to_ascii_uppercase();
@@ -98,7 +100,8 @@ impl BrokerSettings {
         }
     }
 
-    /// Converts `host.name`, `port`, `advertised.host.name` and `advertised.port`, which Kafka had until version 3.
+    /// Converts `host.name`, `port`, `advertised.host.name` and `advertised.port`, which Kafka had
+    /// until version 3.
     fn convert_host_and_port(&mut self, default_port: u16) {
         // Applications have a variable `KAFKA_PORT` too, and Kubernetes sets it to a URL.
         let describes_node = self.describes_node();

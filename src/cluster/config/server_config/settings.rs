@@ -68,7 +68,8 @@ impl Display for SettingsError {
 
 impl std::error::Error for SettingsError {}
 
-/// The settings of a broker that are not applied yet. A later setting replaces an earlier one of its name.
+/// The settings of a broker that are not applied yet. A later setting replaces an earlier one of
+/// its name.
 #[derive(Clone, Default)]
 pub struct BrokerSettings {
     pending: Vec<BrokerSetting>,
@@ -111,7 +112,8 @@ impl BrokerSettings {
         self.add(BrokerSetting { key: key.to_owned(), value: value.to_owned(), origin });
     }
 
-    /// Adds the default of an image, unless the setting has a value. No message lists it as one without effect.
+    /// Adds the default of an image, unless the setting has a value. No message lists it as one
+    /// without effect.
     pub fn add_default(&mut self, key: &str, value: &str) {
         if self.get(key).is_none() {
             self.add(BrokerSetting {
@@ -159,7 +161,8 @@ impl BrokerSettings {
             .any(|key| self.get(key).is_some_and(BrokerSetting::is_imported))
     }
 
-    /// Whether a file or the variables are those of one node, and not only settings for any cluster.
+    /// Whether a file or the variables are those of one node, and not only settings for any
+    /// cluster.
     pub(super) fn describes_node(&self) -> bool {
         let keys = ["node.id", "broker.id", "zookeeper.connect", "advertised.host.name"];
         self.has_imported_listeners()
@@ -180,7 +183,8 @@ impl BrokerSettings {
         std::mem::take(&mut self.pending)
     }
 
-    /// Lists a setting as one without effect. That is a warning if the user may rely on it for security.
+    /// Lists a setting as one without effect. That is a warning if the user may rely on it for
+    /// security.
     pub(super) fn ignore(&mut self, setting: &BrokerSetting) {
         let has_any = |parts: &[&str]| parts.iter().any(|part| setting.key.contains(part));
         // Nodes exchange messages without sockets, so nothing between them needs to be secured.
@@ -193,7 +197,8 @@ impl BrokerSettings {
         }
     }
 
-    /// Lists a setting without effect that needs no action. One of `--set` is a warning all the same: it was typed for this program.
+    /// Lists a setting without effect that needs no action. One of `--set` is a warning all the
+    /// same: it was typed for this program.
     pub(super) fn note_unneeded(&mut self, setting: &BrokerSetting) {
         let name = setting.written_name().to_owned();
         match setting.origin {
@@ -227,7 +232,8 @@ impl BrokerSettings {
         }
     }
 
-    /// Adds the settings without effect to the options' warnings and notices, or returns the refusals.
+    /// Adds the settings without effect to the options' warnings and notices, or returns the
+    /// refusals.
     pub(super) fn finish(self, options: &mut ClusterOptions) -> Result<(), SettingsError> {
         if !self.refused.is_empty() {
             return Err(SettingsError(self.refused));

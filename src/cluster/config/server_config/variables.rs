@@ -1,7 +1,9 @@
-//! The variables of Kafka's container images: `KAFKA_*` of Apache, Confluent, Debezium and wurstmeister, and `KAFKA_CFG_*` of Bitnami.
+//! The variables of Kafka's container images: `KAFKA_*` of Apache, Confluent, Debezium and
+//! wurstmeister, and `KAFKA_CFG_*` of Bitnami.
 //!
-//! The rules are those of the images' start scripts. A variable's name is the setting's name in upper case, with `_` for
-//! a dot, `__` for an underscore and `___` for a hyphen. Some variables name files in the image's folders instead.
+//! The rules are those of the images' start scripts. A variable's name is the setting's name in
+//! upper case, with `_` for a dot, `__` for an underscore and `___` for a hyphen. Some variables
+//! name files in the image's folders instead.
 
 use super::logins;
 use super::settings::{BrokerSetting, BrokerSettings, SettingOrigin};
@@ -17,7 +19,8 @@ const BITNAMI_PREFIX: &str = "KAFKA_CFG_";
 /// The option of Java that names a file with logins.
 const JAAS_FILE_OPTION: &str = "-Djava.security.auth.login.config=";
 
-/// The endings of variables that name a file in the folder of secrets, and the ending of their setting.
+/// The endings of variables that name a file in the folder of secrets, and the ending of their
+/// setting.
 const STORE_FILES: [(&str, &str); 2] =
     [("keystore.filename", "keystore.location"), ("truststore.filename", "truststore.location")];
 /// The same for variables that name a file with a password.
@@ -52,7 +55,8 @@ const BITNAMI_VARIABLES: [&str; 4] = [
     "KAFKA_TLS_TYPE",
     "ALLOW_PLAINTEXT_LISTENER",
 ];
-/// The endings of the variables whose value can be in a file, which the variable with `_FILE` after its name names.
+/// The endings of the variables whose value can be in a file, which the variable with `_FILE` after
+/// its name names.
 const FILE_VARIABLE_ENDINGS: [&str; 10] = [
     "_CLIENT_AUTH",
     "_CLUSTER_ID",
@@ -66,7 +70,8 @@ const FILE_VARIABLE_ENDINGS: [&str; 10] = [
     "_USERS",
 ];
 
-/// Where the files of a container are on this machine. By default this process runs in the container.
+/// Where the files of a container are on this machine. By default this process runs in the
+/// container.
 #[derive(Debug, Clone, Default)]
 pub struct ContainerFiles {
     /// Each mount's path in the container and on this machine.
@@ -74,7 +79,8 @@ pub struct ContainerFiles {
 }
 
 impl ContainerFiles {
-    /// The files of a container that has only these mounts: the path in the container, and that on this machine.
+    /// The files of a container that has only these mounts: the path in the container, and that on
+    /// this machine.
     pub fn from_mounts(mounts: Vec<(PathBuf, PathBuf)>) -> ContainerFiles {
         ContainerFiles { mounts: Some(mounts) }
     }
@@ -117,7 +123,8 @@ fn setting_name(variable: &str) -> Option<String> {
     Some(dotted.replace("...", "-").replace("..", "_"))
 }
 
-/// The warning for a start that does not read the variables; `None` if none of them is a setting of brokers.
+/// The warning for a start that does not read the variables; `None` if none of them is a setting of
+/// brokers.
 pub fn unused_variables_warning(variables: &BTreeMap<String, String>) -> Option<String> {
     let is_setting = |name: &&str| {
         setting_name(name).is_some_and(|key| find_config_def(ConfigScope::Broker, &key).is_some())
@@ -137,7 +144,8 @@ impl BrokerSettings {
         let mut variables = self.resolve_variables(variables, files);
         let has_stores = self.add_bitnami_stores(&mut variables, files);
         self.add_bitnami_users(&mut variables);
-        // Bitnami's image has variables of its own with the short prefix, so its settings come last.
+        // Bitnami's image has variables of its own with the short prefix, so its settings come
+        // last.
         let (bitnami, others): (Vec<_>, Vec<_>) =
             variables.iter().partition(|(name, _)| name.starts_with(BITNAMI_PREFIX));
         for (name, value) in others.into_iter().chain(bitnami) {
@@ -145,7 +153,8 @@ impl BrokerSettings {
                 DEBEZIUM_VARIABLES.contains(&name.as_str()).then(|| format!("{PREFIX}{name}"));
             let of_debezium = of_debezium.filter(|prefixed| !variables.contains_key(prefixed));
             let Some(key) = setting_name(of_debezium.as_ref().unwrap_or(name)) else { continue };
-            // The images write the value into a properties file, so users continue long lines with a backslash.
+            // The images write the value into a properties file, so users continue long lines with
+            // a backslash.
             let value = unescape_property_value(value).unwrap_or_else(|| value.clone());
             let setting =
                 BrokerSetting { key, value, origin: SettingOrigin::Variable(name.clone()) };
@@ -164,7 +173,8 @@ impl BrokerSettings {
         }
     }
 
-    /// The variables without the empty ones, and with the content of the files that variables with `_FILE` name.
+    /// The variables without the empty ones, and with the content of the files that variables with
+    /// `_FILE` name.
     fn resolve_variables(
         &mut self,
         variables: &BTreeMap<String, String>,
@@ -178,7 +188,8 @@ impl BrokerSettings {
                     && FILE_VARIABLE_ENDINGS.iter().any(|ending| base.ends_with(ending))
             };
             if value.trim().is_empty() {
-                // It resets the value of a `server.properties`. Without listeners the images keep those of the file.
+                // It resets the value of a `server.properties`. Without listeners the images keep
+                // those of the file.
                 if let Some(key) = setting_name(name).filter(|key| !key.ends_with("listeners")) {
                     self.take(&key);
                 }
@@ -264,7 +275,8 @@ impl BrokerSettings {
         self.add(BrokerSetting { key: "listeners".to_owned(), value, ..advertised });
     }
 
-    /// Bitnami's image finds the stores by their file names, and has one password for all. Returns whether there are any.
+    /// Bitnami's image finds the stores by their file names, and has one password for all. Returns
+    /// whether there are any.
     fn add_bitnami_stores(
         &mut self,
         variables: &mut BTreeMap<String, String>,

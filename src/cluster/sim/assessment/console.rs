@@ -28,7 +28,8 @@ pub trait AssessedConsole {
     const IS_HOSTED: bool;
     /// How long it keeps an observation, or takes to make one, in milliseconds.
     const DELAY_MS: u64;
-    /// How old a value may be that it does not mark as old, in milliseconds; `None`: as old as a finding.
+    /// How old a value may be that it does not mark as old, in milliseconds; `None`: as old as a
+    /// finding.
     const VALUE_DELAY_MS: Option<u64>;
     /// How often it is judged, in milliseconds.
     const VIEW_INTERVAL_MS: u64;
@@ -60,7 +61,8 @@ impl HostedConsole {
 impl AssessedConsole for HostedConsole {
     const IS_HOSTED: bool = true;
     const DELAY_MS: u64 = 3_000;
-    /// It takes a snapshot of every broker for each view, but shows an election for up to a second before that is committed.
+    /// It takes a snapshot of every broker for each view, but shows an election for up to a second
+    /// before that is committed.
     const VALUE_DELAY_MS: Option<u64> = Some(1_200);
     const VIEW_INTERVAL_MS: u64 = 200;
 
@@ -83,7 +85,8 @@ impl AssessedConsole for HostedConsole {
     }
 }
 
-/// Lays out the scene of a partition within so many columns and rows. The console's crate has the layout.
+/// Lays out the scene of a partition within so many columns and rows. The console's crate has the
+/// layout.
 pub type SceneLayout = fn(&ClusterView, &PartitionName, u16, u16) -> Vec<SceneLogCell>;
 
 /// Everything that a console shows at one moment.
@@ -100,7 +103,8 @@ pub struct ConsoleOutput {
     pub preview: Option<PredictedCommandEffect>,
 }
 
-/// A user who changes screens and selections at random. What a console shows depends on what it has shown before.
+/// A user who changes screens and selections at random. What a console shows depends on what it has
+/// shown before.
 #[derive(Debug)]
 pub(super) struct RandomUser {
     rng: Prng,
@@ -136,7 +140,8 @@ impl RandomUser {
         }
         self.next_change_ms = truth.at_ms + self.rng.next_between(STAY_MS_MIN, STAY_MS_MAX);
 
-        // The selection often stays, so that a screen is opened again after the cluster has changed.
+        // The selection often stays, so that a screen is opened again after the cluster has
+        // changed.
         if self.partition.is_none() || self.rng.chance(1, 3) {
             let with_internal = self.rng.chance(1, 4);
             let names = truth

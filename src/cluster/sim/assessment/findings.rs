@@ -1,6 +1,7 @@
 //! Judges whether findings are sound: what each one says was true within the tolerance.
 //!
-//! Invariant: every kind is judged. A finding that is not certain is judged by what its sentence still claims.
+//! Invariant: every kind is judged. A finding that is not certain is judged by what its sentence
+//! still claims.
 //!
 //! Not here: the findings that are missing (`omissions`), and remedies (`predictions`).
 
@@ -58,7 +59,8 @@ impl Judge<'_> {
         let is_hosted = self.tolerances.is_hosted;
         match &finding.problem {
             Problem::NoResponse | Problem::NoBroker { .. } => self.had_no_broker(),
-            // The rules of the simulator end a run that breaks one, so only a planted bug gets this far.
+            // The rules of the simulator end a run that breaks one, so only a planted bug gets this
+            // far.
             Problem::RuleBroken(_) => {
                 self.world.nodes.values().any(|node| node.disk.mutant.is_some())
             }
@@ -187,7 +189,8 @@ impl Judge<'_> {
             .any(|truth| truth.partition_names().iter().any(|name| truth.may_be(name, &holds)))
     }
 
-    /// Whether both parts of a count were true. A partition with a worse problem is counted there, so not all that may count must.
+    /// Whether both parts of a count were true. A partition with a worse problem is counted there,
+    /// so not all that may count must.
     fn was_count(
         &self,
         count: PartitionCount,
@@ -206,7 +209,8 @@ impl Judge<'_> {
         !count.is_zero() && is_true(count.user, false) && is_true(count.internal, true)
     }
 
-    /// Whether each missing voter was down or had a faulty link, and the others are exactly a majority.
+    /// Whether each missing voter was down or had a faulty link, and the others are exactly a
+    /// majority.
     fn is_true_voter_shortage(&self, shown: &VoterShortage) -> bool {
         let is_missing = |truth: &Truth, id: BrokerId| {
             let is_cut_off = truth.voters().iter().any(|other| truth.is_link_faulty(id, *other));
@@ -281,7 +285,8 @@ impl Judge<'_> {
         is_damaged
     }
 
-    /// Whether the cause fits a leader that wrote at the first lost offset, and the elections after it.
+    /// Whether the cause fits a leader that wrote at the first lost offset, and the elections after
+    /// it.
     fn is_true_cause_of_loss(&self, lost: &LostRecords) -> bool {
         let Some(id) = self.ever().samples().find_map(|truth| truth.partition_id(&lost.name))
         else {
@@ -380,7 +385,8 @@ impl Judge<'_> {
         }
     }
 
-    /// Whether a broker has answered a client with an error of this cause. The finding says how long ago that was.
+    /// Whether a broker has answered a client with an error of this cause. The finding says how
+    /// long ago that was.
     fn has_client_error(&self, cause: DiagnosisCause, client: Option<&str>) -> bool {
         self.world.client_errors().series().iter().any(|error| {
             let is_recent = error.last_ms + self.tolerances.finding_ms >= self.now().at_ms;
@@ -398,7 +404,8 @@ pub(super) fn has_uncommitted(partition: PartitionTruth<'_>) -> bool {
     partition.pending_high_watermark().is_some()
 }
 
-/// Whether writes wait in the leader's log. A client may also have asked a leader that does not know of its successor.
+/// Whether writes wait in the leader's log. A client may also have asked a leader that does not
+/// know of its successor.
 pub(super) fn may_stall(partition: PartitionTruth<'_>) -> bool {
     let PartitionTruth { truth, id, leader, .. } = partition;
     let suspended =
@@ -427,7 +434,8 @@ pub(super) fn is_out_of_service(truth: &Truth, id: BrokerId) -> bool {
     !truth.runs(id) || !serves && truth.node_is(id, |node| !node.is_dedicated_controller)
 }
 
-/// Whether a request for the state of the quorum can fail. The console sends it to any broker that answers.
+/// Whether a request for the state of the quorum can fail. The console sends it to any broker that
+/// answers.
 pub(super) fn may_get_no_answer_from_controller(truth: &Truth) -> bool {
     let is_cut_off = |controller| {
         truth.brokers().any(|id| truth.is_observable(id) && truth.is_link_faulty(id, controller))

@@ -1,4 +1,5 @@
-//! Judges what a console shows of groups: their members, their lag and its age, and the findings about them.
+//! Judges what a console shows of groups: their members, their lag and its age, and the findings
+//! about them.
 
 use super::console::ConsoleOutput;
 use super::findings::{has_uncommitted, is_leaderless};
@@ -22,7 +23,8 @@ const JOINING_MAX: i64 = 2;
 const REBALANCES_PERIOD_MS: u64 = 30_000;
 
 impl Truth {
-    /// The sums of a group's positions and of the ends of its partitions; `None` without a committed offset.
+    /// The sums of a group's positions and of the ends of its partitions; `None` without a
+    /// committed offset.
     pub(super) fn group_lag(&self, name: &str) -> Option<LagBounds> {
         self.lag_from(&self.groups.get(name)?.positions)
     }
@@ -35,7 +37,8 @@ impl Truth {
             sum.start() + part.start()..=sum.end() + part.end()
         };
         let parts = positions.iter().filter_map(|(id, position)| {
-            // A committed offset beyond the end of one partition does not make up for the lag in another.
+            // A committed offset beyond the end of one partition does not make up for the lag in
+            // another.
             let end = self.high_watermark(*id)?;
             let end = *end.start().max(position.start())..=*end.end().max(position.start());
             Some(LagBounds { position: position.clone(), end })
@@ -192,7 +195,8 @@ impl Judge<'_> {
     }
 
     fn was_lag(&self, period: Period<'_>, name: &str, lag: u64) -> bool {
-        // The ends can be from just before the group's first commit in a partition, or from after the deletion of an offset.
+        // The ends can be from just before the group's first commit in a partition, or from after
+        // the deletion of an offset.
         let positions = self.now().groups.get(name).map(|group| &group.positions);
         let to_present_ends = |truth: &Truth| {
             self.now()
@@ -223,7 +227,8 @@ impl Judge<'_> {
         })
     }
 
-    /// Whether a leader has lately not reported the high watermark of a partition that a group has read, or that stores its progress.
+    /// Whether a leader has lately not reported the high watermark of a partition that a group has
+    /// read, or that stores its progress.
     fn lacked_high_watermark(&self, name: &str) -> bool {
         let is_share_group = self.now().group_is(name, |group| group.is_share_group);
         let is_read = |one: PartitionTruth<'_>| {
@@ -272,7 +277,8 @@ impl Judge<'_> {
                 let is_end_last_known = partition.end.current().is_none();
                 let bounds = |truth: &Truth| {
                     let end = truth.high_watermark(truth.partition_id(&partition.name)?)?;
-                    // The end can be from a moment without a committed offset, or the last known one.
+                    // The end can be from a moment without a committed offset, or the last known
+                    // one.
                     let least_end = if is_end_last_known { 0 } else { *end.start() };
                     Some(LagBounds {
                         position: position(truth)
@@ -302,8 +308,9 @@ impl Judge<'_> {
         }
     }
 
-    /// Whether the oldest record that a group has not committed was about this old, in one partition or in all. `is_old`: the console has
-    /// marked the committed offsets as the last known ones.
+    /// Whether the oldest record that a group has not committed was about this old, in one
+    /// partition or in all. `is_old`: the console has marked the committed offsets as the last
+    /// known ones.
     fn was_age(
         &self,
         name: &str,
@@ -346,7 +353,8 @@ impl Judge<'_> {
             Measured::AtLeast(_) => {
                 period.samples().filter_map(bounds).any(|age_ms| *age_ms.end() >= shown_ms)
             }
-            // It bounds the records that the group has not fetched, so the group needs members that can fetch.
+            // It bounds the records that the group has not fetched, so the group needs members that
+            // can fetch.
             Measured::AtMost(_) => period.any(|truth| {
                 let can_fetch = |group: &GroupTruth| {
                     group.assigned.iter().any(|id| truth.acting_leaders(*id).next().is_some())
@@ -425,14 +433,16 @@ impl Judge<'_> {
                 DiagnosisCause::StuckConsumer => self.now().group_is(name, |group| {
                     group.positions.keys().any(|id| self.had_no_commit(name, *id, STUCK_AFTER_MS))
                 }),
-                // What a consumer does with its records is its own matter, so any consumer with a lag can be too slow.
+                // What a consumer does with its records is its own matter, so any consumer with a
+                // lag can be too slow.
                 _ => true,
             },
             _ => self.is_at_fault(suspect, cause),
         }
     }
 
-    /// Whether a group's position has lately stayed the same for about this long, while records waited.
+    /// Whether a group's position has lately stayed the same for about this long, while records
+    /// waited.
     fn had_no_commit(&self, name: &str, id: PartitionId, duration_ms: u64) -> bool {
         let position =
             |truth: &Truth| truth.groups.get(name)?.positions.get(&id).map(|at| *at.start());

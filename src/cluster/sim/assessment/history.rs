@@ -1,6 +1,7 @@
 //! The truth of a whole run: its samples, and what has happened between them.
 //!
-//! Invariant: it uses nothing of the observer or the assessment. A run is short, so it keeps every sample.
+//! Invariant: it uses nothing of the observer or the assessment. A run is short, so it keeps every
+//! sample.
 
 use super::truth::{ProgressSinceSample, Truth, newest_metadata};
 use crate::world::{SimProcessState, World};
@@ -102,7 +103,8 @@ impl<'a> Period<'a> {
         })
     }
 
-    /// Whether a lag is the distance from a true position to a true end. A client reads the two with different requests.
+    /// Whether a lag is the distance from a true position to a true end. A client reads the two
+    /// with different requests.
     pub(super) fn spans_lag<Bounds>(self, shown: u64, bounds: impl Fn(&'a Truth) -> Bounds) -> bool
     where
         Bounds: IntoIterator<Item = LagBounds>,
@@ -167,7 +169,8 @@ impl RunHistory {
         }
     }
 
-    /// Notes the batches that leaders have appended while a command ran the cluster, when no one saw their events.
+    /// Notes the batches that leaders have appended while a command ran the cluster, when no one
+    /// saw their events.
     pub(super) fn add_unseen_batches(&mut self, world: &World) {
         for (id, _, state) in newest_metadata(world).iter().flat_map(|image| image.partitions()) {
             let Some(leader) = state.leader else { continue };
@@ -261,7 +264,8 @@ impl RunHistory {
         time_of(first_written.saturating_sub(1))..=time_of(last_unreadable + 1)
     }
 
-    /// The bounds of the lost records. At least those are lost whose acknowledgement a client has received, and at most all that a leader has appended.
+    /// The bounds of the lost records. At least those are lost whose acknowledgement a client has
+    /// received, and at most all that a leader has appended.
     pub(super) fn lost_records(&self, world: &World) -> RangeInclusive<u64> {
         let producers = world.clients.values().filter_map(|client| client.as_producer());
         let mut received: BTreeSet<(i64, u32)> = producers
@@ -276,7 +280,8 @@ impl RunHistory {
         let mut most = 0;
         for (id, batches) in &self.appended {
             let leader = leader_batches(world, *id);
-            // A producer can send a truncated batch again, and get the same offset in a later epoch.
+            // A producer can send a truncated batch again, and get the same offset in a later
+            // epoch.
             let may_keep = |batch: &&AppendedBatch| {
                 leader.as_ref().is_none_or(|log| log.may_have_cleaned(batch))
             };
@@ -310,7 +315,8 @@ struct LeaderBatches {
 }
 
 impl LeaderBatches {
-    /// Retention and compaction remove records on purpose, but not those at offsets that a later epoch has used.
+    /// Retention and compaction remove records on purpose, but not those at offsets that a later
+    /// epoch has used.
     fn may_have_cleaned(&self, batch: &AppendedBatch) -> bool {
         batch.offset < self.clean_end
             && self

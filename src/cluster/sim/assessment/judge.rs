@@ -1,6 +1,8 @@
-//! Keeps the verdicts on one console. The files beside it compare each part of what it shows with the truth.
+//! Keeps the verdicts on one console. The files beside it compare each part of what it shows with
+//! the truth.
 //!
-//! Invariants: a console has one tolerance for its findings and one for its values, whatever their kind. Values are compared, never texts.
+//! Invariants: a console has one tolerance for its findings and one for its values, whatever their
+//! kind. Values are compared, never texts.
 
 use super::console::ConsoleOutput;
 use super::history::{Period, RunHistory};
@@ -18,7 +20,8 @@ use std::fmt::{Debug, Display};
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tolerances {
     pub(super) is_hosted: bool,
-    /// A finding has to have been true within this time, and what is true for this long has to be shown.
+    /// A finding has to have been true within this time, and what is true for this long has to be
+    /// shown.
     pub(super) finding_ms: u64,
     /// A value has to have been true within this time.
     pub(super) value_ms: u64,
@@ -43,7 +46,8 @@ pub(super) struct Verdicts {
     pub(super) counts: BTreeMap<&'static str, u64>,
     /// In the order in which they were found.
     pub(super) mistakes: Vec<Mistake>,
-    /// How long the console has left out a subject that was on its screen, by kind and subject, in milliseconds.
+    /// How long the console has left out a subject that was on its screen, by kind and subject, in
+    /// milliseconds.
     omitted_ms: BTreeMap<(&'static str, String), u64>,
     /// The ids of the events whose time is judged.
     pub(super) judged_events: BTreeSet<u64>,
@@ -82,8 +86,9 @@ impl Verdicts {
     }
 }
 
-/// An attached console reads the metadata and asks each broker with separate requests, and each response has the tolerance. So it can
-/// combine a partition of one moment with the state of a broker at another. For a hosted console, the sets are empty.
+/// An attached console reads the metadata and asks each broker with separate requests, and each
+/// response has the tolerance. So it can combine a partition of one moment with the state of a
+/// broker at another. For a hosted console, the sets are empty.
 #[derive(Debug)]
 pub(super) struct BrokerEvidence {
     answered: BTreeSet<BrokerId>,
@@ -125,7 +130,8 @@ impl<'a> Judge<'a> {
         self.judge_findings(&output.status_findings);
         self.require_findings(&output.findings);
 
-        // Such a console says that every value is old, which is only true while it reaches no broker.
+        // Such a console says that every value is old, which is only true while it reaches no
+        // broker.
         if let Some(errors) =
             output.view.host.attached.as_ref().map(|attached| &attached.connection_errors)
             && !errors.is_empty()
@@ -229,7 +235,8 @@ pub(super) fn is_true_count(
     let mut ever = BTreeSet::new();
     let mut has_lower = false;
 
-    // A console combines what it has heard from each broker, so the partitions need not have counted at the same moment.
+    // A console combines what it has heard from each broker, so the partitions need not have
+    // counted at the same moment.
     period.any(|truth| {
         let names: Vec<PartitionName> =
             truth.partition_names().into_iter().filter(&is_chosen).collect();

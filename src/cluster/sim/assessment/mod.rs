@@ -1,10 +1,13 @@
-//! Checks what a console shows of a seed against what the simulator knows: `kafkarium sim --assess`.
+//! Checks what a console shows of a seed against what the simulator knows:
+//! `kafkarium sim --assess`.
 //!
-//! The seed runs up to a random moment. Then its faults stay for longer than the tolerance, so that nothing can pass as late. Then
-//! links and disks heal, and each remedy is tried on a copy, and so are previews of further faults. At last every node starts,
-//! and the findings have to end. All the while a user changes screens and selections at random.
+//! The seed runs up to a random moment. Then its faults stay for longer than the tolerance, so that
+//! nothing can pass as late. Then links and disks heal, and each remedy is tried on a copy, and so
+//! are previews of further faults. At last every node starts, and the findings have to end. All the
+//! while a user changes screens and selections at random.
 //!
-//! Not here: the rules of the brokers (`check`). The tests are in `cluster/attached/assessment_tests`, which has both consoles.
+//! Not here: the rules of the brokers (`check`). The tests are in
+//! `cluster/attached/assessment_tests`, which has both consoles.
 
 mod console;
 mod findings;
@@ -49,7 +52,8 @@ const HOLD_FROM_MS: (u64, u64) = (2_000, 12_000);
 const SETTLE_MS: u64 = 2_500;
 /// How many predicted truncations of a run are tried. Each takes a copy of the cluster.
 const TRUNCATIONS_TRIED_MAX: usize = 4;
-/// How many random commands are previewed in one state of a run. Each one with a prediction takes a copy of the cluster.
+/// How many random commands are previewed in one state of a run. Each one with a prediction takes a
+/// copy of the cluster.
 const PREVIEWS_PER_STATE: usize = 3;
 
 /// Judges the cluster's own console on a seed.
@@ -185,7 +189,8 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
             self.try_random_previews();
         }
 
-        // No console sees the links and the disk of a node that is down, so no remedy can name them.
+        // No console sees the links and the disk of a node that is down, so no remedy can name
+        // them.
         heal_all(self.world_mut());
         self.run_for(if C::IS_HOSTED { SETTLE_MS } else { self.tolerances.finding_ms });
         self.try_remedies();
@@ -290,7 +295,8 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
         );
     }
 
-    /// Requires that the findings count every lost record. Every partition needs its leader for that.
+    /// Requires that the findings count every lost record. Every partition needs its leader for
+    /// that.
     pub fn require_lost_records(&mut self) {
         self.for_each_variant(|variant, run, history, tolerances, output| {
             Judge { world: &run.world, history, tolerances, verdicts: &mut variant.verdicts }
@@ -298,7 +304,8 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
         });
     }
 
-    /// The result for the console without a planted bug. The counts are those of the judged statements.
+    /// The result for the console without a planted bug. The counts are those of the judged
+    /// statements.
     pub fn into_report(mut self) -> SimRunReport {
         let verdicts = self.variants.swap_remove(0).verdicts;
         let violation = self.broken.or_else(|| verdicts.violation());
@@ -413,7 +420,8 @@ fn state_revision(world: &World) -> [u64; 4] {
     ]
 }
 
-/// Whether an event completes the commit of a group's offsets. The next commit can replace them before the next view.
+/// Whether an event completes the commit of a group's offsets. The next commit can replace them
+/// before the next view.
 fn commits_offsets(world: &World, event: &EventKind) -> bool {
     let EventKind::HighWatermark { partition, .. } = event else { return false };
     truth::newest_metadata(world)

@@ -1,6 +1,8 @@
-//! Judges whether findings are complete: a problem that lasts for the tolerance has a finding of its own kind.
+//! Judges whether findings are complete: a problem that lasts for the tolerance has a finding of
+//! its own kind.
 //!
-//! Invariant: a problem needs no finding only while the console cannot observe it. That is decided by the truth, never by another finding.
+//! Invariant: a problem needs no finding only while the console cannot observe it. That is decided
+//! by the truth, never by another finding.
 
 use super::COMPLETE;
 use super::findings::{has_unreadable, is_leaderless, is_stale_leader};
@@ -75,7 +77,8 @@ impl Judge<'_> {
                 |problem| matches!(problem, Problem::NotServing { node, .. } if node.id == id),
             );
 
-            // A client learns of a broker from the partitions that it has, and of a dedicated controller from the active one.
+            // A client learns of a broker from the partitions that it has, and of a dedicated
+            // controller from the active one.
             let is_known = |truth: &Truth| match node.is_dedicated_controller {
                 _ if is_hosted => true,
                 true => truth.reaches_controller(),
@@ -126,7 +129,8 @@ impl Judge<'_> {
             one.state.is_reassigning() && one.truth.reaches_controller()
         });
 
-        // An attached console asks for the offsets and settings of an internal topic only while that is in view.
+        // An attached console asks for the offsets and settings of an internal topic only while
+        // that is in view.
         if is_hosted || !name.is_internal() {
             let mut diagnoses = findings.iter().filter_map(Finding::any_diagnosis);
             let says_refused =
@@ -174,7 +178,8 @@ impl Judge<'_> {
     ) {
         let subject = format!("{name} on {id}");
 
-        // A fault needs a finding once it has an effect: here, it keeps a running replica out of the ISR.
+        // A fault needs a finding once it has an effect: here, it keeps a running replica out of
+        // the ISR.
         let is_kept_out = |one: PartitionTruth<'_>| {
             one.is_out_of_sync(id) && one.leader_state().is_some() && one.follows(id)
         };
@@ -189,7 +194,8 @@ impl Judge<'_> {
         });
     }
 
-    /// Requires the findings that need the requests of other clients, or groups that are not in view.
+    /// Requires the findings that need the requests of other clients, or groups that are not in
+    /// view.
     fn require_client_findings(&mut self, findings: &[Finding]) {
         let has_problem = findings.iter().any(|finding| finding.level() != FindingLevel::Unknown);
         for (client, acked) in &self.now().waiting_producers {

@@ -1,4 +1,5 @@
-//! Tries what a console predicts on a copy of the cluster: that a remedy ends its problem, and that a replica drops some records.
+//! Tries what a console predicts on a copy of the cluster: that a remedy ends its problem, and that
+//! a replica drops some records.
 
 use super::history::RunHistory;
 use super::truth::{Truth, newest_metadata, shared_end};
@@ -11,7 +12,8 @@ use kafkarium_engine::observe::{EventKind, TruncationReason};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::assessment::{Finding, Problem, Remedy};
 
-/// How long a prediction may take to come true, and how often that is checked, in virtual milliseconds.
+/// How long a prediction may take to come true, and how often that is checked, in virtual
+/// milliseconds.
 const TIMEOUT_MS: u64 = 30_000;
 const CHECK_INTERVAL_MS: u64 = 100;
 
@@ -77,7 +79,8 @@ pub(super) fn remedy_works(run: &SimRun, finding: &Finding) -> bool {
     false
 }
 
-/// Heals the cluster, starts every node, and watches how far the replica truncates its log. An error says what it did instead.
+/// Heals the cluster, starts every node, and watches how far the replica truncates its log. An
+/// error says what it did instead.
 pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Result<(), String> {
     let PredictedTruncation { partition, broker, offset } = predicted;
     let mut copy = copy_of(run);
@@ -104,7 +107,8 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
                     EventKind::Truncated { partition: id, reason, .. }
                         if (id, event.id.broker) == (partition, broker) =>
                     {
-                        // A log that is restarted or repaired drops all of those records, and others too.
+                        // A log that is restarted or repaired drops all of those records, and
+                        // others too.
                         has_other_cause |= reason != TruncationReason::DivergingEpoch;
                         lowest_end =
                             if reason == TruncationReason::OutOfRange { 0 } else { lowest_end };

@@ -1,4 +1,5 @@
-//! Tries the previews of commands on copies of the cluster: each predicted outcome has to be true once the copy has settled.
+//! Tries the previews of commands on copies of the cluster: each predicted outcome has to be true
+//! once the copy has settled.
 
 use super::history::RunHistory;
 use super::predictions::copy_of;
@@ -11,7 +12,8 @@ use kafkarium_command::parse_line;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{PartitionName, PredictedOutcome};
 
-/// How long a copy runs beyond the session timeout of a broker, in virtual milliseconds: for elections, and their commits.
+/// How long a copy runs beyond the session timeout of a broker, in virtual milliseconds: for
+/// elections, and their commits.
 const SETTLE_MS: u64 = 5_000;
 
 /// A command that makes sense for a random node in its present state.

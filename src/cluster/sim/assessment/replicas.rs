@@ -1,6 +1,8 @@
-//! Judges the values of brokers, partitions and replicas: the cards, the rows, and the details of a partition.
+//! Judges the values of brokers, partitions and replicas: the cards, the rows, and the details of a
+//! partition.
 //!
-//! Not here: whether a predicted truncation happens (`predictions`), and the cells of the scene (`scene`).
+//! Not here: whether a predicted truncation happens (`predictions`), and the cells of the scene
+//! (`scene`).
 
 use super::console::ConsoleOutput;
 use super::findings::{
@@ -28,7 +30,8 @@ pub(super) struct ShownReplica<'a> {
     role: ReplicaSyncStatus,
     pub(super) log_end: Option<i64>,
     behind: u64,
-    /// Whether the partition is shown with a leader. Otherwise the lag is that behind a last known log end.
+    /// Whether the partition is shown with a leader. Otherwise the lag is that behind a last known
+    /// log end.
     has_leader: bool,
     /// The offset from which on it will drop its records.
     pub(super) diverges_at: Option<i64>,
@@ -91,7 +94,8 @@ impl Judge<'_> {
     pub(super) fn judge_nodes(&mut self, view: &ClusterView) {
         let period = self.just_now();
         for card in view.nodes() {
-            // An attached console knows a broker that has never registered only as a voter, and shows it as one.
+            // An attached console knows a broker that has never registered only as a voter, and
+            // shows it as one.
             let is_voter_only =
                 !self.tolerances.is_hosted && view.node_name(card.id).is_dedicated_controller;
             let is_true = match card.state {
@@ -326,7 +330,8 @@ impl Judge<'_> {
         });
         let Some(log_end) = replica.log_end else { return };
 
-        // Beside the mark of a silent broker, the log end is its last known one. A hosted console reads the disk.
+        // Beside the mark of a silent broker, the log end is its last known one. A hosted console
+        // reads the disk.
         let is_silent =
             matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
         let period = if is_silent && !is_hosted { self.ever() } else { period };
@@ -420,7 +425,8 @@ fn has_role(
     }
 }
 
-/// From the records that a replica shares with the leader to the leader's log end, or to the highest one while there is no leader.
+/// From the records that a replica shares with the leader to the leader's log end, or to the
+/// highest one while there is no leader.
 fn lag_bounds(
     partition: PartitionTruth<'_>,
     broker: BrokerId,
@@ -435,17 +441,20 @@ fn lag_bounds(
         return (!is_hosted).then_some(LagBounds { position: end..=end, end: end..=end });
     };
 
-    // The epochs of a log are known only to a hosted console, and only once its leader runs. Otherwise the log ends are compared.
+    // The epochs of a log are known only to a hosted console, and only once its leader runs.
+    // Otherwise the log ends are compared.
     let knows_epochs = is_hosted && partition.leader_state().is_some();
     let own = partition.replica(broker)?;
     let own_end = own.log_end;
     let highest = if knows_epochs { *shared.end() } else { own.peak_end };
 
-    // A client cannot read the log of a broker that is down, so without a leader its lag is a lower bound.
+    // A client cannot read the log of a broker that is down, so without a leader its lag is a lower
+    // bound.
     let is_end_readable = is_hosted || partition.observable_leader().is_some();
     let least_end = if is_end_readable { end } else { own_end.min(end) };
 
-    // It can have read the leader's log end before the election. Without one, a lag counts up to the highest.
+    // It can have read the leader's log end before the election. Without one, a lag counts up to
+    // the highest.
     let peaks = partition
         .state
         .replicas

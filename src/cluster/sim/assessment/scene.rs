@@ -46,7 +46,8 @@ impl Judge<'_> {
         };
         match cell.state {
             SceneRecordState::Committed => {
-                // A client cannot see that the log of a follower diverges. A leader that is down can have lost committed records.
+                // A client cannot see that the log of a follower diverges. A leader that is down
+                // can have lost committed records.
                 let is_shared = |one: PartitionTruth<'_>| match self.tolerances.is_hosted
                     && one.leader_state().is_some()
                 {

@@ -13,7 +13,8 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{ClusterView, PartitionName, TimelineEvent, TimelineEventKind as Kind};
 use std::ops::RangeInclusive;
 
-/// How far the time of an event may be off, in milliseconds: brokers report their state ten times a second, and messages take time.
+/// How far the time of an event may be off, in milliseconds: brokers report their state ten times a
+/// second, and messages take time.
 const PRECISION_MS: u64 = 300;
 
 /// What a console says has happened.
@@ -45,7 +46,8 @@ impl Judge<'_> {
         // A step at the present time describes a state, and its kind only chooses a symbol.
         let steps = view.explanation.iter().flat_map(|explanation| &explanation.steps);
         for step in steps.filter(|step| !step.expected && step.at_ms < view.at_ms) {
-            // An attached console has the start of the range only in the text. The timeline has it for the same event.
+            // An attached console has the start of the range only in the text. The timeline has it
+            // for the same event.
             let time_ms = self.time_range((!self.tolerances.is_hosted).then_some(0), step.at_ms);
             let shown = ShownEvent { kind: step.kind, broker: None, partition: None, time_ms };
             // The same symbol stands for a committed offset that does not move.
@@ -115,7 +117,8 @@ impl Judge<'_> {
         Some(match shown.kind {
             // Without a broker, it is about a consumer that a command has slowed down.
             Kind::Suspended | Kind::Resumed if shown.broker.is_none() => return None,
-            // A client knows of a dedicated controller only through brokers, and notices their return late.
+            // A client knows of a dedicated controller only through brokers, and notices their
+            // return late.
             Kind::BrokerDied if !is_hosted => {
                 let is_controller = shown
                     .broker
@@ -202,7 +205,8 @@ impl Judge<'_> {
         })
     }
 
-    /// Whether the metadata has got such a change at that time. A client sees it only when a broker has applied it.
+    /// Whether the metadata has got such a change at that time. A client sees it only when a broker
+    /// has applied it.
     fn has_commit(&self, shown: &ShownEvent<'_>) -> bool {
         let (from_ms, until_ms) = shown.time_ms.clone().into_inner();
         let is_applied = |truth: &&Truth| {

@@ -1,4 +1,5 @@
-//! What is true in a simulated cluster at one moment, read from its processes, links, logs and clients.
+//! What is true in a simulated cluster at one moment, read from its processes, links, logs and
+//! clients.
 //!
 //! Invariant: it uses nothing of the observer or the assessment.
 
@@ -46,23 +47,28 @@ pub(super) struct Truth {
     pub(super) nodes: BTreeMap<BrokerId, NodeTruth>,
     /// The active controller of the newest epoch.
     pub(super) controller: Option<BrokerId>,
-    /// The links with a fault in either direction, the lower id first, and whether the fault blocks every message.
+    /// The links with a fault in either direction, the lower id first, and whether the fault blocks
+    /// every message.
     links: BTreeMap<[BrokerId; 2], bool>,
-    /// The committed metadata first. While no console can get that, the older versions that processes have or had follow.
+    /// The committed metadata first. While no console can get that, the older versions that
+    /// processes have or had follow.
     images: Vec<Arc<MetadataImage>>,
-    /// The committed versions of the last [`REPORT_DELAY_MS`], each with the time at which the next one replaced it.
+    /// The committed versions of the last [`REPORT_DELAY_MS`], each with the time at which the next
+    /// one replaced it.
     replaced_images: Vec<(u64, Arc<MetadataImage>)>,
     /// When the console was last unable to get the controller's metadata.
     unreachable_at_ms: Option<u64>,
     /// The leaders that a controller has just chosen, and that the metadata does not have yet.
     decided_leaders: BTreeMap<PartitionId, Option<BrokerId>>,
     replicas: BTreeMap<PartitionId, BTreeMap<BrokerId, ReplicaTruth>>,
-    /// A new leader starts below the high watermark of its predecessor, so both are true for a while.
+    /// A new leader starts below the high watermark of its predecessor, so both are true for a
+    /// while.
     high_watermarks: BTreeMap<PartitionId, RangeInclusive<i64>>,
     /// `min.insync.replicas` of the topics that lack a replica in some version of the metadata.
     min_isr: BTreeMap<TopicId, usize>,
     pub(super) groups: BTreeMap<Arc<str>, GroupTruth>,
-    /// The producers with `acks=all` that have records in flight, each with its number of acknowledged batches.
+    /// The producers with `acks=all` that have records in flight, each with its number of
+    /// acknowledged batches.
     pub(super) waiting_producers: BTreeMap<u32, usize>,
     /// The ongoing transactions by their id. Those of a coordinator that is down stay as they were.
     pub(super) transactions: BTreeMap<Arc<str>, TransactionTruth>,
@@ -89,7 +95,8 @@ pub(super) struct ReplicaTruth {
     /// Its state in the broker; `None` unless the process runs.
     pub(super) state: Option<ReplicaStateReport>,
     pub(super) log_end: i64,
-    /// The highest log end that it may have had since the last sample. It is higher than `log_end` after a truncation or a crash.
+    /// The highest log end that it may have had since the last sample. It is higher than `log_end`
+    /// after a truncation or a crash.
     pub(super) peak_end: i64,
     /// When its log has last grown while it was a follower.
     fetched_at_ms: Option<u64>,
@@ -106,7 +113,8 @@ pub(super) struct GroupTruth {
     pub(super) members: usize,
     pub(super) is_stable: bool,
     pub(super) is_share_group: bool,
-    /// The committed offsets. A share group has finished some records after its start offset, so its position is a range.
+    /// The committed offsets. A share group has finished some records after its start offset, so
+    /// its position is a range.
     pub(super) positions: BTreeMap<PartitionId, RangeInclusive<i64>>,
     /// The partitions that its members own.
     pub(super) assigned: BTreeSet<PartitionId>,
@@ -118,7 +126,8 @@ pub(super) struct TransactionTruth {
     pub(super) since_ms: u64,
     /// Its start by the wall clock of its coordinator, which tells it from the next one.
     started_at_ms: i64,
-    /// Its start by that stamp and the clock of the simulator. It differs from `since_ms` if a clock is skewed, which no console can know.
+    /// Its start by that stamp and the clock of the simulator. It differs from `since_ms` if a
+    /// clock is skewed, which no console can know.
     pub(super) stamped_since_ms: i64,
     pub(super) has_coordinator: bool,
 }
@@ -218,7 +227,8 @@ impl<'a> PartitionTruth<'a> {
             .map(|leader| leader.high_watermark)
     }
 
-    /// A new leader returns no high watermark to clients until it has reached the start of its epoch (KIP-207).
+    /// A new leader returns no high watermark to clients until it has reached the start of its
+    /// epoch (KIP-207).
     pub(super) fn has_observable_high_watermark(self) -> bool {
         let is_readable = |leader: &ReplicaStateReport| {
             leader.leader_epoch >= self.state.leader_epoch
@@ -258,7 +268,8 @@ impl<'a> PartitionTruth<'a> {
         state.is_some_and(|state| state.leader_epoch >= self.state.leader_epoch)
     }
 
-    /// Whether a replica follows a leader that runs, over a link that delivers, or has just fetched records.
+    /// Whether a replica follows a leader that runs, over a link that delivers, or has just fetched
+    /// records.
     pub(super) fn fetches(self, broker: BrokerId) -> bool {
         let reaches_leader =
             self.leader.is_some_and(|leader| !self.truth.is_link_blocked(leader, broker));
@@ -268,14 +279,16 @@ impl<'a> PartitionTruth<'a> {
         self.follows(broker) && (has_fetched || self.leader_state().is_some() && reaches_leader)
     }
 
-    /// The offset up to which a replica has the leader's records. Without a leader, no record is known to diverge.
+    /// The offset up to which a replica has the leader's records. Without a leader, no record is
+    /// known to diverge.
     pub(super) fn shared_end(self, broker: BrokerId) -> Option<RangeInclusive<i64>> {
         let replica = self.replica(broker)?;
         let shared = replica.shared_ends.iter().find(|(leader, _)| Some(*leader) == self.leader);
         let (least, most) =
             shared.map_or((replica.log_end, replica.log_end), |(_, end)| end.clone().into_inner());
 
-        // The leader keeps no epochs below its log start offset, so divergence cannot be detected there.
+        // The leader keeps no epochs below its log start offset, so divergence cannot be detected
+        // there.
         let deleted_end =
             self.leader_state().map_or(0, |leader| leader.log_start.min(replica.log_end));
         Some(least..=most.max(deleted_end))
@@ -404,7 +417,8 @@ impl Truth {
         !self.links.is_empty()
     }
 
-    /// Whether nothing keeps the controller from committing: it and a majority of the voters have working links and disks.
+    /// Whether nothing keeps the controller from committing: it and a majority of the voters have
+    /// working links and disks.
     pub(super) fn has_working_quorum(&self) -> bool {
         let (Some(controller), Some(image)) = (self.controller, self.images.first()) else {
             return false;
@@ -415,7 +429,8 @@ impl Truth {
         works(controller) && connected.count() > image.voters.len() / 2
     }
 
-    /// Whether the console can get the controller's metadata. An attached one needs a broker that passes it on.
+    /// Whether the console can get the controller's metadata. An attached one needs a broker that
+    /// passes it on.
     pub(super) fn reaches_controller(&self) -> bool {
         let Some(controller) = self.controller.filter(|_| self.has_working_quorum()) else {
             return false;
@@ -476,7 +491,8 @@ impl Truth {
             .filter(|(at_ms, _)| truth.at_ms <= at_ms + REPORT_DELAY_MS);
         truth.replaced_images = recent.cloned().chain(replaced).collect();
 
-        // The last sample was in force until now. A controller that ends at once has reported nothing.
+        // The last sample was in force until now. A controller that ends at once has reported
+        // nothing.
         if !truth.reaches_controller()
             || previous.is_some_and(|previous| !previous.reaches_controller())
         {
@@ -711,7 +727,8 @@ impl Truth {
                 }
             }
             for (id, position) in reported {
-                // A share partition that has appeared since the previous sample has passed earlier offsets meanwhile.
+                // A share partition that has appeared since the previous sample has passed earlier
+                // offsets meanwhile.
                 let earliest = if positions.contains_key(&id) { *position.start() } else { 0 };
                 positions.insert(id, earliest..=*position.end());
             }
@@ -760,7 +777,8 @@ impl Truth {
                     .remove(&one.id)
                     .filter(|known| known.started_at_ms == started_at_ms);
                 if one.state.status == TransactionStatus::Ongoing {
-                    // A new coordinator can find a transaction that its predecessor began a moment before it ended.
+                    // A new coordinator can find a transaction that its predecessor began a moment
+                    // before it ended.
                     let stamped_since_ms = started_at_ms - wall_time(Instant::ZERO).0;
                     let by_wall_clock = u64::try_from(stamped_since_ms).unwrap_or(0);
                     let is_skewed = world.nodes.values().any(|node| node.skew_ms != 0)
@@ -865,7 +883,8 @@ fn read_links(world: &World) -> BTreeMap<[BrokerId; 2], bool> {
     links
 }
 
-/// The offset up to which a log has the records of the leader's. It is a range if the leader has cleaned the records that would decide it.
+/// The offset up to which a log has the records of the leader's. It is a range if the leader has
+/// cleaned the records that would decide it.
 pub(super) fn shared_end(
     own: Option<&SimDiskPartitionLog>,
     leader: Option<&SimDiskPartitionLog>,
@@ -882,7 +901,8 @@ pub(super) fn shared_end(
             .and_then(|log| log.batches_from(header.base_offset).next())
             .map(|batch| &batch.header);
         match other {
-            // One leader writes an epoch, so two logs with the same epoch at an offset are equal up to there (KIP-101).
+            // One leader writes an epoch, so two logs with the same epoch at an offset are equal up
+            // to there (KIP-101).
             Some(other) if other.leader_epoch == header.leader_epoch => {
                 let is_adjacent = header.last_offset() + 1 >= end;
                 return if is_adjacent { end..=end } else { header.last_offset() + 1..=end };

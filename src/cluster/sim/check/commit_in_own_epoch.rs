@@ -1,6 +1,7 @@
-//! CommitInOwnEpoch: a leader of the metadata quorum commits by counting replicas only up to a record of its own epoch;
-//! older records are committed with it (Raft §5.4.2 and its figure 8). Without this rule a record can be lost only with
-//! a third leader that never had it, so this checks the rule itself.
+//! CommitInOwnEpoch: a leader of the metadata quorum commits by counting replicas only up to a
+//! record of its own epoch; older records are committed with it (Raft §5.4.2 and its figure 8).
+//! Without this rule a record can be lost only with a third leader that never had it, so this
+//! checks the rule itself.
 
 use crate::check::InvariantViolation;
 use crate::world::{SimStepOutcome, World};

@@ -1,5 +1,6 @@
-//! The committed decisions of the controller, from the broker that has applied most of the metadata, for the rules
-//! about ISR, ELR and leaders. (A controller that is cut off can still act as one for a while.)
+//! The committed decisions of the controller, from the broker that has applied most of the
+//! metadata, for the rules about ISR, ELR and leaders. (A controller that is cut off can still act
+//! as one for a while.)
 
 use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -14,7 +15,8 @@ pub(crate) struct NewestAppliedMetadata {
 }
 
 impl NewestAppliedMetadata {
-    /// Adopts the metadata of the broker that took a step, if it is newer. Returns the metadata before.
+    /// Adopts the metadata of the broker that took a step, if it is newer. Returns the metadata
+    /// before.
     pub(super) fn update(
         &mut self,
         world: &World,

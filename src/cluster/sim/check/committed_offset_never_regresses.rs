@@ -1,7 +1,8 @@
-//! CommittedOffsetNeverRegresses: a group's committed offsets never decrease, as no client resets them (commands may,
-//! in groups of their own). This holds for the log of `__consumer_offsets`, where an offset in a transaction counts
-//! from its commit marker on, and for responses: a member that is assigned a partition gets at least the offset that
-//! was acknowledged to the previous owners.
+//! CommittedOffsetNeverRegresses: a group's committed offsets never decrease, as no client resets
+//! them (commands may, in groups of their own). This holds for the log of `__consumer_offsets`,
+//! where an offset in a transaction counts from its commit marker on, and for responses: a member
+//! that is assigned a partition gets at least the offset that was acknowledged to the previous
+//! owners.
 
 use crate::check::history::SimNewlyCommittedBatches;
 use crate::check::{CommittedBatchHistory, InvariantViolation};

@@ -1,10 +1,11 @@
-//! CompactionKeepsLast: in a compacted partition the last committed record of every key stays, and each remaining
-//! record has the offset, key and value that were committed (KIP-58, `LogCleaner`). Checked when a replica has
-//! compacted its log, and at the end.
+//! CompactionKeepsLast: in a compacted partition the last committed record of every key stays, and
+//! each remaining record has the offset, key and value that were committed (KIP-58, `LogCleaner`).
+//! Checked when a replica has compacted its log, and at the end.
 //!
-//! Expired tombstones and records of aborted transactions can be missing. A follower that lags can lack a record whose
-//! replacement it does not have yet either, so its keys are not checked. A former leader can have uncommitted records
-//! beyond the compacted part, so only the part before them is checked.
+//! Expired tombstones and records of aborted transactions can be missing. A follower that lags can
+//! lack a record whose replacement it does not have yet either, so its keys are not checked. A
+//! former leader can have uncommitted records beyond the compacted part, so only the part before
+//! them is checked.
 
 use crate::check::InvariantViolation;
 use crate::world::chunked_list::ChunkedList;
@@ -101,7 +102,8 @@ impl CompactionChecker {
         leader: BrokerId,
         high_watermark: i64,
     ) {
-        // The leader can have failed in this step: any broker's metadata will do, and its disk is still there.
+        // The leader can have failed in this step: any broker's metadata will do, and its disk is
+        // still there.
         let mut brokers = world.nodes.values().filter_map(|node| node.broker.as_ref());
         let is_compacted = brokers.any(|broker| is_compacted(broker.metadata_image(), partition));
         let (Some(log), true) = (world.nodes[&leader].disk.partition_log(partition), is_compacted)
@@ -220,7 +222,8 @@ impl CompactionCheckRecords {
         last
     }
 
-    /// Forgets the records before a log start offset, and those of the compacted part that need not remain.
+    /// Forgets the records before a log start offset, and those of the compacted part that need not
+    /// remain.
     fn forget_deleted(&mut self, start_offset: i64) {
         self.records.remove_prefix(self.index_of(start_offset));
         if self.cleaned_end > self.complete_from {

@@ -1,5 +1,5 @@
-//! ConsistentRead: a consumer gets only committed records, at the offsets at which they were committed, from leaders
-//! and followers (KIP-392). Compacted batches are not compared.
+//! ConsistentRead: a consumer gets only committed records, at the offsets at which they were
+//! committed, from leaders and followers (KIP-392). Compacted batches are not compared.
 
 use crate::check::{CommittedBatchHistory, InvariantViolation};
 use kafkarium_protocol::fetch::ClientFetchResponse;

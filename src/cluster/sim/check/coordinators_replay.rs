@@ -1,6 +1,7 @@
-//! ReplayEqualsLive for coordinators: the groups and committed offsets in memory equal those in the partition of
-//! `__consumer_offsets`, and the transactions those in `__transaction_state`. Checked after a coordinator has loaded,
-//! from time to time, and when the cluster is idle (redpanda#31483).
+//! ReplayEqualsLive for coordinators: the groups and committed offsets in memory equal those in the
+//! partition of `__consumer_offsets`, and the transactions those in `__transaction_state`. Checked
+//! after a coordinator has loaded, from time to time, and when the cluster is idle
+//! (redpanda#31483).
 
 use crate::check::InvariantViolation;
 use crate::world::disk::SimDiskPartitionLog;
@@ -17,11 +18,13 @@ use kafkarium_protocol::records;
 use std::collections::BTreeMap;
 
 const RULE: &str = "ReplayEqualsLive";
-/// Milliseconds between two checks of running coordinators, and what each batch of the longest log adds to them.
+/// Milliseconds between two checks of running coordinators, and what each batch of the longest log
+/// adds to them.
 const CHECK_INTERVAL_MS: u64 = 4_000;
 const DELAY_PER_BATCH_MS: u64 = 4;
 
-/// Checks that the in-memory state of group and transaction coordinators equals a replay of their logs.
+/// Checks that the in-memory state of group and transaction coordinators equals a replay of their
+/// logs.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct CoordinatorReplayChecker {
     next_check: Option<Instant>,

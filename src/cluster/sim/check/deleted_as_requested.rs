@@ -1,9 +1,10 @@
-//! DeletedAsAsked: the log start offset rises only after DeleteRecords or by a topic's retention, and never beyond the
-//! high watermark; a topic disappears only if a client deleted it. The simulated operator remembers its requests. Not
-//! checked after commands of a user.
+//! DeletedAsAsked: the log start offset rises only after DeleteRecords or by a topic's retention,
+//! and never beyond the high watermark; a topic disappears only if a client deleted it. The
+//! simulated operator remembers its requests. Not checked after commands of a user.
 //!
-//! Not here: whether deleted records stay deleted. A broker that was down can become the leader as the last one with
-//! all records, and then they are back, as in Kafka, whose leader waits only for live replicas (KIP-107).
+//! Not here: whether deleted records stay deleted. A broker that was down can become the leader as
+//! the last one with all records, and then they are back, as in Kafka, whose leader waits only for
+//! live replicas (KIP-107).
 
 use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::clients::{SimAdminClient, SimClient};

@@ -1,5 +1,5 @@
-//! ElectionSafety (`observer/rules/election_safety.rs`); and no voter of the quorum votes twice in an epoch, also after
-//! restarts (Raft §5.2).
+//! ElectionSafety (`observer/rules/election_safety.rs`); and no voter of the quorum votes twice in
+//! an epoch, also after restarts (Raft §5.2).
 //!
 //! A vote counts when it is synced on the voter's disk, because only then the voter responds.
 

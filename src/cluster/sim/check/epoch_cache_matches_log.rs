@@ -1,7 +1,8 @@
-//! EpochCacheMatchesLog: the leader epochs of a replica are those of its batches, in rising order, and at most one more
-//! at the end of the log without records; a leader's last one is its own (KIP-101, KAFKA-7415, KAFKA-10706). Checked
-//! when a segment changes and after a truncation. If compaction or damage has removed the first records of an epoch, it
-//! starts where the previous one ends.
+//! EpochCacheMatchesLog: the leader epochs of a replica are those of its batches, in rising order,
+//! and at most one more at the end of the log without records; a leader's last one is its own
+//! (KIP-101, KAFKA-7415, KAFKA-10706). Checked when a segment changes and after a truncation. If
+//! compaction or damage has removed the first records of an epoch, it starts where the previous one
+//! ends.
 
 use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::world::{SimStepOutcome, World};

@@ -1,5 +1,5 @@
-//! ExactlyOnce: for each record that a group processes in transactions, a consumer with read_committed sees exactly one
-//! result; at the end for every record (KIP-98, KIP-447).
+//! ExactlyOnce: for each record that a group processes in transactions, a consumer with
+//! read_committed sees exactly one result; at the end for every record (KIP-98, KIP-447).
 
 use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::clients::{SimClient, SimClientId, SimClientRole, SimTxnTestRecord};

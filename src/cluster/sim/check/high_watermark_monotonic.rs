@@ -1,5 +1,5 @@
-//! HighWatermarkMonotonic (`observer/rules/high_watermark_monotonic.rs`): checked whenever a leader's high watermark
-//! changes, and from time to time for all replicas of a broker.
+//! HighWatermarkMonotonic (`observer/rules/high_watermark_monotonic.rs`): checked whenever a
+//! leader's high watermark changes, and from time to time for all replicas of a broker.
 
 use crate::check::InvariantViolation;
 use crate::world::{SimStepOutcome, World};

@@ -1,10 +1,11 @@
-//! The committed records as clients can know them: each batch from the moment when a leader's high watermark passed it.
-//! All other rules about records are checked against this history.
+//! The committed records as clients can know them: each batch from the moment when a leader's high
+//! watermark passed it. All other rules about records are checked against this history.
 //!
-//! If a user's command exceeds Kafka's contract, an unclean election or an election of the last known leader restarts
-//! the partition's history: missing records are then losses in the ledger, not a broken rule. The same holds if
-//! faults that were each allowed exceed the contract together: unclean stops of as many replicas as the minimum ISR
-//! can empty ISR and ELR (KIP-966), and Kafka then elects the last known leader (`PartitionChangeBuilder`).
+//! If a user's command exceeds Kafka's contract, an unclean election or an election of the last
+//! known leader restarts the partition's history: missing records are then losses in the ledger,
+//! not a broken rule. The same holds if faults that were each allowed exceed the contract together:
+//! unclean stops of as many replicas as the minimum ISR can empty ISR and ELR (KIP-966), and Kafka
+//! then elects the last known leader (`PartitionChangeBuilder`).
 
 use crate::check::InvariantViolation;
 use crate::world::chunked_list::ChunkedList;
@@ -45,13 +46,15 @@ pub(crate) struct SimNewlyCommittedBatches {
     pub from: usize,
 }
 
-/// The committed batches by partition: the reference for all rules about records. The run of a seed keeps them all.
+/// The committed batches by partition: the reference for all rules about records. The run of a seed
+/// keeps them all.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CommittedBatchHistory {
     partitions: BTreeMap<PartitionId, ChunkedList<SimCommittedBatch>>,
     /// The highest high watermark of each partition.
     ends: BTreeMap<PartitionId, i64>,
-    /// Offsets that retention or a topic's deletion removed in the step that committed them: their batches are unknown.
+    /// Offsets that retention or a topic's deletion removed in the step that committed them: their
+    /// batches are unknown.
     skipped: Vec<(PartitionId, Range<i64>)>,
     empty: ChunkedList<SimCommittedBatch>,
     /// All topics that ever had a name and committed records.
@@ -122,8 +125,8 @@ impl CommittedBatchHistory {
         })
     }
 
-    /// Whether a replica has compacted a partition. Its batches then differ from the committed ones, and
-    /// CompactionKeepsLast checks them.
+    /// Whether a replica has compacted a partition. Its batches then differ from the committed
+    /// ones, and CompactionKeepsLast checks them.
     pub(crate) fn was_compacted(&self, partition: PartitionId) -> bool {
         self.compacted.contains(&partition)
     }
@@ -147,8 +150,8 @@ impl CommittedBatchHistory {
         !self.reset_epochs.is_empty()
     }
 
-    /// Forgets the batches that any replica has deleted, and the partitions that no broker has any more. Not the
-    /// replica that has deleted least counts, because a broker may stay down.
+    /// Forgets the batches that any replica has deleted, and the partitions that no broker has any
+    /// more. Not the replica that has deleted least counts, because a broker may stay down.
     pub(super) fn forget_deleted(&mut self, world: &World, image: &MetadataImage) {
         let logs = |id: PartitionId| {
             world.nodes.values().filter_map(move |node| node.disk.partition_log(id))
@@ -166,7 +169,8 @@ impl CommittedBatchHistory {
             !ids.is_empty()
         });
         for (id, batches) in &mut self.partitions {
-            // Compaction has replaced the batches before the end of its pass, and CompactionKeepsLast checks those.
+            // Compaction has replaced the batches before the end of its pass, and
+            // CompactionKeepsLast checks those.
             let cleaned_end = self.cleaned_ends.get(id).copied();
             let start = logs(*id).map(|log| log.start_offset).chain(cleaned_end).max().unwrap_or(0);
             let deleted = batches.partition_point(|batch| batch.header.next_offset() <= start);
@@ -213,9 +217,10 @@ impl CommittedBatchHistory {
         }
     }
 
-    /// Whether a new leader has lost committed records with its power, and as many replicas as the minimum ISR, at least
-    /// two, have stopped uncleanly beside a complete one that has not. A fault cannot know that this one is about to be
-    /// fenced. If all have stopped uncleanly, the controller has to avoid a damaged one.
+    /// Whether a new leader has lost committed records with its power, and as many replicas as the
+    /// minimum ISR, at least two, have stopped uncleanly beside a complete one that has not. A
+    /// fault cannot know that this one is about to be fenced. If all have stopped uncleanly, the
+    /// controller has to avoid a damaged one.
     fn exceeds_power_loss_tolerance(
         &self,
         world: &World,

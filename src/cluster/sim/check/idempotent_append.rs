@@ -1,8 +1,8 @@
-//! IdempotentAppend: for each producer id, epoch and sequence number at most one batch of an idempotent producer is
-//! committed (KIP-98), also if leaders or coordinators change.
+//! IdempotentAppend: for each producer id, epoch and sequence number at most one batch of an
+//! idempotent producer is committed (KIP-98), also if leaders or coordinators change.
 //!
-//! Deleted records are an exception: a new replica that starts at the leader's log start offset does not know earlier
-//! producers, as in Kafka.
+//! Deleted records are an exception: a new replica that starts at the leader's log start offset
+//! does not know earlier producers, as in Kafka.
 
 use crate::check::history::SimNewlyCommittedBatches;
 use crate::check::{CommittedBatchHistory, InvariantViolation};
@@ -48,7 +48,8 @@ impl IdempotenceChecker {
                 if !header.has_producer_id() || header.is_control() || header.base_sequence < 0 {
                     continue;
                 }
-                // A producer's sequence numbers rise, so comparing with its previous batch is enough.
+                // A producer's sequence numbers rise, so comparing with its previous batch is
+                // enough.
                 let key = (*partition, header.producer_id, header.producer_epoch);
                 let before = self.last.insert(key, *header);
                 // If a command loses committed records, their offsets are used again.

@@ -1,7 +1,8 @@
-//! LeaderCandidateCompleteness: every replica that can become the leader, so every member of the ISR or the ELR, has
-//! all committed records (`LeaderCandidateCompleteness` of the KIP-966 model). StrongIsr checks the ISR when a record
-//! is committed; this rule checks the ELR, new members of the ISR, and both after a truncation. A broker that has lost
-//! unsynced data is exempt until it is back, because it then registers as unclean.
+//! LeaderCandidateCompleteness: every replica that can become the leader, so every member of the
+//! ISR or the ELR, has all committed records (`LeaderCandidateCompleteness` of the KIP-966 model).
+//! StrongIsr checks the ISR when a record is committed; this rule checks the ELR, new members of
+//! the ISR, and both after a truncation. A broker that has lost unsynced data is exempt until it is
+//! back, because it then registers as unclean.
 
 use crate::check::InvariantViolation;
 use crate::check::committed_metadata::NewestAppliedMetadata;

@@ -1,6 +1,7 @@
-//! LeaderCompleteness: a new leader has every record that was committed in earlier epochs (`LeaderCompleteness` of the
-//! KIP-966 model). A broker that learns late about an epoch that has ended need not have later records. Unclean
-//! elections break the rule by design, so runs that allow them do not check it.
+//! LeaderCompleteness: a new leader has every record that was committed in earlier epochs
+//! (`LeaderCompleteness` of the KIP-966 model). A broker that learns late about an epoch that has
+//! ended need not have later records. Unclean elections break the rule by design, so runs that
+//! allow them do not check it.
 
 use crate::check::history::SimCommittedBatch;
 use crate::check::{CommittedBatchHistory, InvariantViolation};

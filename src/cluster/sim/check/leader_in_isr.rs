@@ -1,4 +1,5 @@
-//! LeaderInIsr (`observer/rules/leader_in_isr.rs`): checked for every partition after each decision of the controller.
+//! LeaderInIsr (`observer/rules/leader_in_isr.rs`): checked for every partition after each decision
+//! of the controller.
 
 use crate::check::InvariantViolation;
 use crate::check::committed_metadata::NewestAppliedMetadata;

@@ -1,5 +1,6 @@
-//! LedgerBalances: consumers find each acknowledged record of an idempotent producer once and in order (FifoPerKey: the
-//! records of a key are in one partition); at the end all of them. Live clusters have the same ledger.
+//! LedgerBalances: consumers find each acknowledged record of an idempotent producer once and in
+//! order (FifoPerKey: the records of a key are in one partition); at the end all of them. Live
+//! clusters have the same ledger.
 
 use crate::check::InvariantViolation;
 use crate::world::World;

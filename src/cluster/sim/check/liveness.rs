@@ -1,11 +1,12 @@
-//! Liveness: after the last fault the cluster recovers within bounded virtual time (`EventuallyUnfenced`,
-//! `EventuallyMetadataConverges`, `EventuallyAcknowledgedValueFullyReplicated`, `EventuallyWriteIsAcceptedOrRejected`
-//! of the KIP-966 model): every broker runs and is unfenced, all have applied the same metadata, no partition moves,
-//! each has a leader and all replicas in sync without lag, every high watermark equals the log end offset, no
-//! transaction is open, and no request is unanswered.
+//! Liveness: after the last fault the cluster recovers within bounded virtual time
+//! (`EventuallyUnfenced`, `EventuallyMetadataConverges`,
+//! `EventuallyAcknowledgedValueFullyReplicated`, `EventuallyWriteIsAcceptedOrRejected` of the
+//! KIP-966 model): every broker runs and is unfenced, all have applied the same metadata, no
+//! partition moves, each has a leader and all replicas in sync without lag, every high watermark
+//! equals the log end offset, no transaction is open, and no request is unanswered.
 //!
-//! First this is checked while one broker stays down: every partition that can have a leader has one and makes
-//! progress.
+//! First this is checked while one broker stays down: every partition that can have a leader has
+//! one and makes progress.
 
 use crate::clients::{OwnedPartitions, SimClient, SimClientId, SimClientRole, SimGroupMember};
 use crate::world::{SimBroker, SimProcessState, World};
@@ -21,8 +22,8 @@ use std::sync::Arc;
 /// The rule's name.
 pub(crate) const RULE: &str = "Liveness";
 
-/// What the cluster lacks to make progress while a broker is down; `None` if nothing. Partitions that only this broker
-/// can lead wait for it, and so do their clients.
+/// What the cluster lacks to make progress while a broker is down; `None` if nothing. Partitions
+/// that only this broker can lead wait for it, and so do their clients.
 pub(crate) fn find_blocker_with_broker_down(world: &World, down: BrokerId) -> Option<String> {
     if let Some(missing) = find_metadata_blocker(world, Some(down)) {
         return Some(missing);
@@ -44,7 +45,8 @@ pub(crate) fn find_blocker_with_broker_down(world: &World, down: BrokerId) -> Op
     find_client_blocker(world, works).or_else(|| find_group_blocker(world))
 }
 
-/// Whether a partition waits for the broker that is down: its transactions, clients and groups can wait too.
+/// Whether a partition waits for the broker that is down: its transactions, clients and groups can
+/// wait too.
 fn needs_down_broker(image: &MetadataImage, down: Option<BrokerId>) -> bool {
     down.is_some_and(|down| {
         image.partitions().any(|(_, _, state)| is_only_leader_candidate(state, down))
@@ -60,8 +62,8 @@ fn any_metadata_image(world: &World) -> Option<&Arc<MetadataImage>> {
     world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.metadata_image()))
 }
 
-/// What the cluster lacks until it has recovered; `None` if nothing. Members read as long as they stay: first their
-/// groups become stable, then they leave.
+/// What the cluster lacks until it has recovered; `None` if nothing. Members read as long as they
+/// stay: first their groups become stable, then they leave.
 pub(crate) fn find_recovery_blocker(world: &mut World) -> Option<String> {
     let reads = |role: &SimClientRole| matches!(role, SimClientRole::Consumer(_));
     let missing = find_metadata_blocker(world, None)

@@ -1,6 +1,7 @@
-//! LogMatching: two replicas that have a batch of the same leader epoch at the same offset have the same batches up to
-//! there (Raft, figure 3). Each replica compacts at its own time; CompactionKeepsLast checks the remaining records. A
-//! replica that fetches lost records again is not checked until it has them.
+//! LogMatching: two replicas that have a batch of the same leader epoch at the same offset have the
+//! same batches up to there (Raft, figure 3). Each replica compacts at its own time;
+//! CompactionKeepsLast checks the remaining records. A replica that fetches lost records again is
+//! not checked until it has them.
 
 use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::world::disk::SimDiskPartitionLog;
@@ -13,7 +14,8 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-/// One rise in so many of a high watermark compares the logs' ends. Each new leader compares whole logs.
+/// One rise in so many of a high watermark compares the logs' ends. Each new leader compares whole
+/// logs.
 const COMPARE_ONE_IN: u64 = 64;
 /// How many batches are compared at the logs' ends.
 const COMPARED_BATCHES: usize = 16;

@@ -1,6 +1,7 @@
-//! MetadataLeaderCompleteness: a new leader of the metadata quorum has every record that was committed in earlier
-//! epochs (Raft, figure 3: Leader Completeness; `LeaderHasAllAckedValues` of the KRaft models). A suspended candidate
-//! can learn late that it was elected, when later leaders have more records.
+//! MetadataLeaderCompleteness: a new leader of the metadata quorum has every record that was
+//! committed in earlier epochs (Raft, figure 3: Leader Completeness; `LeaderHasAllAckedValues` of
+//! the KRaft models). A suspended candidate can learn late that it was elected, when later leaders
+//! have more records.
 
 use crate::check::InvariantViolation;
 use crate::check::metadata_prefix::MetadataPrefixChecker;

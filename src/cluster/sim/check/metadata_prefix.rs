@@ -1,5 +1,5 @@
-//! MetadataPrefix: all brokers have the same committed metadata records at the same offsets (state machine safety of
-//! Raft; `MetadataLogMatching` of the KRaft models).
+//! MetadataPrefix: all brokers have the same committed metadata records at the same offsets (state
+//! machine safety of Raft; `MetadataLogMatching` of the KRaft models).
 
 use crate::check::InvariantViolation;
 use crate::world::{SimStepOutcome, World};
@@ -16,7 +16,8 @@ pub(crate) struct MetadataPrefixChecker {
 }
 
 impl MetadataPrefixChecker {
-    /// Batches committed from an offset on in earlier epochs: base offset, epoch and checksum of each.
+    /// Batches committed from an offset on in earlier epochs: base offset, epoch and checksum of
+    /// each.
     pub(super) fn committed_since(
         &self,
         offset: i64,

@@ -1,5 +1,6 @@
-//! The simulator's rules, each in its own file, checked after every event. A planted bug proves that a rule works. Rules that need only what brokers
-//! report are in `observer/rules`, and also apply to live clusters.
+//! The simulator's rules, each in its own file, checked after every event. A planted bug proves
+//! that a rule works. Rules that need only what brokers report are in `observer/rules`, and also
+//! apply to live clusters.
 
 mod commit_in_own_epoch;
 mod committed_metadata;
@@ -181,8 +182,8 @@ impl SimInvariantCheckers {
         ledger_balances::check_final(world)
     }
 
-    /// Forgets what the brokers have deleted. Only for a run without the clients of a seed and without
-    /// [`SimInvariantCheckers::check_final`], which need the whole history.
+    /// Forgets what the brokers have deleted. Only for a run without the clients of a seed and
+    /// without [`SimInvariantCheckers::check_final`], which need the whole history.
     pub(crate) fn forget_deleted(&mut self, world: &World) {
         self.history.forget_deleted(world, self.metadata.image());
         self.idempotent_append.forget_deleted(&self.history);

@@ -1,6 +1,6 @@
-//! NoCommittedRecordLost: a record that was acknowledged was committed at the returned offset, and at the end every
-//! leader still has all committed records (`NoCommittedRecordLostGlobally`). A response that no correct cluster returns
-//! is reported here too.
+//! NoCommittedRecordLost: a record that was acknowledged was committed at the returned offset, and
+//! at the end every leader still has all committed records (`NoCommittedRecordLostGlobally`). A
+//! response that no correct cluster returns is reported here too.
 
 use crate::check::{CommittedBatchHistory, InvariantViolation, SimCommittedBatch};
 use crate::clients::{SimClient, SimClientId};

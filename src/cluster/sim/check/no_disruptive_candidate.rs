@@ -1,5 +1,5 @@
-//! NoDisruptiveCandidate: a voter that was cut off from the majority does not raise the epoch, so its return does not
-//! depose the leader (KIP-996: pre-votes).
+//! NoDisruptiveCandidate: a voter that was cut off from the majority does not raise the epoch, so
+//! its return does not depose the leader (KIP-996: pre-votes).
 
 use crate::check::InvariantViolation;
 use crate::world::{SimProcessState, SimStepOutcome, World};
@@ -8,8 +8,8 @@ use kafkarium_engine::observe::{EventKind, QuorumRole};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
-/// How long pre-votes can still arrive after links were cut, in milliseconds: longer than an election timeout and the
-/// slowest message.
+/// How long pre-votes can still arrive after links were cut, in milliseconds: longer than an
+/// election timeout and the slowest message.
 const GRACE_MS: u64 = 1_500;
 
 /// Since when each voter reaches no majority.
@@ -39,7 +39,8 @@ impl PreVoteChecker {
         {
             return Ok(());
         }
-        // A request and its response pass their directions at different times, so those need never be open together.
+        // A request and its response pass their directions at different times, so those need never
+        // be open together.
         for (from, to) in self.cuts.drain(..).filter(|(from, to)| !world.network.is_cut(*from, *to))
         {
             self.isolated_since.remove(&from);
@@ -49,7 +50,8 @@ impl PreVoteChecker {
             world.network.faulty_links().filter(|(_, link)| link.is_cut).map(|(ends, _)| ends),
         );
         for (id, node) in &world.nodes {
-            // A suspended voter has not received earlier pre-votes yet: its time begins when it resumes.
+            // A suspended voter has not received earlier pre-votes yet: its time begins when it
+            // resumes.
             if node.power != SimProcessState::Suspended && is_isolated(world, *id) {
                 self.isolated_since.entry(*id).or_insert(world.now);
             } else {
@@ -68,8 +70,8 @@ impl PreVoteChecker {
     }
 }
 
-/// Whether a broker reaches, in both directions, too few other voters for a majority. A suspended voter counts as
-/// reached: it responds when it resumes.
+/// Whether a broker reaches, in both directions, too few other voters for a majority. A suspended
+/// voter counts as reached: it responds when it resumes.
 fn is_isolated(world: &World, id: BrokerId) -> bool {
     let Some(broker) = world.nodes[&id].broker.as_ref() else { return true };
     let voters = broker.quorum().voters();

@@ -1,5 +1,6 @@
-//! NoHangingTransaction: some time after the last fault no transaction is open for longer than its timeout: its
-//! producer or its coordinator has ended it, and the last stable offset equals the high watermark (KIP-98, KIP-664).
+//! NoHangingTransaction: some time after the last fault no transaction is open for longer than its
+//! timeout: its producer or its coordinator has ended it, and the last stable offset equals the
+//! high watermark (KIP-98, KIP-664).
 
 use crate::world::{World, wall_time};
 use kafkarium_engine::observe::BrokerSnapshotScope;
@@ -7,7 +8,8 @@ use kafkarium_engine::observe::BrokerSnapshotScope;
 /// The rule's name.
 pub(crate) const RULE: &str = "NoHangingTransaction";
 
-/// How long a transaction is open when it hangs, in milliseconds: more than any transaction timeout and any clock error.
+/// How long a transaction is open when it hangs, in milliseconds: more than any transaction timeout
+/// and any clock error.
 const HANGING_AFTER_MS: i64 = 15_000;
 
 /// A transaction that hangs.

@@ -1,5 +1,5 @@
-//! NothingWithoutAcl: with an authorizer, a client without an ACL neither writes nor reads a record (KIP-11,
-//! `StandardAuthorizer`).
+//! NothingWithoutAcl: with an authorizer, a client without an ACL neither writes nor reads a record
+//! (KIP-11, `StandardAuthorizer`).
 //!
 //! Checked on copies of the brokers when the cluster is idle, so that it does not affect the run.
 
@@ -44,7 +44,8 @@ pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
     Ok(())
 }
 
-/// The partitions that a broker leads, with their topics' names and the offsets at which they start.
+/// The partitions that a broker leads, with their topics' names and the offsets at which they
+/// start.
 fn led_partitions(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
     let replicas = broker.replica_manager().snapshot(&BrokerSnapshotScope::default());
     let led = replicas

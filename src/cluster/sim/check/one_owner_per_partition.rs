@@ -1,6 +1,7 @@
-//! OneOwnerPerPartition: two members of a group never own the same partition in the same generation or epoch; and of
-//! two members whose state the coordinator confirms, only one owns it (`NoDoubleClientAssignment` of the KIP-848
-//! model). A removed member that does not know it yet has an older generation, and cannot commit.
+//! OneOwnerPerPartition: two members of a group never own the same partition in the same generation
+//! or epoch; and of two members whose state the coordinator confirms, only one owns it
+//! (`NoDoubleClientAssignment` of the KIP-848 model). A removed member that does not know it yet
+//! has an older generation, and cannot commit.
 
 use crate::check::InvariantViolation;
 use crate::clients::{OwnedPartitions, SimClient, SimGroupMember};
@@ -30,7 +31,8 @@ pub(super) fn check(world: &World, client: &SimClient) -> Result<(), InvariantVi
     Ok(())
 }
 
-/// Whether the coordinator in the newest metadata has a consumer group's member in the epoch that the member believes.
+/// Whether the coordinator in the newest metadata has a consumer group's member in the epoch that
+/// the member believes.
 fn is_confirmed_owner(world: &World, ownership: &OwnedPartitions) -> bool {
     let images =
         world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));

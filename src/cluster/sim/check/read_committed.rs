@@ -1,8 +1,9 @@
-//! ReadCommitted: a consumer with read_committed gets every record of a committed transaction once and in order, and
-//! none of an aborted or open one (KIP-98). The markers below the high watermark determine what is committed.
+//! ReadCommitted: a consumer with read_committed gets every record of a committed transaction once
+//! and in order, and none of an aborted or open one (KIP-98). The markers below the high watermark
+//! determine what is committed.
 //!
-//! TransfersBalance: of a committed transfer both sides are read, of an aborted one none, and of one with an unknown
-//! end both or none, so the sum of all accounts never changes.
+//! TransfersBalance: of a committed transfer both sides are read, of an aborted one none, and of
+//! one with an unknown end both or none, so the sum of all accounts never changes.
 
 use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::clients::{SimClient, SimClientId, SimClientRole, SimConsumer, SimTxnTestRecord};

@@ -1,6 +1,7 @@
-//! ReplayEqualsLive: a broker's state in memory equals the state that its log produces. Producers are rebuilt from the
-//! batches on the disk, and compared when a replica becomes the leader and after a truncation. Metadata is applied from
-//! the first record on, and compared when the cluster is idle (redpanda#31483).
+//! ReplayEqualsLive: a broker's state in memory equals the state that its log produces. Producers
+//! are rebuilt from the batches on the disk, and compared when a replica becomes the leader and
+//! after a truncation. Metadata is applied from the first record on, and compared when the cluster
+//! is idle (redpanda#31483).
 
 use crate::check::InvariantViolation;
 use crate::world::{SimBroker, SimStepOutcome, World};
@@ -68,8 +69,8 @@ fn check_producers(
             return Err(InvariantViolation { rule: RULE, what: format!("broker {id}: {error}") });
         }
     };
-    // Compaction keeps the batch of a producer's last record, but can remove its latest timestamp, as in Kafka. That
-    // only changes when the producer expires.
+    // Compaction keeps the batch of a producer's last record, but can remove its latest timestamp,
+    // as in Kafka. That only changes when the producer expires.
     let is_compacted = world
         .nodes
         .values()

@@ -1,6 +1,7 @@
-//! ReplicationQuorumSuperset: before a leader advances the high watermark it waits for its maximal ISR, which includes
-//! every replica that the controller counts as in sync (`ReplicationQuorumSuperset` of the KIP-966 model). Checked when
-//! a high watermark or the metadata has changed.
+//! ReplicationQuorumSuperset: before a leader advances the high watermark it waits for its maximal
+//! ISR, which includes every replica that the controller counts as in sync
+//! (`ReplicationQuorumSuperset` of the KIP-966 model). Checked when a high watermark or the
+//! metadata has changed.
 
 use crate::check::InvariantViolation;
 use crate::check::committed_metadata::NewestAppliedMetadata;

@@ -1,11 +1,11 @@
-//! The guarantees of share groups (KIP-932) for their members. OneMemberPerRecord: while a member certainly holds a
-//! record, the same leader delivers it to no other member. AcceptedOnce: an accepted record is not delivered again by
-//! the current leader, no other member accepts it, and at the end every record from the first one with a stored
-//! acknowledgement on is accepted.
+//! The guarantees of share groups (KIP-932) for their members. OneMemberPerRecord: while a member
+//! certainly holds a record, the same leader delivers it to no other member. AcceptedOnce: an
+//! accepted record is not delivered again by the current leader, no other member accepts it, and at
+//! the end every record from the first one with a stored acknowledgement on is accepted.
 //!
-//! A deposed leader that does not know it can deliver records that other members hold, so only deliveries of the leader
-//! in the newest metadata count. An acknowledgement without a response may or may not be stored, and so may one of
-//! records that the leader delivered in an earlier epoch.
+//! A deposed leader that does not know it can deliver records that other members hold, so only
+//! deliveries of the leader in the newest metadata count. An acknowledgement without a response may
+//! or may not be stored, and so may one of records that the leader delivered in an earlier epoch.
 
 use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::clients::{SimClient, SimClientId, SimShareMember};
@@ -34,8 +34,9 @@ struct SimShareLeaderTerm {
 /// The state of a partition's records.
 #[derive(Debug, Clone, Default)]
 struct ShareAcceptedOffsets {
-    /// The first with an acknowledgement that is certainly stored. Before that a new leader, or a coordinator that
-    /// initializes the partition again, begins at the log's end, as Kafka's do with `share.auto.offset.reset=latest`.
+    /// The first with an acknowledgement that is certainly stored. Before that a new leader, or a
+    /// coordinator that initializes the partition again, begins at the log's end, as Kafka's do
+    /// with `share.auto.offset.reset=latest`.
     first: Option<i64>,
     /// When each acceptance became known, in milliseconds.
     accepted: BTreeMap<i64, u64>,
@@ -50,7 +51,8 @@ pub(crate) struct ShareGroupChecker {
     checked: BTreeMap<SimClientId, (usize, usize)>,
     partitions: BTreeMap<(String, TopicPartition), ShareAcceptedOffsets>,
     terms: BTreeMap<(BrokerId, PartitionId), SimShareLeaderTerm>,
-    /// The highest epoch that a leader has had. When the brokers that know of it are down, the newest metadata lacks it.
+    /// The highest epoch that a leader has had. When the brokers that know of it are down, the
+    /// newest metadata lacks it.
     epochs: BTreeMap<PartitionId, i32>,
     /// The connection that each session of a member is on.
     connections: BTreeMap<(SimClientId, BrokerId, u64), ConnectionId>,
@@ -98,7 +100,8 @@ impl ShareGroupChecker {
         }
     }
 
-    /// Whether the broker that delivered records has led since before the fetch, and is still the leader.
+    /// Whether the broker that delivered records has led since before the fetch, and is still the
+    /// leader.
     fn is_from_current_leader(&self, world: &World, delivery: &AcquiredOffsetRange) -> bool {
         let partition_key = partition_id(delivery);
         let newest = world
@@ -125,7 +128,8 @@ impl ShareGroupChecker {
         }
         for settled in &member.ack_results[settled_count..] {
             let delivery = &settled.range;
-            // In a new epoch a leader does not know the holders, and confirms records that another member finished.
+            // In a new epoch a leader does not know the holders, and confirms records that another
+            // member finished.
             let is_sure = self.is_from_current_leader(world, delivery);
             let key = (member.config.group.clone(), delivery.partition.clone());
             let records = self.partitions.entry(key).or_default();
@@ -225,8 +229,8 @@ impl ShareGroupChecker {
         Ok(())
     }
 
-    /// Whether the session in which a member received records continues: its end releases them. A late request from an
-    /// earlier connection can end it, without the member's knowledge.
+    /// Whether the session in which a member received records continues: its end releases them. A
+    /// late request from an earlier connection can end it, without the member's knowledge.
     fn is_session_open(
         &self,
         world: &World,

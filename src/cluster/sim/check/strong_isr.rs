@@ -1,6 +1,6 @@
-//! StrongIsr: below a leader's high watermark every member of the controller's ISR has identical records (`StrongIsrChecker`
-//! of the Kafka replication model). A member that has lost power since it joined is exempt: it registers as unclean and
-//! is removed from the ISR (KIP-966).
+//! StrongIsr: below a leader's high watermark every member of the controller's ISR has identical
+//! records (`StrongIsrChecker` of the Kafka replication model). A member that has lost power since
+//! it joined is exempt: it registers as unclean and is removed from the ISR (KIP-966).
 
 use crate::check::committed_metadata::NewestAppliedMetadata;
 use crate::check::history::SimNewlyCommittedBatches;
@@ -33,7 +33,8 @@ impl StrongIsrChecker {
             }
             if let EventKind::IsrChanged { partition, isr, shrunk: false, .. } = &event.kind {
                 for member in isr {
-                    // A broker that joins by a fetch from before its power loss is removed when it registers.
+                    // A broker that joins by a fetch from before its power loss is removed when it
+                    // registers.
                     let registered_after =
                         self.registered_after.get(member).copied().unwrap_or_default();
                     self.joined_after.insert((*partition, *member), registered_after);

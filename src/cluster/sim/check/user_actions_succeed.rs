@@ -1,11 +1,14 @@
-//! UserActionsSucceed: while nodes are down, suspended or isolated, a user can do what Kafka would allow.
+//! UserActionsSucceed: while nodes are down, suspended or isolated, a user can do what Kafka would
+//! allow.
 //!
-//! Kafka's conditions: a change of the metadata needs an active controller, and a new topic needs as many registered brokers as it
-//! has replicas, whether they run or not. A write needs a leader and `min.insync.replicas` available replicas, and so do groups and
-//! transactions in the partitions of their coordinators.
+//! Kafka's conditions: a change of the metadata needs an active controller, and a new topic needs
+//! as many registered brokers as it has replicas, whether they run or not. A write needs a leader
+//! and `min.insync.replicas` available replicas, and so do groups and transactions in the
+//! partitions of their coordinators.
 //!
-//! The actions run in a copy of the cluster, in which these nodes stay unavailable and all other faults end. So they do not change
-//! the run, and in a seed without groups or transactions they are the first ones of the cluster every time.
+//! The actions run in a copy of the cluster, in which these nodes stay unavailable and all other
+//! faults end. So they do not change the run, and in a seed without groups or transactions they are
+//! the first ones of the cluster every time.
 //!
 //! Not here: whether the cluster elects a controller and leaders (`liveness`).
 
@@ -90,7 +93,8 @@ fn is_isolated(world: &World, id: BrokerId) -> bool {
     others.all(|other| world.network.is_cut(id, *other) && world.network.is_cut(*other, id))
 }
 
-/// Whether a node runs, stays, and is connected. This is the truth of the simulation, and not the opinion of a controller.
+/// Whether a node runs, stays, and is connected. This is the truth of the simulation, and not the
+/// opinion of a controller.
 fn is_available(world: &World, id: BrokerId) -> bool {
     let node = &world.nodes[&id];
     let stays = node.broker.as_ref().is_some_and(|broker| !broker.is_shutting_down());
@@ -110,7 +114,8 @@ fn active_controller(world: &World) -> Option<&Broker> {
         .find(|broker| broker.is_active_controller())
 }
 
-/// A copy without clients and planned faults, whose only faults are the nodes that are unavailable now.
+/// A copy without clients and planned faults, whose only faults are the nodes that are unavailable
+/// now.
 fn copy_with_unavailable_nodes(world: &World) -> World {
     let mut copy = world.clone();
     copy.trace.is_printed = false;
@@ -130,7 +135,8 @@ fn copy_with_unavailable_nodes(world: &World) -> World {
     copy
 }
 
-/// Waits until a controller has fenced exactly the unavailable brokers. Returns a broker for the user's requests.
+/// Waits until a controller has fenced exactly the unavailable brokers. Returns a broker for the
+/// user's requests.
 fn wait_until_settled(world: &mut World) -> Option<BrokerId> {
     let settled_broker = |world: &World| {
         let image = active_controller(world)?.metadata_image();
@@ -160,7 +166,8 @@ fn check_actions(
             .run(action)
         {
             Ok(()) => succeeded.push(action),
-            // A broker repeats a request whose response is lost, and then gets an error such as TOPIC_ALREADY_EXISTS, as on Kafka.
+            // A broker repeats a request whose response is lost, and then gets an error such as
+            // TOPIC_ALREADY_EXISTS, as on Kafka.
             Err(UserActionError::Refused(_)) if has_changed_topic(world, action, &resources) => {
                 succeeded.push(action)
             }
@@ -179,7 +186,8 @@ fn check_actions(
     Ok(succeeded)
 }
 
-/// Whether the controller has made the change of an action that creates, extends or deletes a topic.
+/// Whether the controller has made the change of an action that creates, extends or deletes a
+/// topic.
 fn has_changed_topic(world: &World, action: UserAction, resources: &UserResources) -> bool {
     let Some(controller) = active_controller(world) else { return false };
     let partitions = controller

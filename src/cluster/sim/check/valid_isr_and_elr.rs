@@ -1,5 +1,6 @@
-//! ValidIsrAndElr (`observer/rules/valid_isr_and_elr.rs`): checked for every partition after each decision of the
-//! controller; and a broker that returns after an unclean stop is in neither ISR nor ELR (KIP-966).
+//! ValidIsrAndElr (`observer/rules/valid_isr_and_elr.rs`): checked for every partition after each
+//! decision of the controller; and a broker that returns after an unclean stop is in neither ISR
+//! nor ELR (KIP-966).
 
 use crate::check::InvariantViolation;
 use crate::check::committed_metadata::NewestAppliedMetadata;

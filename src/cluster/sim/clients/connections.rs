@@ -1,6 +1,7 @@
-//! The connections of a simulated client, like `net/driver.rs` over TCP: one to each broker, another one to
-//! a coordinator, and those of its producer, if it has one. The first request on each is ApiVersions. A request without a response
-//! in time closes its connection. Responses arrive in the order of the requests.
+//! The connections of a simulated client, like `net/driver.rs` over TCP: one to each broker,
+//! another one to a coordinator, and those of its producer, if it has one. The first request on
+//! each is ApiVersions. A request without a response in time closes its connection. Responses
+//! arrive in the order of the requests.
 //!
 //! Invariant: every request ends exactly once, with a response or with the end of its connection.
 //!
@@ -179,7 +180,8 @@ impl SimConnectionPool {
         here().all(|other| other != than) && here().any(|other| other > than)
     }
 
-    /// Adds a call to a connection. Returns whether it can be sent now; else it waits for the versions.
+    /// Adds a call to a connection. Returns whether it can be sent now; else it waits for the
+    /// versions.
     pub(crate) fn enqueue_request(
         &mut self,
         now: Instant,

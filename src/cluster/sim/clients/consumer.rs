@@ -11,7 +11,8 @@ use kafkarium_view::ledger::position_tracker::LedgerConsumerPositionTracker;
 const FETCH_MAX_WAIT_MS: u32 = 500;
 /// A client repeats an unanswered request after this time, in milliseconds.
 const REQUEST_TIMEOUT_MS: u64 = 2_000;
-/// A consumer that reads from a follower asks the leader again after this time, in milliseconds: only the leader knows the log end.
+/// A consumer that reads from a follower asks the leader again after this time, in milliseconds:
+/// only the leader knows the log end.
 const FOLLOWER_METADATA_AGE_MS: u64 = 3_000;
 /// This long after the last write, in milliseconds, a leader's responses cover all written records.
 const SETTLING_MS: u64 = 100;

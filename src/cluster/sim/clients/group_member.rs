@@ -1,8 +1,9 @@
-//! A group member that joins, leaves, crashes, restarts, stops for longer than its session timeout, and processes
-//! slowly. Some members only read and commit; others write results and offsets in one transaction (`processor`).
+//! A group member that joins, leaves, crashes, restarts, stops for longer than its session timeout,
+//! and processes slowly. Some members only read and commit; others write results and offsets in one
+//! transaction (`processor`).
 //!
-//! Invariants: a member commits only processed records. After a certain time it stays in the group, so that the group
-//! becomes stable.
+//! Invariants: a member commits only processed records. After a certain time it stays in the group,
+//! so that the group becomes stable.
 //!
 //! Not here: the guarantees of groups (`check`).
 
@@ -35,8 +36,8 @@ const NEVER_MS: u64 = 1 << 40;
 const LEAVE_TIMEOUT_MS: u64 = 1_500;
 /// This long after the last write, in milliseconds, a leader's responses cover all written records.
 const SETTLING_MS: u64 = 100;
-/// Errors that a correct member can get: another process has its instance id, or its group has changed to the other
-/// protocol since it was removed.
+/// Errors that a correct member can get: another process has its instance id, or its group has
+/// changed to the other protocol since it was removed.
 const EXPECTED_ERRORS: [ErrorCode; 3] =
     [ErrorCode::FencedInstanceId, ErrorCode::UnreleasedInstanceId, ErrorCode::GroupIdNotFound];
 
@@ -69,7 +70,8 @@ pub struct SimMemberConfig {
     pub rebalance_timeout_ms: u32,
     /// How long it processes the records of a poll, in milliseconds.
     pub work_ms: u64,
-    /// It is a member for about this long, then away for as long, in milliseconds; `None`: it stays.
+    /// It is a member for about this long, then away for as long, in milliseconds; `None`: it
+    /// stays.
     pub membership_ms: Option<u64>,
     /// It stalls after one in so many polls with records; 0 for never.
     pub stalls_one_in: u64,
@@ -478,7 +480,8 @@ impl SimGroupMember {
                         if let Some(offset) = offset {
                             self.known.insert(partition.clone(), offset);
                         }
-                        // It can continue at a position that it has not committed, so only the coordinator's response counts.
+                        // It can continue at a position that it has not committed, so only the
+                        // coordinator's response counts.
                         let fetched = self.consumer().and_then(|consumer| {
                             consumer.member().last_fetched_committed_offset(&partition)
                         });

@@ -1,10 +1,13 @@
-//! The clients of a simulated cluster: they create topics, write records at a steady rate, and read everything. Each wraps one of the state machines of
-//! `client/`, which a live host drives over TCP.
+//! The clients of a simulated cluster: they create topics, write records at a steady rate, and read
+//! everything. Each wraps one of the state machines of `client/`, which a live host drives over
+//! TCP.
 //!
-//! Invariants: every record has a ledger tag and a unique value. Only guaranteed records are tracked (`acks=all` with an idempotent producer). The
-//! number of records in flight is bounded. A client is done when its time is over and all its requests have ended.
+//! Invariants: every record has a ledger tag and a unique value. Only guaranteed records are
+//! tracked (`acks=all` with an idempotent producer). The number of records in flight is bounded. A
+//! client is done when its time is over and all its requests have ended.
 //!
-//! Not here: connections (`connections`), the path of a message (`world/clients`), and the rules for guarantees (`check`).
+//! Not here: connections (`connections`), the path of a message (`world/clients`), and the rules
+//! for guarantees (`check`).
 
 mod commanded;
 pub(crate) mod connections;
@@ -39,7 +42,8 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::ledger::Ledger;
 use std::time::Duration;
 
-/// The group of `RandomOffsetCommitter`: its offsets are committed and deleted at random, and only have to match the log.
+/// The group of `RandomOffsetCommitter`: its offsets are committed and deleted at random, and only
+/// have to match the log.
 pub(crate) const RANDOM_COMMITS_GROUP: &str = "loose";
 
 /// The group of the members that a seed draws: its offsets are never reset.
@@ -315,7 +319,8 @@ impl SimClient {
         }
     }
 
-    /// Reports a closed connection to the client of a command. A seed's producers keep writing to a former leader, which tests the brokers.
+    /// Reports a closed connection to the client of a command. A seed's producers keep writing to a
+    /// former leader, which tests the brokers.
     pub(super) fn on_disconnect(&mut self, now: Instant, broker: BrokerId) {
         if let SimClientRole::Command(commanded) = &mut self.role
             && let Some(inner) = commanded.client_mut(now)

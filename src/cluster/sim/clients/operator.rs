@@ -1,9 +1,10 @@
-//! A simulated operator: moves partitions and cancels moves, elects preferred leaders, deletes records, shortens
-//! retention, deletes topics and creates them again. Each action is a command of the console, sent over the simulated
-//! network (`admin/runner.rs`).
+//! A simulated operator: moves partitions and cancels moves, elects preferred leaders, deletes
+//! records, shortens retention, deletes topics and creates them again. Each action is a command of
+//! the console, sent over the simulated network (`admin/runner.rs`).
 //!
-//! Invariant: it remembers which records it may have deleted, also without a response, for the rules. At the end it
-//! elects the preferred leaders, lets retention delete all old records, and waits until that is complete.
+//! Invariant: it remembers which records it may have deleted, also without a response, for the
+//! rules. At the end it elects the preferred leaders, lets retention delete all old records, and
+//! waits until that is complete.
 //!
 //! Not here: the producers of its topics (`run/clients`).
 
@@ -176,7 +177,8 @@ impl SimAdminClient {
         self.next_at = now.plus_millis(pause_ms);
     }
 
-    /// Preferred leaders are elected before retention moves log start offsets: a new leader does not know those of its followers yet.
+    /// Preferred leaders are elected before retention moves log start offsets: a new leader does
+    /// not know those of its followers yet.
     fn build_final_commands(&mut self) -> VecDeque<Command> {
         let mut commands = VecDeque::from([preferred_election_command(Vec::new())]);
         if let Some((topic, _)) = &self.config.expiring {

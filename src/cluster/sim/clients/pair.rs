@@ -1,4 +1,5 @@
-//! Two clients in one process: the calls of the first get even numbers, those of the second odd ones.
+//! Two clients in one process: the calls of the first get even numbers, those of the second odd
+//! ones.
 
 use kafkarium_client::ClientStateMachineOutput;
 

@@ -1,9 +1,10 @@
 //! Consume, process, produce: results and offsets are written in one transaction (KIP-98, KIP-447).
 //!
-//! Invariants: the next records are taken only after the previous transaction has ended. After an abort the member
-//! repeats the records of partitions that it still owns. If the end of a transaction is unknown, it restarts from the
-//! committed offsets. It starts nothing before it knows its revoked partitions, as `onPartitionsRevoked` runs before
-//! `poll` returns in a new generation.
+//! Invariants: the next records are taken only after the previous transaction has ended. After an
+//! abort the member repeats the records of partitions that it still owns. If the end of a
+//! transaction is unknown, it restarts from the committed offsets. It starts nothing before it
+//! knows its revoked partitions, as `onPartitionsRevoked` runs before `poll` returns in a new
+//! generation.
 
 use crate::clients::pair::merge_outputs;
 use bytes::Bytes;
@@ -100,15 +101,17 @@ impl SimTransactionalProcessor {
         self.batch.is_empty() && !self.producer.has_transaction()
     }
 
-    /// Events of the membership since the last call, and whether the client has to restart because of them.
+    /// Events of the membership since the last call, and whether the client has to restart because
+    /// of them.
     pub(super) fn take_events(&mut self) -> (Vec<GroupMemberClientEvent>, bool) {
         self.process_group_events();
         (std::mem::take(&mut self.events), std::mem::take(&mut self.must_restart))
     }
 
-    /// Another member processes revoked partitions. If this member gave up partitions of the open transaction and
-    /// rejoined in its generation, the transaction could still commit although the records are read again, so the
-    /// client restarts. In any other generation the coordinator refuses it.
+    /// Another member processes revoked partitions. If this member gave up partitions of the open
+    /// transaction and rejoined in its generation, the transaction could still commit although the
+    /// records are read again, so the client restarts. In any other generation the coordinator
+    /// refuses it.
     fn process_group_events(&mut self) {
         let events = self.consumer.take_events();
         for event in &events {
@@ -193,7 +196,8 @@ impl SimTransactionalProcessor {
         });
     }
 
-    /// Handles a transaction's end. Returns whether the outcome is unknown: then the client restarts.
+    /// Handles a transaction's end. Returns whether the outcome is unknown: then the client
+    /// restarts.
     pub(super) fn handle_transaction_outcome(
         &mut self,
         trace: &mut dyn FnMut(std::fmt::Arguments),

@@ -36,7 +36,8 @@ pub struct SimProducerConfig {
     pub retry_backoff_ms: u64,
     /// When it starts to write.
     pub from: Instant,
-    /// After this time, in milliseconds, a producer with another id replaces it, as after a clean restart of a process.
+    /// After this time, in milliseconds, a producer with another id replaces it, as after a clean
+    /// restart of a process.
     pub renewed_every_ms: Option<u64>,
     /// Whether the ledger tracks the records: not if they are deleted later.
     pub is_tracked: bool,
@@ -159,7 +160,8 @@ impl SimProducer {
         (self.next_at < self.load.until).then_some(self.next_at)
     }
 
-    /// Writes the records that are due. `has_in_flight`: a request of its machine waits for a response.
+    /// Writes the records that are due. `has_in_flight`: a request of its machine waits for a
+    /// response.
     pub(super) fn feed_client(&mut self, now: Instant, wall: WallTime, has_in_flight: bool) {
         if !self.is_producing(now) || now < self.next_at {
             return;
@@ -167,11 +169,13 @@ impl SimProducer {
         self.next_at = now.plus_millis(self.load.interval_ms);
         if self.renews_at.is_some_and(|at| at <= now) {
             if self.pending_count() > 0 || has_in_flight {
-                // It first finishes what is in flight: the next machine would take a response for one to its own request.
+                // It first finishes what is in flight: the next machine would take a response for
+                // one to its own request.
                 return;
             }
             self.client = Producer::new(producer_options(&self.load));
-            // Records that the previous producer gave up can still arrive: two producers have no order.
+            // Records that the previous producer gave up can still arrive: two producers have no
+            // order.
             self.id = WorkloadId(self.id.0 + (1 << 32));
             self.is_new = true;
             self.in_flight.clear();

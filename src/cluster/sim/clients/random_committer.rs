@@ -1,6 +1,6 @@
-//! A client without a group membership that commits and deletes offsets of a group at random: directly, or in
-//! transactions that commit or abort. No particular result is expected, but the coordinator's state has to match its
-//! log in any order of these requests.
+//! A client without a group membership that commits and deletes offsets of a group at random:
+//! directly, or in transactions that commit or abort. No particular result is expected, but the
+//! coordinator's state has to match its log in any order of these requests.
 
 use super::RANDOM_COMMITS_GROUP;
 use crate::clients::pair::merge_outputs;
@@ -130,7 +130,8 @@ impl SimNonTransactionalCommitter {
     }
 }
 
-/// A simulated client that commits and deletes a group's offsets at random, with and without transactions.
+/// A simulated client that commits and deletes a group's offsets at random, with and without
+/// transactions.
 #[derive(Debug, Clone)]
 pub struct RandomOffsetCommitter {
     topic: String,

@@ -1,8 +1,9 @@
-//! A member of a share group (KIP-932) that leaves, loses its connections, or is replaced by another member while it
-//! still holds records. It accepts most records and releases some. For others it sends no acknowledgement, or one that
-//! is too late.
+//! A member of a share group (KIP-932) that leaves, loses its connections, or is replaced by
+//! another member while it still holds records. It accepts most records and releases some. For
+//! others it sends no acknowledgement, or one that is too late.
 //!
-//! Invariant: after a certain time it stays and accepts every record, so that the group reaches the end.
+//! Invariant: after a certain time it stays and accepts every record, so that the group reaches the
+//! end.
 //!
 //! Not here: the guarantees of share groups (`check/share_groups`).
 

@@ -1,5 +1,5 @@
-//! A client that repeats the creation of topics until they exist, because a new cluster may not have enough brokers
-//! yet.
+//! A client that repeats the creation of topics until they exist, because a new cluster may not
+//! have enough brokers yet.
 
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};

@@ -1,5 +1,5 @@
-//! A client that transfers amounts between accounts: each transaction writes to two partitions, so the sum of all
-//! committed amounts never changes. It aborts some transfers on purpose.
+//! A client that transfers amounts between accounts: each transaction writes to two partitions, so
+//! the sum of all committed amounts never changes. It aborts some transfers on purpose.
 
 use super::SimClientId;
 use bytes::Bytes;

@@ -1,12 +1,13 @@
-//! Plans the loss of synced data from a seed: a record in a log, a part of the journal with votes, a batch that is
-//! damaged when it is read, or everything; on one broker, or on one of several that were killed at the same time. The
-//! nemesis decides when a voter loses its votes.
+//! Plans the loss of synced data from a seed: a record in a log, a part of the journal with votes,
+//! a batch that is damaged when it is read, or everything; on one broker, or on one of several that
+//! were killed at the same time. The nemesis decides when a voter loses its votes.
 //!
-//! Invariants: a third of all seeds have such damage, and each leaves out some kinds. A random generator of its own
-//! keeps the other faults of a seed unchanged. Only data that all other replicas have is damaged, batches only on one
-//! broker per seed, and votes of one voter at a time.
+//! Invariants: a third of all seeds have such damage, and each leaves out some kinds. A random
+//! generator of its own keeps the other faults of a seed unchanged. Only data that all other
+//! replicas have is damaged, batches only on one broker per seed, and votes of one voter at a time.
 //!
-//! Not here: the simulated disk (`disk/damage/mod.rs`), and incomplete writes after a power loss (`faults/disks`).
+//! Not here: the simulated disk (`disk/damage/mod.rs`), and incomplete writes after a power loss
+//! (`faults/disks`).
 
 use crate::faults::{
     FaultPlan, SimDiskFault, SimFault, can_elect_without, is_healthy_except, links,
@@ -23,9 +24,11 @@ const INTERVAL_MS_MAX: u64 = 8_000;
 /// How long a broker is down, in milliseconds.
 const DOWN_MS_MIN: u64 = 20;
 const DOWN_MS_MAX: u64 = 2_000;
-/// How much later than the first the others start, in milliseconds: each may be the last to register.
+/// How much later than the first the others start, in milliseconds: each may be the last to
+/// register.
 const START_DELAY_MS_MAX: u64 = 900;
-/// How long a restarted broker runs before it is killed again, in milliseconds: this interrupts its recovery.
+/// How long a restarted broker runs before it is killed again, in milliseconds: this interrupts its
+/// recovery.
 const SHORT_RUN_MS_MAX: u64 = 400;
 
 /// Adds damage to a plan.
@@ -114,7 +117,8 @@ pub(crate) fn is_allowed(world: &World, broker: BrokerId, damage: DiskDamageKind
     world.nodes.values().all(died_healthy) || are_healthy()
 }
 
-/// Whether all other voters have their votes: then one may lose its own, if another that voted returns.
+/// Whether all other voters have their votes: then one may lose its own, if another that voted
+/// returns.
 fn other_votes_intact(world: &World, broker: BrokerId) -> bool {
     world.nodes.iter().all(|(id, node)| {
         let has_its_disk = |voter: &DirectoryId| *voter == node.config.directory;

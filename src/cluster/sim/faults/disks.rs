@@ -1,8 +1,10 @@
-//! Plans disk faults from a seed: slow, full or failing disks, and a damaged end of the journal after a power loss.
+//! Plans disk faults from a seed: slow, full or failing disks, and a damaged end of the journal
+//! after a power loss.
 //!
-//! Invariants: each seed leaves out some kinds, and a third of the seeds all. A random generator of its own keeps the
-//! other faults of a seed unchanged. Data that only one replica may have is never damaged. A full or failing disk ends
-//! its broker with the next write, so it is allowed only where a kill is.
+//! Invariants: each seed leaves out some kinds, and a third of the seeds all. A random generator of
+//! its own keeps the other faults of a seed unchanged. Data that only one replica may have is never
+//! damaged. A full or failing disk ends its broker with the next write, so it is allowed only where
+//! a kill is.
 //!
 //! Not here: the simulated disk (`disk`), and the broker's reaction (`world`).
 

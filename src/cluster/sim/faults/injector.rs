@@ -63,7 +63,8 @@ impl FaultInjector<'_> {
     }
 }
 
-/// The time `after_us` microseconds after `now`, rounded to the whole microseconds that a plan file stores.
+/// The time `after_us` microseconds after `now`, rounded to the whole microseconds that a plan file
+/// stores.
 pub(super) fn instant_after_micros(now: Instant, after_us: u64) -> Instant {
     Instant((now.0 / 1_000 + 1 + after_us) * 1_000)
 }

@@ -1,14 +1,15 @@
-//! Plans faults of links, messages, clocks and the whole process from a seed: long delays, loss, messages that are held
-//! and released together, low throughput, faults between brokers and clients, lost requests and responses of one API,
-//! jumping wall clocks, and a kill of all brokers.
+//! Plans faults of links, messages, clocks and the whole process from a seed: long delays, loss,
+//! messages that are held and released together, low throughput, faults between brokers and
+//! clients, lost requests and responses of one API, jumping wall clocks, and a kill of all brokers.
 //!
-//! Invariants: each seed leaves out some kinds, and half of the seeds all. A random generator of its own keeps the
-//! other faults of a seed unchanged. A link between brokers fails only where a cut is allowed. Messages between brokers
-//! are lost, never changed. Data of clients is never lost, because TCP sends it again. A message arrives twice only if
-//! the sender has repeated it on a new connection.
+//! Invariants: each seed leaves out some kinds, and half of the seeds all. A random generator of
+//! its own keeps the other faults of a seed unchanged. A link between brokers fails only where a
+//! cut is allowed. Messages between brokers are lost, never changed. Data of clients is never lost,
+//! because TCP sends it again. A message arrives twice only if the sender has repeated it on a new
+//! connection.
 //!
-//! Not here: the effect on a message (`faults/links.rs`), cuts and constant delays (`faults`), and links that reorder
-//! (`repeated`).
+//! Not here: the effect on a message (`faults/links.rs`), cuts and constant delays (`faults`), and
+//! links that reorder (`repeated`).
 
 use crate::faults::{FaultPlan, SimFault, has_complete_replica_without};
 use crate::world::World;
@@ -206,7 +207,8 @@ fn candidate_faults(swarm: EnabledLinkFaults, rng: &mut Prng) -> Vec<PlannableFa
     kinds
 }
 
-/// Whether Kafka's guarantees survive a link fault now: a broker without a connection can soon leave ISRs.
+/// Whether Kafka's guarantees survive a link fault now: a broker without a connection can soon
+/// leave ISRs.
 pub(crate) fn is_allowed(world: &mut World, (from, to): Link, fault: SimLinkFault) -> bool {
     let is_harmless = fault == SimLinkFault::Heal || from == CLIENTS || to == CLIENTS;
     is_harmless

@@ -1,9 +1,10 @@
-//! The faults of a run, planned in advance from its seed. Each seed disables whole classes of faults (swarm testing), so that rare combinations of
-//! the others occur.
+//! The faults of a run, planned in advance from its seed. Each seed disables whole classes of
+//! faults (swarm testing), so that rare combinations of the others occur.
 //!
-//! The plan never exceeds what Kafka survives by its contract. Only one broker at a time loses power, and only while every partition has its complete
-//! ISR and every other broker runs and is connected, or while its disk has all its records, which makes the power failure equal to a kill. A plan
-//! written by hand can remove this limit (`may-lose-records`).
+//! The plan never exceeds what Kafka survives by its contract. Only one broker at a time loses
+//! power, and only while every partition has its complete ISR and every other broker runs and is
+//! connected, or while its disk has all its records, which makes the power failure equal to a kill.
+//! A plan written by hand can remove this limit (`may-lose-records`).
 
 pub(crate) mod commands;
 pub(crate) mod corruption;
@@ -28,7 +29,8 @@ use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A step of a plan: it begins or ends faults, on several links or brokers at once, or damages data.
+/// A step of a plan: it begins or ends faults, on several links or brokers at once, or damages
+/// data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SimFault {
     /// kill −9.
@@ -365,26 +367,30 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
     SimStepOutcome::default()
 }
 
-/// Whether a replica with all records remains without a broker for a while, although others in the ISR may have lost
-/// theirs. A broker that serves clients has registered again: its losses no longer matter.
+/// Whether a replica with all records remains without a broker for a while, although others in the
+/// ISR may have lost theirs. A broker that serves clients has registered again: its losses no
+/// longer matter.
 pub(crate) fn has_complete_replica_without(world: &mut World, broker: BrokerId) -> bool {
     let mut without = refresh_brokers_missing_records(world);
     without.retain(|id| *id != broker);
-    // A broker that is cut off can soon leave the ISR, so the one with all records has to be connected.
+    // A broker that is cut off can soon leave the ISR, so the one with all records has to be
+    // connected.
     without.is_empty()
         || !links::any_link_broken(world)
             && is_healthy_except(world, &without)
             && !has_unapplied_metadata(world)
 }
 
-/// Whether the metadata log has records that no broker has applied: they may fence a broker that still counts as in sync.
+/// Whether the metadata log has records that no broker has applied: they may fence a broker that
+/// still counts as in sync.
 fn has_unapplied_metadata(world: &World) -> bool {
     let brokers = || world.nodes.values().filter_map(|node| node.broker.as_ref());
     brokers().map(|broker| broker.quorum().log_end()).max()
         > brokers().map(|broker| broker.metadata_image().end_offset).max()
 }
 
-/// Whether the others can continue without a broker after healing: none of them has lost records, or is shutting down.
+/// Whether the others can continue without a broker after healing: none of them has lost records,
+/// or is shutting down.
 pub(crate) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
     let lost = refresh_brokers_missing_records(world);
     let stays =
@@ -394,8 +400,8 @@ pub(crate) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
         && world.nodes.iter().all(|(id, node)| *id == broker || stays(node))
 }
 
-/// Whether a majority of the voters has its disk without a broker: a voter with a replaced disk votes again only after
-/// the others have added it (KIP-853).
+/// Whether a majority of the voters has its disk without a broker: a voter with a replaced disk
+/// votes again only after the others have added it (KIP-853).
 pub(crate) fn can_elect_without(world: &World, broker: BrokerId) -> bool {
     let images =
         world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
@@ -407,8 +413,9 @@ pub(crate) fn can_elect_without(world: &World, broker: BrokerId) -> bool {
     image.voters.iter().filter(has_its_disk).count() > image.voters.len() / 2
 }
 
-/// Whether recovering voters and a broker that is down leave no majority. A voter that has voted despite its loss counts
-/// as back, but recovers again if it restarts before it has stored the end of its recovery.
+/// Whether recovering voters and a broker that is down leave no majority. A voter that has voted
+/// despite its loss counts as back, but recovers again if it restarts before it has stored the end
+/// of its recovery.
 pub(crate) fn lacks_majority_for_recovery(world: &World, down: BrokerId) -> bool {
     let running = || world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)));
     let images = running().map(|(_, broker)| broker.metadata_image());
@@ -440,8 +447,9 @@ fn any_lost_records(world: &mut World) -> bool {
     !refresh_brokers_missing_records(world).is_empty()
 }
 
-/// Whether every broker runs, is connected and serves clients, and sees a complete ISR for every partition. (A broker
-/// that has just lost power stays in ISRs, without all of its records, until it registers.)
+/// Whether every broker runs, is connected and serves clients, and sees a complete ISR for every
+/// partition. (A broker that has just lost power stays in ISRs, without all of its records, until
+/// it registers.)
 fn is_cluster_healthy(world: &World) -> bool {
     !links::any_link_broken(world) && is_healthy_except(world, &[])
 }

@@ -1,11 +1,13 @@
-//! Faults at critical moments: just after a vote, an election, a registration or a write. Random faults would need a
-//! hundred thousand seeds for what these find in a few dozen.
+//! Faults at critical moments: just after a vote, an election, a registration or a write. Random
+//! faults would need a hundred thousand seeds for what these find in a few dozen.
 //!
-//! Invariants: each seed leaves out some kinds. The seed determines everything. A fault starts after the step that
-//! triggered it, at a whole microsecond, so that the written plan repeats it exactly. Every fault ends with the phase
-//! of faults, and is injected only if Kafka's contract survives it.
+//! Invariants: each seed leaves out some kinds. The seed determines everything. A fault starts
+//! after the step that triggered it, at a whole microsecond, so that the written plan repeats it
+//! exactly. Every fault ends with the phase of faults, and is injected only if Kafka's contract
+//! survives it.
 //!
-//! Not here: the choice of brokers (`faults/mod.rs`), and sequences of several faults (`scenarios.rs`).
+//! Not here: the choice of brokers (`faults/mod.rs`), and sequences of several faults
+//! (`scenarios.rs`).
 
 use crate::faults::injector::{FaultInjector, instant_after_micros};
 use crate::faults::scenarios::FaultScenario;
@@ -21,7 +23,8 @@ use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
 /// Which kinds of triggered faults a seed has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct NemesisFaultKinds {
-    /// A voter fails after its vote, before it knows the leader; another candidate has the same epoch.
+    /// A voter fails after its vote, before it knows the leader; another candidate has the same
+    /// epoch.
     voters: bool,
     /// A broker that has just registered reaches the controller, but no other broker.
     new_brokers: bool,
@@ -31,7 +34,8 @@ struct NemesisFaultKinds {
     new_leaders: bool,
     /// A follower fails while it writes records to its disk.
     writers: bool,
-    /// A leader fails while a replica outside the ISR has almost caught up, and its last high watermark is unknown.
+    /// A leader fails while a replica outside the ISR has almost caught up, and its last high
+    /// watermark is unknown.
     catching_up: bool,
     /// A replaced leader reaches the controller, but gets nothing from it.
     one_way_leaders: bool,
@@ -53,13 +57,14 @@ pub(crate) struct Nemesis {
     scenario: Option<FaultScenario>,
     /// When the next scenario may begin, or the next fault of some other kinds.
     cooldown_until: Instant,
-    /// Draws the one voter per run that forgets a commit. Its own generator keeps the seed's other choices unchanged.
+    /// Draws the one voter per run that forgets a commit. Its own generator keeps the seed's other
+    /// choices unchanged.
     vote_loss: Option<Prng>,
 }
 
 impl Nemesis {
-    /// Draws the fault kinds of a seed; a third of the seeds have none. Independently, in an eighth a voter loses its
-    /// vote.
+    /// Draws the fault kinds of a seed; a third of the seeds have none. Independently, in an eighth
+    /// a voter loses its vote.
     pub(crate) fn random(mut rng: Prng, mut vote_loss: Prng, until: Instant) -> Nemesis {
         let is_enabled = rng.chance(2, 3);
         let mut on = || is_enabled && rng.chance(1, 3);
@@ -216,8 +221,8 @@ impl Nemesis {
     }
 }
 
-/// Two candidates have the same epoch, and a voter has its vote for one of them on disk. The elected candidate is cut
-/// off, and the voter restarts before the other candidate asks it again.
+/// Two candidates have the same epoch, and a voter has its vote for one of them on disk. The
+/// elected candidate is cut off, and the voter restarts before the other candidate asks it again.
 fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId, BrokerId)>) {
     let candidates: Vec<BrokerId> = votes
         .iter()
@@ -253,9 +258,10 @@ fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId,
     injector.schedule_with_recovery(4_000, end, paused_ms, SimFault::Start(voter));
 }
 
-/// A metadata record is committed, and the voters without it are a majority together with one that forgets it. All
-/// brokers are killed, and that voter's disk is damaged. The brokers with the record return last, or the old leader
-/// reaches only the voter that forgot, which cannot answer. Returns whether this was done.
+/// A metadata record is committed, and the voters without it are a majority together with one that
+/// forgets it. All brokers are killed, and that voter's disk is damaged. The brokers with the
+/// record return last, or the old leader reaches only the voter that forgot, which cannot answer.
+/// Returns whether this was done.
 fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i64) -> bool {
     let world = &*injector.world;
     let Some(image) = world.nodes[&leader].broker.as_ref().map(|broker| broker.metadata_image())
@@ -362,7 +368,8 @@ fn maybe_kill_new_leader(injector: &mut FaultInjector, broker: BrokerId, partiti
     );
 }
 
-/// If a replica outside the ISR has almost caught up, cuts the leader off from its successor and kills it. Returns whether it did.
+/// If a replica outside the ISR has almost caught up, cuts the leader off from its successor and
+/// kills it. Returns whether it did.
 fn kill_leader_during_follower_catch_up(
     injector: &mut FaultInjector,
     leader: BrokerId,
@@ -399,7 +406,8 @@ fn kill_leader_during_follower_catch_up(
     true
 }
 
-/// A leader and the controller are cut off until the leader is replaced. Then the leader reaches the controller, but still gets nothing.
+/// A leader and the controller are cut off until the leader is replaced. Then the leader reaches
+/// the controller, but still gets nothing.
 fn cut_leader_from_controller(injector: &mut FaultInjector, leader: BrokerId) {
     let Some(controller) = injector.controller().filter(|controller| *controller != leader) else {
         return;

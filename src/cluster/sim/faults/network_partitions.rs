@@ -1,8 +1,8 @@
-//! Network partitions, chosen by a seed: two sides without a connection, two sides with a bridge, and a ring in which
-//! each broker reaches only its two neighbours.
+//! Network partitions, chosen by a seed: two sides without a connection, two sides with a bridge,
+//! and a ring in which each broker reaches only its two neighbours.
 //!
-//! Invariants: a partition consists of cuts between two brokers, so the shrinker can find that fewer are enough, and
-//! each cut has to be allowed. The random generator is separate.
+//! Invariants: a partition consists of cuts between two brokers, so the shrinker can find that
+//! fewer are enough, and each cut has to be allowed. The random generator is separate.
 //!
 //! Not here: slow and lossy links (`faults/links`), single cuts and isolated brokers (`faults`).
 

@@ -1,8 +1,9 @@
-//! Repeated faults: a broker that is killed at each start, many clients that repeat their requests at once after an
-//! outage, and reordered messages, so that a repeated request arrives twice, the older one last.
+//! Repeated faults: a broker that is killed at each start, many clients that repeat their requests
+//! at once after an outage, and reordered messages, so that a repeated request arrives twice, the
+//! older one last.
 //!
-//! Invariants: each kind occurs in a fifth of all seeds, independently. A random generator of its own keeps the other
-//! faults of a seed unchanged. Each fault can be refused and shrunk on its own.
+//! Invariants: each kind occurs in a fifth of all seeds, independently. A random generator of its
+//! own keeps the other faults of a seed unchanged. Each fault can be refused and shrunk on its own.
 //!
 //! Not here: the clients (`run/clients`), and the effect on a message (`faults/links.rs`).
 
@@ -25,7 +26,8 @@ const REORDERING_MS_MAX: u64 = 8_000;
 /// How often a broker restarts in a crash loop.
 const RESTARTS_MIN: u64 = 4;
 const RESTARTS_MAX: u64 = 12;
-/// How long it runs each time, in milliseconds: it is killed before it registers, or while it catches up.
+/// How long it runs each time, in milliseconds: it is killed before it registers, or while it
+/// catches up.
 const UPTIME_MS_MIN: u64 = 2;
 const UPTIME_MS_MAX: u64 = 900;
 /// How long an outage lasts before all clients retry, in milliseconds.
@@ -134,7 +136,8 @@ fn plan_crash_loop(
     }
 }
 
-/// Clients get no responses for a while: all brokers are down, or all their links to clients are stopped.
+/// Clients get no responses for a while: all brokers are down, or all their links to clients are
+/// stopped.
 fn plan_cluster_outage(
     plan: &mut FaultPlan,
     rng: &mut Prng,

@@ -1,8 +1,8 @@
-//! Sequences of faults, where each waits for the effect of the one before. They cause changes of leaders that are
-//! faster than replication.
+//! Sequences of faults, where each waits for the effect of the one before. They cause changes of
+//! leaders that are faster than replication.
 //!
-//! Invariant: each part is a fault of the nemesis, planned and removed like any other. A sequence that makes no
-//! progress is dropped.
+//! Invariant: each part is a fault of the nemesis, planned and removed like any other. A sequence
+//! that makes no progress is dropped.
 
 use crate::faults::SimFault;
 use crate::faults::injector::FaultInjector;
@@ -16,10 +16,11 @@ const PHASE_MS: u64 = 5_000;
 /// A scenario against one partition, and what it waits for.
 #[derive(Debug, Clone)]
 pub(crate) enum FaultScenario {
-    /// Three leaders in a row, each with records that the next does not have (KIP-279): the second is cut off and
-    /// killed when it has become the leader.
+    /// Three leaders in a row, each with records that the next does not have (KIP-279): the second
+    /// is cut off and killed when it has become the leader.
     DivergentTails { partition: PartitionId, first: BrokerId },
-    /// A follower is cut off with records that its leader then loses. The leader leads again when it reconnects (KIP-320).
+    /// A follower is cut off with records that its leader then loses. The leader leads again when
+    /// it reconnects (KIP-320).
     StaleFollower {
         partition: PartitionId,
         leader: BrokerId,
@@ -129,7 +130,8 @@ impl FaultScenario {
     }
 }
 
-/// The next leader does not get the last records of this one; the third does. (They are not committed.)
+/// The next leader does not get the last records of this one; the third does. (They are not
+/// committed.)
 fn begin_divergent_tails(
     injector: &mut FaultInjector,
     partition: PartitionId,
@@ -153,7 +155,8 @@ fn begin_divergent_tails(
     FaultScenario::DivergentTails { partition, first: leader }
 }
 
-/// A follower gets the last records of its leader, another does not. The first is then cut off, and the leader restarts.
+/// A follower gets the last records of its leader, another does not. The first is then cut off, and
+/// the leader restarts.
 fn begin_stale_follower(
     injector: &mut FaultInjector,
     partition: PartitionId,

@@ -1,4 +1,5 @@
-//! [`IncidentInput`]: what a learner does in an incident. A link has these inputs, so a reload of the page keeps the progress.
+//! [`IncidentInput`]: what a learner does in an incident. A link has these inputs, so a reload of
+//! the page keeps the progress.
 //!
 //! Invariant: the same inputs at the same moments lead to the same cluster, answers and hints.
 

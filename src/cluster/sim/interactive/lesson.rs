@@ -1,7 +1,7 @@
 //! The simulated cluster of a lesson: what advances its time, and what the reader may do meanwhile.
 //!
-//! Invariants: the cluster is paused while the lesson waits, unless the reader goes to another time or injects faults.
-//! Then the lesson's state is kept, and it continues from there.
+//! Invariants: the cluster is paused while the lesson waits, unless the reader goes to another time
+//! or injects faults. Then the lesson's state is kept, and it continues from there.
 //!
 //! Not here: the text of a lesson (`lessons`).
 
@@ -14,8 +14,8 @@ use kafkarium_command::{Command, Reply, RunCommandDuration};
 use kafkarium_view::{LessonReaderAction, LessonView};
 use std::time::Duration;
 
-/// A lesson in an interactive simulation. It stops before each action and at each question; no time passes while it
-/// waits.
+/// A lesson in an interactive simulation. It stops before each action and at each question; no time
+/// passes while it waits.
 pub trait SimLessonDriver: Send {
     /// Whether time has to be paused.
     fn should_pause(&self) -> bool;
@@ -35,9 +35,11 @@ pub trait SimLessonDriver: Send {
     fn refusal(&self, _command: &Command) -> Option<&'static str> {
         None
     }
-    /// Keeps the present state for the lesson, before its reader goes to another time or changes something.
+    /// Keeps the present state for the lesson, before its reader goes to another time or changes
+    /// something.
     fn save_state_and_suspend(&mut self, timeline: &SimTimeline);
-    /// Handles an action of the reader. What the reader tried is discarded when the lesson continues or goes back.
+    /// Handles an action of the reader. What the reader tried is discarded when the lesson
+    /// continues or goes back.
     fn handle_action(&mut self, action: &LessonReaderAction, timeline: &mut SimTimeline);
     /// Reports real time, also while the cluster is paused. True if the lesson has changed.
     fn on_real_time(&mut self, _real: Duration, _timeline: &mut SimTimeline) -> bool {
@@ -168,7 +170,8 @@ impl InteractiveSim {
         true
     }
 
-    /// Checks whether a command is allowed during a lesson, and leaves the lesson if the command requires it.
+    /// Checks whether a command is allowed during a lesson, and leaves the lesson if the command
+    /// requires it.
     pub(super) fn admit_command_during_lesson(&mut self, command: &Command) -> Result<(), Reply> {
         let Some(lesson) = &mut self.lesson else { return Ok(()) };
         if lesson.conceals_cause() {

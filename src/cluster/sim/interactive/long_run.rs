@@ -1,6 +1,8 @@
-//! A `run` that takes minutes of virtual time. It advances in rounds, so that the console shows its progress and `pause` ends it.
+//! A `run` that takes minutes of virtual time. It advances in rounds, so that the console shows its
+//! progress and `pause` ends it.
 //!
-//! Invariant: the cluster passes through the same states as in one call, and the command gets exactly one reply.
+//! Invariant: the cluster passes through the same states as in one call, and the command gets
+//! exactly one reply.
 
 use super::{InteractiveSim, ROUND_EVENTS_MAX};
 use kafkarium_base::time::Instant;

@@ -1,7 +1,9 @@
-//! A simulated cluster that is shown in the console: it advances virtual time, runs commands, and returns views.
+//! A simulated cluster that is shown in the console: it advances virtual time, runs commands, and
+//! returns views.
 //!
-//! Invariants: virtual time advances only when [`InteractiveSim::advance`] reports that real time has passed, multiplied by the speed, and never
-//! while paused. A view is of one moment. A command takes the virtual time that it needs at once; then the cluster pauses until real time has caught
+//! Invariants: virtual time advances only when [`InteractiveSim::advance`] reports that real time
+//! has passed, multiplied by the speed, and never while paused. A view is of one moment. A command
+//! takes the virtual time that it needs at once; then the cluster pauses until real time has caught
 //! up, for at most two seconds. The same calls return the same views.
 //!
 //! Not here: threads and real clocks (`backend`), and the effects of commands (`execute`).
@@ -63,7 +65,8 @@ const VIEW_REFRESH_MS: u64 = 50;
 const PREDICTED_MESSAGES: usize = 6;
 const PREDICTED_STEPS: usize = 320;
 
-/// A simulation that a user drives: it advances virtual time with real time, executes commands and returns views.
+/// A simulation that a user drives: it advances virtual time with real time, executes commands and
+/// returns views.
 pub struct InteractiveSim {
     timeline: SimTimeline,
     seed: u64,
@@ -93,7 +96,8 @@ pub struct InteractiveSim {
     http_url: Option<String>,
     /// What the run started from; `None` if a link cannot name it.
     origin: Option<SimOrigin>,
-    /// Whether `run` with a long duration advances in rounds, so that a console shows the time passing and can pause it.
+    /// Whether `run` with a long duration advances in rounds, so that a console shows the time
+    /// passing and can pause it.
     pub shows_long_runs: bool,
     long_run: Option<long_run::LongRun>,
     /// Called before each command. A host in which a panic aborts keeps the command for its report.
@@ -130,7 +134,8 @@ impl BreakpointWatcher {
     }
 }
 
-/// The key of a forecast of messages: the moment (step, time, branch, commands given), whether routine counts, and the filter.
+/// The key of a forecast of messages: the moment (step, time, branch, commands given), whether
+/// routine counts, and the filter.
 type PredictionCacheKey = ((u64, Instant, u32, usize), bool, String);
 
 impl InteractiveSim {
@@ -187,7 +192,8 @@ impl InteractiveSim {
         &mut self.timeline
     }
 
-    /// Goes to the first broken rule of this branch, running it to its end to find it. False if every rule holds.
+    /// Goes to the first broken rule of this branch, running it to its end to find it. False if
+    /// every rule holds.
     pub(crate) fn go_to_violation(&mut self) -> bool {
         if self.timeline.first_violation().is_none() {
             // In a copy, so that nothing changes if no rule is broken.
@@ -232,7 +238,8 @@ impl InteractiveSim {
         &self.timeline
     }
 
-    /// Advances virtual time by real time multiplied by the speed. True if more is due than one round handles.
+    /// Advances virtual time by real time multiplied by the speed. True if more is due than one
+    /// round handles.
     pub fn advance(&mut self, real: Duration) -> bool {
         self.report_stopped_loads();
         self.advance_lesson_timer(real);

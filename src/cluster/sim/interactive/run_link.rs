@@ -5,10 +5,11 @@
 //! v=0.1.0-r4&incident=checkout-timeouts&seed=7&input=12.5_20113+hint&input=20_31007+%3Astart+2&screen=groups
 //! v=0.1.0-r4&seed=7&brokers=3&do=0+demo&do=5.25_9114+kill+2&at=8_14302
 //! ```
-//! A time is in virtual seconds. The number after `_` is the step, which orders the events of one instant.
+//! A time is in virtual seconds. The number after `_` is the step, which orders the events of one
+//! instant.
 //!
-//! Invariants: a link is untrusted input. Its size, its commands and its time have limits, and it has only commands
-//! that change a simulated cluster.
+//! Invariants: a link is untrusted input. Its size, its commands and its time have limits, and it
+//! has only commands that change a simulated cluster.
 //!
 //! Not here: running it (`player`).
 
@@ -24,13 +25,15 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The version of the program, and the revision of its runs. Raise the revision when the pinned hashes change, or a command sends other requests.
+/// The version of the program, and the revision of its runs. Raise the revision when the pinned
+/// hashes change, or a command sends other requests.
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "-r5");
 /// The longest link, in bytes.
 const BYTES_MAX: usize = 16 << 10;
 /// The latest moment of a link, and the longest time of a command in it.
 const TIME_MAX: Duration = Duration::from_secs(3_600);
-/// The most bytes that the `produce` commands of a link write, until a minute after its end. The simulator keeps them in memory.
+/// The most bytes that the `produce` commands of a link write, until a minute after its end. The
+/// simulator keeps them in memory.
 const PRODUCED_BYTES_MAX: u128 = 128 << 20;
 /// What a record takes besides its value, in bytes.
 const RECORD_OVERHEAD_BYTES: u128 = 100;
@@ -131,7 +134,8 @@ impl RunLink {
         }
     }
 
-    /// The present moment of a run. The link of a lesson or an incident does not have the reader's commands.
+    /// The present moment of a run. The link of a lesson or an incident does not have the reader's
+    /// commands.
     pub(super) fn of(origin: SimOrigin, timeline: &SimTimeline) -> RunLink {
         let link = RunLink::new(origin);
         if link.origin.is_lesson() {

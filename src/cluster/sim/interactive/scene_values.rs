@@ -1,4 +1,5 @@
-//! The values of short logs, for the scene. The observer knows no contents, so they come from the simulated disks.
+//! The values of short logs, for the scene. The observer knows no contents, so they come from the
+//! simulated disks.
 
 use crate::world::World;
 use kafkarium_protocol::ids::PartitionId;

@@ -1,7 +1,9 @@
-//! The clients of a run, chosen by its seed. They write about a hundred records per second, most of them with
-//! idempotent producers, and read everything from the start; from time to time a consumer starts elsewhere.
+//! The clients of a run, chosen by its seed. They write about a hundred records per second, most of
+//! them with idempotent producers, and read everything from the start; from time to time a consumer
+//! starts elsewhere.
 //!
-//! Not here: the behaviour of each client (`clients`), and clients that commands start (`execute/clients.rs`).
+//! Not here: the behaviour of each client (`clients`), and clients that commands start
+//! (`execute/clients.rs`).
 
 use crate::clients::{
     BankTransferConfig, BankTransferProducer, NewTopic, READERS_GROUP, RandomOffsetCommitter,
@@ -34,7 +36,8 @@ const RESTART_MS_MAX: u64 = 8_000;
 /// The topic of the accounts, in a seed that has transfers, and how many partitions it has.
 const ACCOUNTS_TOPIC: &str = "accounts";
 const ACCOUNT_PARTITIONS: i32 = 3;
-/// How many partitions the topic of the transactions has: enough for two coordinators, and few enough to be quick.
+/// How many partitions the topic of the transactions has: enough for two coordinators, and few
+/// enough to be quick.
 const TRANSACTION_PARTITIONS: i32 = 2;
 /// One in so many transactions ends late, in seeds that have late ends.
 const LATE_ENDS_MIN: u64 = 5;
@@ -60,7 +63,8 @@ const SEGMENT_MS_MAX: u64 = 2_000;
 const COORDINATORS_SEGMENT_MIN: u64 = 300;
 const COORDINATORS_SEGMENT_MAX: u64 = 6_000;
 
-/// The topics whose records an operator deletes, by DeleteRecords and by retention, and the one that it deletes and creates again.
+/// The topics whose records an operator deletes, by DeleteRecords and by retention, and the one
+/// that it deletes and creates again.
 const TRIMMED_TOPIC: &str = "trimmed";
 const EXPIRING_TOPIC: &str = "expiring";
 const RECREATED_TOPIC: &str = "reborn";
@@ -68,8 +72,8 @@ const RECREATED_TOPIC: &str = "reborn";
 const OPERATOR_PAUSE_MS_MIN: u64 = 200;
 const OPERATOR_PAUSE_MS_MAX: u64 = 4_000;
 
-/// How many clients a retry storm has, how often each writes, and its retry backoff, in milliseconds. A shorter
-/// backoff only costs time: what counts is that all of them retry at once.
+/// How many clients a retry storm has, how often each writes, and its retry backoff, in
+/// milliseconds. A shorter backoff only costs time: what counts is that all of them retry at once.
 const STORM_CLIENTS_MIN: u64 = 10;
 const STORM_CLIENTS_MAX: u64 = 16;
 const STORM_INTERVAL_MS_MIN: u64 = 500;
@@ -79,7 +83,8 @@ const STORM_BACKOFF_MS_MAX: u64 = 80;
 
 /// The share group of a seed that has one.
 const SHARE_GROUP: &str = "sharers";
-/// One in so many seeds has one. This excludes all seeds that were recorded before share groups existed.
+/// One in so many seeds has one. This excludes all seeds that were recorded before share groups
+/// existed.
 const SHARES_ONE_IN: u64 = 18;
 const SHARES_REMAINDER: u64 = 17;
 /// How long a member holds acquired records at most, in milliseconds.
@@ -114,7 +119,8 @@ pub(crate) fn configure_cluster(world: &mut World, mut rng: Prng) {
     });
 }
 
-/// Adds clients that transfer amounts in transactions and a consumer with read_committed, in a third of all seeds or on request.
+/// Adds clients that transfer amounts in transactions and a consumer with read_committed, in a
+/// third of all seeds or on request.
 pub(crate) fn add_transfer_clients(
     world: &mut World,
     mut rng: Prng,
@@ -155,7 +161,8 @@ pub(crate) fn add_transfer_clients(
     );
 }
 
-/// Adds clients that write values and tombstones of a few keys to a compacted topic with short segments, in a third of all seeds.
+/// Adds clients that write values and tombstones of a few keys to a compacted topic with short
+/// segments, in a third of all seeds.
 pub(crate) fn add_compaction_clients(world: &mut World, mut rng: Prng, until: Instant) {
     if !rng.chance(1, 3) {
         return;
@@ -179,7 +186,8 @@ pub(crate) fn add_compaction_clients(world: &mut World, mut rng: Prng, until: In
     }
 }
 
-/// Adds members of a group, in two of five seeds. In some they process records in transactions, and a read_committed consumer reads the results.
+/// Adds members of a group, in two of five seeds. In some they process records in transactions, and
+/// a read_committed consumer reads the results.
 pub(crate) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant) {
     if rng.chance(1, 6) {
         let span = (world.now.plus_millis(500), until);
@@ -266,7 +274,8 @@ pub(crate) fn add_share_clients(world: &mut World, mut rng: Prng, until: Instant
     }
 }
 
-/// Adds an operator, in a third of all seeds, and producers for the topics whose records it deletes.
+/// Adds an operator, in a third of all seeds, and producers for the topics whose records it
+/// deletes.
 pub(crate) fn add_operator(world: &mut World, mut rng: Prng, until: Instant) {
     if !rng.chance(1, 3) {
         return;
@@ -357,8 +366,8 @@ pub(crate) fn add_retry_storm_clients(world: &mut World, mut rng: Prng, until: I
     }
 }
 
-/// Pauses clients for a while, in a third of all seeds: they become zombies that continue with outdated knowledge, or
-/// slow readers.
+/// Pauses clients for a while, in a third of all seeds: they become zombies that continue with
+/// outdated knowledge, or slow readers.
 pub(crate) fn plan_client_pauses(world: &mut World, mut rng: Prng, until: Instant) {
     if !rng.chance(1, 3) {
         return;

@@ -17,7 +17,8 @@ use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, LogDirNumber};
 use std::sync::Arc;
 
-/// One in so many seeds has several log directories. This excludes all seeds that were recorded before they existed.
+/// One in so many seeds has several log directories. This excludes all seeds that were recorded
+/// before they existed.
 const DIRS_ONE_IN: u64 = 25;
 const DIRS_REMAINDER: u64 = 16;
 const DIRS_MIN: u64 = 2;
@@ -44,7 +45,8 @@ pub(super) struct LogDirMovePlanner {
 }
 
 impl LogDirMovePlanner {
-    /// Gives brokers several log directories in some seeds or on request, before any of them has started.
+    /// Gives brokers several log directories in some seeds or on request, before any of them has
+    /// started.
     pub(crate) fn set_up_for_seed(
         world: &mut World,
         options: SimOptions,

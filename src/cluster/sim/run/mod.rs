@@ -1,5 +1,6 @@
-//! The run of a seed. The cluster forms, a load starts, and faults are injected (safety). Then every fault is removed, and the cluster has to recover
-//! within bounded virtual time (liveness). A run is a value: it can advance by one event, and be cloned at any time.
+//! The run of a seed. The cluster forms, a load starts, and faults are injected (safety). Then
+//! every fault is removed, and the cluster has to recover within bounded virtual time (liveness). A
+//! run is a value: it can advance by one event, and be cloned at any time.
 
 pub(crate) mod clients;
 mod log_dir_moves;
@@ -46,20 +47,22 @@ const DRIFT_MAX: u64 = 30_000;
 const CHECK_INTERVAL_MS: u64 = 100;
 /// The size of a small fetch response to a follower, in bytes: one batch.
 const SMALL_FETCH_BYTES: u32 = 200;
-/// A broker writes a snapshot after so many bytes of the metadata log, in seeds with frequent snapshots.
+/// A broker writes a snapshot after so many bytes of the metadata log, in seeds with frequent
+/// snapshots.
 const SNAPSHOT_BYTES_MIN: u64 = 500;
 const SNAPSHOT_BYTES_MAX: u64 = 20_000;
 /// How many partitions a step handles at most, in seeds with small steps.
 const STEP_PARTITIONS_MIN: u64 = 2;
 const STEP_PARTITIONS_MAX: u64 = 8;
-/// The segments of the coordinators' topics in a run without an end, in bytes. Only closed segments are compacted, and
-/// Kafka's 100 MiB would take a gigabyte of memory.
+/// The segments of the coordinators' topics in a run without an end, in bytes. Only closed segments
+/// are compacted, and Kafka's 100 MiB would take a gigabyte of memory.
 const INTERACTIVE_SEGMENT_BYTES: u64 = 256 * 1024;
 /// The metadata between two snapshots in such a run, in bytes.
 const INTERACTIVE_SNAPSHOT_BYTES: u64 = 1024 * 1024;
 /// How often such a run removes what it no longer needs, in virtual milliseconds.
 const CLEANUP_INTERVAL_MS: u64 = 5_000;
-/// The name of the random generator for racks. With this name, seeds that were recorded before racks existed get none, and stay unchanged.
+/// The name of the random generator for racks. With this name, seeds that were recorded before
+/// racks existed get none, and stay unchanged.
 const RACKS_RNG_NAME: &str = "racks 27696";
 /// How many brokers a simulated cluster has: its topics have three replicas.
 pub const BROKER_COUNTS: RangeInclusive<u64> = 3..=9;
@@ -91,7 +94,8 @@ pub struct SimOptions {
     pub has_shares: bool,
     /// Whether brokers have several log directories; drawn from the seed if not.
     pub has_log_dirs: bool,
-    /// Whether every planned fault is injected, also if it exceeds Kafka's contract: records can be lost then.
+    /// Whether every planned fault is injected, also if it exceeds Kafka's contract: records can be
+    /// lost then.
     pub may_lose_records: bool,
 }
 
@@ -102,7 +106,8 @@ impl SimOptions {
     }
 
     fn draw_node_counts(&self, choices: &mut Prng) -> NodeCounts {
-        // Drawn even if it is given, so that the seed's other choices stay the same, and a written plan repeats its seed's run.
+        // Drawn even if it is given, so that the seed's other choices stay the same, and a written
+        // plan repeats its seed's run.
         let brokers = *choices.choose(&[3, 3, 3, 4, 5]).expect("a choice");
         let controllers = Prng::new(self.seed).fork("roles").choose(&[0, 0, 0, 0, 1, 3]).copied();
         NodeCounts {
@@ -177,7 +182,8 @@ impl fmt::Display for SimFailure {
 pub enum SimPhase {
     /// Faults come and go.
     Safety,
-    /// Everything is healed but one broker, which stays down: the others have to recover before the deadline.
+    /// Everything is healed but one broker, which stays down: the others have to recover before the
+    /// deadline.
     OneBrokerDown {
         down: BrokerId,
         /// Until when.
@@ -211,7 +217,8 @@ pub struct SimRun {
     end_of_faults: Instant,
     /// A rule that was broken outside a step; the next step returns it.
     pending_violation: Option<InvariantViolation>,
-    /// When old state is removed next; `None` in the run of a seed, whose last checks need its whole history.
+    /// When old state is removed next; `None` in the run of a seed, whose last checks need its
+    /// whole history.
     next_cleanup: Option<Instant>,
 }
 
@@ -241,7 +248,8 @@ fn randomize_size_limits(world: &mut World, choices: &mut Prng, seed: u64) {
     }
 }
 
-/// Adds the clients that only some seeds have. Each kind has random numbers of its own, so that a new kind changes no other.
+/// Adds the clients that only some seeds have. Each kind has random numbers of its own, so that a
+/// new kind changes no other.
 fn add_optional_clients(world: &mut World, options: SimOptions, until: Instant) {
     let fork = |name| Prng::new(options.seed).fork(name);
     clients::add_transfer_clients(world, fork("transfers"), until, options.has_transfers);
@@ -251,7 +259,8 @@ fn add_optional_clients(world: &mut World, options: SimOptions, until: Instant) 
 }
 
 impl SimRun {
-    /// The same run without a nemesis, healing or an end. Faults that are already scheduled still happen.
+    /// The same run without a nemesis, healing or an end. Faults that are already scheduled still
+    /// happen.
     #[must_use]
     pub(crate) fn into_interactive(mut self) -> SimRun {
         self.phase = SimPhase::Interactive;
@@ -259,7 +268,8 @@ impl SimRun {
         self
     }
 
-    /// A run at its beginning, with its seed's plan and a nemesis, or with another plan and no other faults.
+    /// A run at its beginning, with its seed's plan and a nemesis, or with another plan and no
+    /// other faults.
     pub fn new(options: SimOptions, plan: Option<FaultPlan>) -> SimRun {
         let stream = |name| Prng::new(options.seed).fork(name);
         let mut choices = stream("choices");
@@ -487,7 +497,8 @@ impl SimRun {
         }
     }
 
-    /// Runs to the end, or to the first rule that is broken. An assertion of the engine that fails is a broken rule like any other.
+    /// Runs to the end, or to the first rule that is broken. An assertion of the engine that fails
+    /// is a broken rule like any other.
     pub fn run_and_report(mut self) -> SimRunReport {
         let ended = catch_unwind(AssertUnwindSafe(|| self.run_to_end()));
         self.into_report(ended.unwrap_or_else(|panic| Some(panic_violation(&*panic))))
@@ -534,7 +545,8 @@ impl SimRun {
         }
     }
 
-    /// In half of all seeds one broker stays down when all else is healed: one whose records others have too.
+    /// In half of all seeds one broker stays down when all else is healed: one whose records others
+    /// have too.
     fn pick_broker_to_keep_down(&mut self) -> Option<BrokerId> {
         let mut rng = Prng::new(self.world.seed()).fork("core");
         let ids: Vec<BrokerId> = self.world.nodes.keys().copied().collect();

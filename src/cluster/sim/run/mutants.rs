@@ -1,8 +1,8 @@
-//! Finds planted bugs: runs one seed after another until one of the expected rules fails. The results are a table, and
-//! a test reads it to run each bug on its recorded seed.
+//! Finds planted bugs: runs one seed after another until one of the expected rules fails. The
+//! results are a table, and a test reads it to run each bug on its recorded seed.
 //!
-//! Invariant: a bug counts as found only by one of its expected rules. Other broken rules and failed assertions of the
-//! engine are counted separately.
+//! Invariant: a bug counts as found only by one of its expected rules. Other broken rules and
+//! failed assertions of the engine are counted separately.
 
 use crate::run::{self, SimOptions};
 use kafkarium_base::mutant::{MUTANTS, Mutant};

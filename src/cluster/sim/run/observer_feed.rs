@@ -1,8 +1,8 @@
 //! The observer of a simulated cluster.
 //!
-//! Invariants: its input depends only on the run, never on the viewer or the speed, so the same run gives the same
-//! views. A clone is the view at a checkpoint. The observer gets no event twice, and a report of all brokers each
-//! `SNAPSHOT_INTERVAL_MS` of virtual time.
+//! Invariants: its input depends only on the run, never on the viewer or the speed, so the same run
+//! gives the same views. A clone is the view at a checkpoint. The observer gets no event twice, and
+//! a report of all brokers each `SNAPSHOT_INTERVAL_MS` of virtual time.
 //!
 //! Not here: advancing time (`interactive`), and the resulting view (`observation`).
 
@@ -100,7 +100,8 @@ impl SimObserver {
             self.update_faults(world);
         }
         self.report_process_changes(world, &events);
-        // Retention alone shows nothing. The observer would keep the cause of each such event, in every checkpoint.
+        // Retention alone shows nothing. The observer would keep the cause of each such event, in
+        // every checkpoint.
         if !events
             .iter()
             .all(|event| matches!(event.kind, observe::EventKind::LogStartMoved { .. }))

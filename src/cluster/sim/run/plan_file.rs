@@ -1,7 +1,8 @@
-//! A fault plan as text. First come the lines about the cluster: `seed 7`, `brokers 3`, and if necessary `dedicated-controllers 3`, `seconds 60`,
-//! `transfers`, `shares`, `mutant NAME`; `may-lose-records` allows faults that exceed Kafka's contract. Then each line
-//! is a time and a fault in the command language (`damage BROKER KIND PLACE` exists only in plans). `sim --emit-plan`
-//! writes plans; `sim --plan`, `replay --plan` and lessons read them.
+//! A fault plan as text. First come the lines about the cluster: `seed 7`, `brokers 3`, and if
+//! necessary `dedicated-controllers 3`, `seconds 60`, `transfers`, `shares`, `mutant NAME`;
+//! `may-lose-records` allows faults that exceed Kafka's contract. Then each line is a time and a
+//! fault in the command language (`damage BROKER KIND PLACE` exists only in plans).
+//! `sim --emit-plan` writes plans; `sim --plan`, `replay --plan` and lessons read them.
 //!
 //! Invariant: a plan that was written and read gives exactly the same run.
 
@@ -37,7 +38,8 @@ pub struct FaultPlanFile {
 }
 
 impl FaultPlanFile {
-    /// The plan of a seed. This runs the seed, because the faults of the nemesis are known only then.
+    /// The plan of a seed. This runs the seed, because the faults of the nemesis are known only
+    /// then.
     pub fn from_seed(options: SimOptions) -> FaultPlanFile {
         let run = SimRun::new(options, None);
         let NodeCounts { brokers, dedicated_controllers } = run.world.node_counts();
@@ -153,7 +155,8 @@ impl FaultPlanFile {
         }
     }
 
-    /// The plan as a lesson, which repeats the run with its clients and faults, and checks every rule.
+    /// The plan as a lesson, which repeats the run with its clients and faults, and checks every
+    /// rule.
     pub fn to_lesson(&self, report: &SimRunReport) -> String {
         let seed = self.options.seed;
         let rule = report.failure.as_ref().map(|failure| failure.violation.rule);

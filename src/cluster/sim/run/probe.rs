@@ -1,4 +1,5 @@
-//! A reader that fetches the end of a log from any replica, for ConsistentRead (`check/consistent_read.rs`).
+//! A reader that fetches the end of a log from any replica, for ConsistentRead
+//! (`check/consistent_read.rs`).
 //!
 //! It has no group and no position, and sends the same requests as any client.
 
@@ -17,7 +18,8 @@ const LOOKBACK_RECORDS: u64 = 20;
 /// After so many milliseconds without a response a request is forgotten.
 const REQUEST_TIMEOUT_MS: u64 = 5_000;
 
-/// Fetches the ends of logs from random replicas, and checks that only committed records are returned.
+/// Fetches the ends of logs from random replicas, and checks that only committed records are
+/// returned.
 #[derive(Debug, Clone)]
 pub(crate) struct ReadConsistencyProbe {
     rng: Prng,
@@ -52,7 +54,8 @@ impl ReadConsistencyProbe {
         let mut waiting = Vec::new();
         for fetch in std::mem::take(&mut self.in_flight) {
             match world.take_admin_response(fetch.id) {
-                // It fetches by name: after a deletion, another topic of that name may have answered.
+                // It fetches by name: after a deletion, another topic of that name may have
+                // answered.
                 Some(Some(Response::Fetch(reply))) if has_partition(world, &fetch) => {
                     consistent_read::check(history, fetch.broker, fetch.partition, &reply)?;
                 }

@@ -1,5 +1,6 @@
-//! Reduces a failing plan: removes faults, first halves, then smaller parts, as long as the same rule fails (delta
-//! debugging). The result needs every remaining fault, unless the limit of attempts was reached first.
+//! Reduces a failing plan: removes faults, first halves, then smaller parts, as long as the same
+//! rule fails (delta debugging). The result needs every remaining fault, unless the limit of
+//! attempts was reached first.
 
 use crate::faults::FaultPlan;
 use crate::run::{SimOptions, SimRun};
@@ -12,7 +13,8 @@ pub fn find_broken_rule(options: SimOptions, plan: &FaultPlan) -> Option<&'stati
         .map(|failure| failure.violation.rule)
 }
 
-/// Removes faults that are not needed to fail, in so many tries at most. Returns the plan and the number of tries.
+/// Removes faults that are not needed to fail, in so many tries at most. Returns the plan and the
+/// number of tries.
 pub fn shrink(
     plan: &FaultPlan,
     tries_max: usize,

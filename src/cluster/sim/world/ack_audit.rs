@@ -29,7 +29,8 @@ pub(super) struct SimAckAudit {
 }
 
 impl World {
-    /// Compares acknowledgements with the logs from now on. A seed that no one observes has its rules instead.
+    /// Compares acknowledgements with the logs from now on. A seed that no one observes has its
+    /// rules instead.
     pub(crate) fn enable_ack_audit(&mut self) {
         let audit = AckAudit::new(TRACKED_MAX);
         self.ack_audit.get_or_insert(SimAckAudit {

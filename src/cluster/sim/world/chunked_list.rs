@@ -1,8 +1,8 @@
-//! A list whose copies share everything that does not change. The logs and the committed records of a simulated cluster
-//! are such lists, so checkpoints are cheap also in long runs.
+//! A list whose copies share everything that does not change. The logs and the committed records of
+//! a simulated cluster are such lists, so checkpoints are cheap also in long runs.
 //!
-//! Invariants: all chunks except the last are full. Items that were removed at the front stay in the first chunk until
-//! all of it is removed.
+//! Invariants: all chunks except the last are full. Items that were removed at the front stay in
+//! the first chunk until all of it is removed.
 
 use std::fmt;
 use std::ops::{Index, Range};
@@ -63,7 +63,8 @@ impl<T> ChunkedList<T> {
         self.iter_from(0)
     }
 
-    /// The first index whose item is not before the wanted one, in a list that is sorted by `is_before`. Fast near the end.
+    /// The first index whose item is not before the wanted one, in a list that is sorted by
+    /// `is_before`. Fast near the end.
     pub fn partition_point(&self, is_before: impl Fn(&T) -> bool) -> usize {
         // The search includes the removed items of the first chunk: they came before.
         let holds = |chunk: &Arc<Vec<T>>| chunk.first().is_some_and(&is_before);

@@ -1,7 +1,8 @@
-//! The simulated network between clients and brokers: requests, responses, and connections that open and close.
+//! The simulated network between clients and brokers: requests, responses, and connections that
+//! open and close.
 //!
-//! A connection keeps its order, and closes when its broker's process ends. A machine without power sends nothing, so
-//! clients wait for their timeouts.
+//! A connection keeps its order, and closes when its broker's process ends. A machine without power
+//! sends nothing, so clients wait for their timeouts.
 //!
 //! Not here: the clients (`clients`), and their side of the connections (`clients/connections`).
 
@@ -131,8 +132,9 @@ impl World {
         self.schedule(self.now, ScheduledSimEvent::ClientPoll { client: id });
     }
 
-    /// Whether records are still on their way, or have arrived so recently that consumers may lack them. Records that a
-    /// client has given up, or that need no response, can arrive after its end.
+    /// Whether records are still on their way, or have arrived so recently that consumers may lack
+    /// them. Records that a client has given up, or that need no response, can arrive after its
+    /// end.
     pub(crate) fn has_recent_writes(&self) -> bool {
         let writes = |event: &ScheduledSimEvent| matches!(event, ScheduledSimEvent::Request(sent) if matches!(sent.request, Request::Produce(_)));
         let stopped = self.stalled_messages.iter().map(|(_, _, event)| event);
@@ -310,7 +312,8 @@ impl World {
         }
     }
 
-    /// Drops the requests to a broker whose process has ended. Requests from outside learn it here, clients by a reset.
+    /// Drops the requests to a broker whose process has ended. Requests from outside learn it here,
+    /// clients by a reset.
     pub(super) fn drop_requests(&mut self, id: BrokerId) {
         let dropped: Vec<RequestToken> = self
             .pending_requests
@@ -357,7 +360,8 @@ impl World {
         }
     }
 
-    /// Resets the connections of the clients whose ids match a pattern, at one broker or at all. Returns their number.
+    /// Resets the connections of the clients whose ids match a pattern, at one broker or at all.
+    /// Returns their number.
     pub(crate) fn disconnect_clients(&mut self, pattern: &str, broker: Option<BrokerId>) -> usize {
         let mut reset = Vec::new();
         for client in self
@@ -421,7 +425,8 @@ impl World {
         self.send_over_link((broker, CLIENTS), at, event);
     }
 
-    /// Sends a message between a broker and a client. On a stopped link it waits, as in a TCP connection.
+    /// Sends a message between a broker and a client. On a stopped link it waits, as in a TCP
+    /// connection.
     fn send_over_link(&mut self, link: Link, at: Instant, event: ScheduledSimEvent) {
         if self.links.faults(link).is_blocked() {
             self.traffic.errors.record_undelivered(link, self.now);
@@ -431,7 +436,8 @@ impl World {
         }
     }
 
-    /// When a message arrives over a link with faults that would arrive at `base_arrival` without them.
+    /// When a message arrives over a link with faults that would arrive at `base_arrival` without
+    /// them.
     fn arrival_time_with_faults(
         &mut self,
         link: Link,
@@ -798,7 +804,8 @@ impl World {
         attempt
     }
 
-    /// The response to [`World::send_admin_request`]; `Some(None)` if the connection was closed instead.
+    /// The response to [`World::send_admin_request`]; `Some(None)` if the connection was closed
+    /// instead.
     pub fn take_admin_response(&mut self, request_id: u64) -> Option<Option<Response>> {
         self.admin_responses.remove(&request_id).map(|(_, response)| response)
     }
@@ -826,7 +833,8 @@ fn response_round_trip(header: &RequestHeader, response: &Response) -> Response 
         .1
 }
 
-/// The number of a request on its connection as a correlation id. The simulation's own request numbers depend on all clients.
+/// The number of a request on its connection as a correlation id. The simulation's own request
+/// numbers depend on all clients.
 pub(super) fn to_correlation_id(attempt: u64) -> i32 {
     i32::try_from(attempt % 1_000_000).expect("six digits")
 }

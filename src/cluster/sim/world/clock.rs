@@ -1,5 +1,5 @@
-//! A broker's clock in a simulated cluster. It can be faster or slower than the simulation's clock, and never goes
-//! back.
+//! A broker's clock in a simulated cluster. It can be faster or slower than the simulation's clock,
+//! and never goes back.
 //!
 //! Invariants: without drift both are the same. A timer never expires early.
 
@@ -50,7 +50,8 @@ impl DriftingClock {
 }
 
 impl World {
-    /// Converts the times in a broker's snapshot to the simulation's clock, so that a drift does not look like a slow link.
+    /// Converts the times in a broker's snapshot to the simulation's clock, so that a drift does
+    /// not look like a slow link.
     pub(crate) fn remove_clock_drift(&self, snapshot: &mut BrokerSnapshot) {
         let convert = |id: BrokerId, time_ms: &mut u64| {
             if let Some(node) = self.nodes.get(&id) {

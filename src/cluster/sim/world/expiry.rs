@@ -1,14 +1,17 @@
-//! Drops messages that have waited for minutes: for a suspended broker, on a stopped link, or for a command that has
-//! timed out. Their senders retry for as long as the fault lasts, so the queues would grow without a bound.
+//! Drops messages that have waited for minutes: for a suspended broker, on a stopped link, or for a
+//! command that has timed out. Their senders retry for as long as the fault lasts, so the queues
+//! would grow without a bound.
 //!
 //! Invariant: timers and completed writes of a suspended broker never expire.
 //!
-//! Not here: when this happens (`run`), and messages on a held link between brokers (`faults/links.rs`).
+//! Not here: when this happens (`run`), and messages on a held link between brokers
+//! (`faults/links.rs`).
 
 use super::{ScheduledSimEvent, World};
 use kafkarium_base::time::Instant;
 
-/// How long a message waits at most, in milliseconds: far longer than its sender waits for a response.
+/// How long a message waits at most, in milliseconds: far longer than its sender waits for a
+/// response.
 const WAIT_MAX_MS: u64 = 120_000;
 
 impl World {

@@ -77,7 +77,8 @@ impl World {
         }
     }
 
-    /// Lists the processes that do not run, and the cuts and delays of a seed's plan, in [`World::faults`].
+    /// Lists the processes that do not run, and the cuts and delays of a seed's plan, in
+    /// [`World::faults`].
     pub(crate) fn observe_faults(&mut self) {
         let mut found = Vec::new();
         for (id, node) in &self.nodes {
@@ -97,7 +98,8 @@ impl World {
         self.faults.set_observed(found, self.now);
     }
 
-    /// Heals the cut or delay of a seed's plan on a link, if a command has removed it from [`World::faults`].
+    /// Heals the cut or delay of a seed's plan on a link, if a command has removed it from
+    /// [`World::faults`].
     pub(crate) fn end_removed_network_fault(&mut self, link: Link) {
         let target = FaultTarget::Link(link);
         if !self

@@ -84,7 +84,8 @@ impl World {
         }
     }
 
-    /// Gives the nodes racks, before any of them has started; consumers read from the replica in theirs.
+    /// Gives the nodes racks, before any of them has started; consumers read from the replica in
+    /// theirs.
     pub(crate) fn set_racks(&mut self, racks: &Racks) {
         let (controllers, brokers): (Vec<_>, Vec<_>) =
             self.nodes.values_mut().partition(|node| node.config.is_dedicated_controller);

@@ -1,5 +1,6 @@
-//! The simulated cluster: brokers, links, disks and clients with one virtual clock. There are no ticks: time jumps to the next event, and events of
-//! the same time occur in the order in which they were planned. `Clone` creates a checkpoint.
+//! The simulated cluster: brokers, links, disks and clients with one virtual clock. There are no
+//! ticks: time jumps to the next event, and events of the same time occur in the order in which
+//! they were planned. `Clone` creates a checkpoint.
 
 mod ack_audit;
 pub mod chunked_list;
@@ -60,7 +61,8 @@ const CRASH_LOOP_STARTS: u32 = 3;
 
 /// How often a store syncs what it has, in milliseconds.
 const FLUSH_INTERVAL_MS: u64 = 1_000;
-/// The most events in a virtual millisecond: a guard against brokers that keep each other or themselves busy forever.
+/// The most events in a virtual millisecond: a guard against brokers that keep each other or
+/// themselves busy forever.
 const STEPS_PER_MS_MAX: u32 = 20_000;
 /// Events are numbered from here on; faults have smaller numbers.
 const FIRST_EVENT_NUMBER: u64 = 1 << 32;
@@ -103,7 +105,8 @@ pub enum ScheduledSimEvent {
     Fault(Arc<dyn SimFaultInjector>),
 }
 
-/// A fault in a simulated cluster, or its end. `faults` defines the kinds, and when each is allowed.
+/// A fault in a simulated cluster, or its end. `faults` defines the kinds, and when each is
+/// allowed.
 pub trait SimFaultInjector: fmt::Debug + Send + Sync {
     /// Injects it, if it is allowed now. Returns the events of the broker concerned.
     fn inject(&self, world: &mut World) -> SimStepOutcome;
@@ -129,7 +132,8 @@ pub struct SimStepOutcome {
     pub events: Vec<BrokerEvent>,
     /// The client that was polled.
     pub client: Option<SimClientId>,
-    /// The metadata that the broker had applied, if its process ended in the step: others may act on it already.
+    /// The metadata that the broker had applied, if its process ended in the step: others may act
+    /// on it already.
     pub last_metadata: Option<Arc<MetadataImage>>,
 }
 
@@ -139,7 +143,8 @@ impl SimStepOutcome {
     }
 }
 
-/// A simulated cluster: brokers, links, disks and clients, with one virtual clock and one event queue.
+/// A simulated cluster: brokers, links, disks and clients, with one virtual clock and one event
+/// queue.
 #[derive(Debug, Clone)]
 pub struct World {
     seed: u64,
@@ -155,7 +160,8 @@ pub struct World {
     pub links: LinkFaultTable,
     /// Whether clients check the brokers' certificates.
     pub uses_tls: bool,
-    /// Whether every client's message also goes through the codec: it changes nothing unless the codec is wrong.
+    /// Whether every client's message also goes through the codec: it changes nothing unless the
+    /// codec is wrong.
     pub uses_codec: bool,
     /// One in so many EndTxn requests is late by seconds, and its connection with it; 0 for none.
     pub late_ends_one_in: u64,
@@ -164,7 +170,8 @@ pub struct World {
     deferred: BTreeMap<SimClientId, Vec<ScheduledSimEvent>>,
     /// Acknowledged records, and what the clients read.
     pub ledger: Ledger,
-    /// The same for clients that commands started: commands can make them lose records, so no rule checks them.
+    /// The same for clients that commands started: commands can make them lose records, so no rule
+    /// checks them.
     pub command_ledger: Ledger,
     ack_audit: Option<ack_audit::SimAckAudit>,
     /// Whether faults may exceed Kafka's contract, so that records can be lost.
@@ -175,7 +182,8 @@ pub struct World {
     pub trace: SimTrace,
     queue: BTreeMap<(Instant, u64), ScheduledSimEvent>,
     last_event_number: u64,
-    /// Faults come before other events at the same time, so it does not matter when they were planned.
+    /// Faults come before other events at the same time, so it does not matter when they were
+    /// planned.
     last_fault_number: u64,
     steps_this_ms: u32,
     rng: Prng,
@@ -185,7 +193,8 @@ pub struct World {
     /// How many connections clients have opened.
     connections: u64,
     pending_requests: BTreeMap<RequestToken, SimUnansweredRequest>,
-    /// What waits until a link between a broker and its clients is no longer stopped, and since when.
+    /// What waits until a link between a broker and its clients is no longer stopped, and since
+    /// when.
     stalled_messages: Vec<(Instant, Link, ScheduledSimEvent)>,
     /// Responses to [`World::send_admin_request`], and when each arrived.
     admin_responses: BTreeMap<u64, (Instant, Option<Response>)>,
@@ -210,7 +219,8 @@ pub struct World {
 }
 
 impl World {
-    /// The metadata of the broker that has applied most of it; while none runs, what was known before.
+    /// The metadata of the broker that has applied most of it; while none runs, what was known
+    /// before.
     pub fn newest_image(&self) -> Option<&Arc<MetadataImage>> {
         let running = self
             .nodes
@@ -382,7 +392,8 @@ impl World {
             ScheduledSimEvent::Persisted { broker, incarnation, seq, sync } => {
                 let node = self.nodes.get_mut(&broker).expect("a broker");
                 if node.incarnation != incarnation || node.broker.is_none() {
-                    // The crash has already decided whether this write survives, and steps are counted from 1 again.
+                    // The crash has already decided whether this write survives, and steps are
+                    // counted from 1 again.
                     return SimStepOutcome::default();
                 }
                 let had_capacity = node.disk.has_write_capacity();
@@ -690,7 +701,8 @@ impl World {
         self.observe_faults();
     }
 
-    /// The disk refused a write: the broker reports it and ends (KIP-112: its only log directory is offline).
+    /// The disk refused a write: the broker reports it and ends (KIP-112: its only log directory is
+    /// offline).
     fn on_storage_failed(&mut self, id: BrokerId, reason: String) -> SimStepOutcome {
         let now = self.now;
         let node = self.nodes.get_mut(&id).expect("a broker");

@@ -1,5 +1,5 @@
-//! The simulated links between brokers. Each direction has its own delay and faults, and keeps its order like a TCP
-//! connection.
+//! The simulated links between brokers. Each direction has its own delay and faults, and keeps its
+//! order like a TCP connection.
 
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 /// One direction between two brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SimLink {
-    /// Messages are lost without an error. Unlike after `link cut`, no connection sends them again: seeds test that loss too.
+    /// Messages are lost without an error. Unlike after `link cut`, no connection sends them again:
+    /// seeds test that loss too.
     pub is_cut: bool,
     /// The least delay, in microseconds.
     pub delay_us_min: u64,

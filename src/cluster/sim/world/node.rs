@@ -52,7 +52,8 @@ pub struct SimBroker {
     pub(super) short_runs: u32,
     /// How often it may have lost writes: it may lack records in ISRs that it joined before.
     pub power_losses: u32,
-    /// Whether it lost records since it last served clients: until it registers again, ISRs contain it without them.
+    /// Whether it lost records since it last served clients: until it registers again, ISRs contain
+    /// it without them.
     pub has_lost_records: bool,
     /// When it was killed together with all others, if every replica had all records then.
     pub killed_in_sync_at: Option<Instant>,
@@ -122,8 +123,8 @@ impl SimBroker {
         }
     }
 
-    /// Damages the last write on the disk of a broker that is down, if it is a data batch, which other replicas may
-    /// have. Returns whether it was synced; `None` if it is no data batch.
+    /// Damages the last write on the disk of a broker that is down, if it is a data batch, which
+    /// other replicas may have. Returns whether it was synced; `None` if it is no data batch.
     pub(crate) fn damage_tail(&mut self) -> Option<bool> {
         let was_synced = self.disk.damage_tail()?;
         self.power_losses += 1;
@@ -131,8 +132,8 @@ impl SimBroker {
         Some(was_synced)
     }
 
-    /// The responses of its broker to a client without ACLs, if it had an authorizer. A copy responds, so neither state
-    /// nor random numbers change.
+    /// The responses of its broker to a client without ACLs, if it had an authorizer. A copy
+    /// responds, so neither state nor random numbers change.
     pub(crate) fn responses_if_unauthorized(
         &self,
         now: Instant,
@@ -177,7 +178,8 @@ impl SimBroker {
         out.into_iter().filter_map(response_of).collect()
     }
 
-    /// Whether its disk is slow, still works on writes from such a time, or has ended its last process.
+    /// Whether its disk is slow, still works on writes from such a time, or has ended its last
+    /// process.
     #[cfg(not(target_family = "wasm"))]
     pub(crate) fn has_disk_problem(&self, now: Instant) -> bool {
         /// No write to a healthy disk takes this long, in milliseconds.

@@ -1,5 +1,5 @@
-//! Quotas in a simulated cluster: requests of a throttled connection arrive later, and connections above the connection
-//! quota are delayed before they close.
+//! Quotas in a simulated cluster: requests of a throttled connection arrive later, and connections
+//! above the connection quota are delayed before they close.
 //!
 //! Not here: which client has to wait, and for how long (`engine/quota`).
 
@@ -29,7 +29,8 @@ impl SimQuotaState {
 }
 
 impl World {
-    /// Delays all requests on a connection for some milliseconds, except those from outside the simulation.
+    /// Delays all requests on a connection for some milliseconds, except those from outside the
+    /// simulation.
     pub(super) fn mute_connection(&mut self, connection: ConnectionId, milliseconds: u64) {
         if connection != ADMIN_CONNECTION {
             let until = self.quotas.muted_until.entry(connection).or_default();
@@ -70,7 +71,8 @@ impl World {
         )
     }
 
-    /// Opens a client's connection. Returns after how long it is closed, in milliseconds; `None` if it is served.
+    /// Opens a client's connection. Returns after how long it is closed, in milliseconds; `None` if
+    /// it is served.
     pub(super) fn throttle_new_connection(&mut self, id: BrokerId) -> Option<u64> {
         let broker = self.nodes.get(&id)?.broker.as_ref()?;
         let quotas = &broker.metadata_image().quotas;

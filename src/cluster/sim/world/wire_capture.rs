@@ -1,8 +1,10 @@
 //! Records the messages of a simulated cluster while the Wire screen is open.
 //!
-//! Invariants: it uses no random numbers and plans nothing, so a run is the same with and without a viewer.
+//! Invariants: it uses no random numbers and plans nothing, so a run is the same with and without a
+//! viewer.
 //!
-//! Commands for single messages change the plan of future deliveries; a message keeps its place on its connection.
+//! Commands for single messages change the plan of future deliveries; a message keeps its place on
+//! its connection.
 //!
 //! Not here: the ring buffer (`observer::messages`).
 

@@ -69,7 +69,8 @@ impl AuthorizableRequest for m::DeleteTopicsRequest {
         if rights.allows_cluster(Delete) {
             return AuthzResult::Allowed;
         }
-        // The controller may know a topic that this broker does not know, so only a topic with the right is forwarded.
+        // The controller may know a topic that this broker does not know, so only a topic with the
+        // right is forwarded.
         let authorization_error = |name: &str| match rights.allows_topic(Describe, name) {
             true if rights.allows_topic(Delete, name) => None,
             true if !rights.image.topic_ids.contains_key(name) => {

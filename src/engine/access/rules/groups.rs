@@ -98,7 +98,8 @@ impl AuthorizableRequest for ConsumerGroupHeartbeatRequest {
 impl AuthorizableRequest for StreamsGroupHeartbeatRequest {
     type Response = StreamsGroupHeartbeatResponse;
 
-    /// Also checks the topics of the request's topology. The coordinator checks those of the group's topology.
+    /// Also checks the topics of the request's topology. The coordinator checks those of the
+    /// group's topology.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let error_response =
             |error_code| move || StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
@@ -138,7 +139,8 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
         })
     }
 
-    /// A group is hidden if the client may not describe one of its topics (`handleStreamsGroupDescribe`).
+    /// A group is hidden if the client may not describe one of its topics
+    /// (`handleStreamsGroupDescribe`).
     fn filter_response(
         response: &mut StreamsGroupDescribeResponse,
         rights: &Authorizer,
@@ -231,7 +233,8 @@ impl AuthorizableRequest for ConsumerGroupDescribeRequest {
         })
     }
 
-    /// A group is hidden if the client may not describe one of its topics (`handleConsumerGroupDescribe`).
+    /// A group is hidden if the client may not describe one of its topics
+    /// (`handleConsumerGroupDescribe`).
     fn filter_response(
         response: &mut ConsumerGroupDescribeResponse,
         rights: &Authorizer,
@@ -305,7 +308,8 @@ impl AuthorizableRequest for DeleteGroupsRequest {
     }
 }
 
-/// The topic in a request or response about offsets, which has a name, or an id as text. An unknown id has no name.
+/// The topic in a request or response about offsets, which has a name, or an id as text. An unknown
+/// id has no name.
 fn resolve_topic_name<'a>(
     rights: &Authorizer<'a>,
     has_ids: bool,

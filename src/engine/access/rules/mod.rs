@@ -1,13 +1,15 @@
-//! The operations that each request needs, and the errors of a client without them (`KafkaApis`, `ControllerApis`).
+//! The operations that each request needs, and the errors of a client without them (`KafkaApis`,
+//! `ControllerApis`).
 //!
-//! A request has up to three checks. [`AuthorizableRequest::authorize`] runs before the handler: it refuses the request, or
-//! removes the parts that the client has
-//! no right to. [`AuthorizableRequest::filter_response`] removes from the response what the client must not see. [`AuthorizableRequest::merge_denial_errors`]
-//! adds the errors of the removed parts. A handler checks rights itself only for topics that the request does not name: those of a session, a regular
-//! expression or a group's topology.
+//! A request has up to three checks. [`AuthorizableRequest::authorize`] runs before the handler: it
+//! refuses the request, or removes the parts that the client has no right to.
+//! [`AuthorizableRequest::filter_response`] removes from the response what the client must not see.
+//! [`AuthorizableRequest::merge_denial_errors`] adds the errors of the removed parts. A handler
+//! checks rights itself only for topics that the request does not name: those of a session, a
+//! regular expression or a group's topology.
 //!
-//! Invariants: an API without a rule does not compile. A topic that a rule cannot resolve does not reach a handler that runs later or on another
-//! broker, because that handler may resolve it.
+//! Invariants: an API without a rule does not compile. A topic that a rule cannot resolve does not
+//! reach a handler that runs later or on another broker, because that handler may resolve it.
 //!
 //! | request | needs |
 //! |---|---|
@@ -120,8 +122,8 @@ impl<'a> Authorizer<'a> {
         self.allows(operation, ResourceType::Topic, name)
     }
 
-    /// Whether it may read a topic that is given by name or id. True for an unknown id, so the caller has to look the
-    /// topic up in the same metadata.
+    /// Whether it may read a topic that is given by name or id. True for an unknown id, so the
+    /// caller has to look the topic up in the same metadata.
     pub(crate) fn allows_topic_read(&self, name: &str, id: Uuid) -> bool {
         self.topic_name(name, id).is_none_or(|name| self.allows_topic(Operation::Read, name))
     }

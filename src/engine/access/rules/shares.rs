@@ -48,7 +48,8 @@ impl AuthorizableRequest for m::ShareGroupDescribeRequest {
         })
     }
 
-    /// A group is hidden if the client may not describe one of its topics (`handleShareGroupDescribe`).
+    /// A group is hidden if the client may not describe one of its topics
+    /// (`handleShareGroupDescribe`).
     fn filter_response(
         response: &mut m::ShareGroupDescribeResponse,
         rights: &Authorizer,
@@ -86,7 +87,8 @@ impl AuthorizableRequest for m::ShareGroupDescribeRequest {
     }
 }
 
-/// Requests of a share session. It names its partitions only once, so the leader checks each when it is used.
+/// Requests of a share session. It names its partitions only once, so the leader checks each when
+/// it is used.
 macro_rules! impl_session_rules {
     ($($request:ident => $response:ident;)*) => {
         $(impl AuthorizableRequest for m::$request {

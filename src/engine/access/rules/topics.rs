@@ -53,7 +53,8 @@ impl AuthorizableRequest for ProduceRequest {
                 );
             }
         }
-        // The request may wait behind a transaction's verification, and an unknown id may be known by then.
+        // The request may wait behind a transaction's verification, and an unknown id may be known
+        // by then.
         let denied = take_denied_items(&mut self.topic_data, |topic| {
             rights
                 .topic_name(&topic.name, topic.topic_id)
@@ -220,7 +221,8 @@ impl AuthorizableRequest for DescribeTopicPartitionsRequest {
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if self.topics.is_empty() {
-            // All topics means all visible ones, so that pages are full and their cursors reveal no others.
+            // All topics means all visible ones, so that pages are full and their cursors reveal no
+            // others.
             let visible =
                 rights.image.topic_ids.keys().filter(|name| rights.allows_topic(Describe, name));
             let requested = |name: &String| {

@@ -1,5 +1,5 @@
-//! Tests every API in every version. A client without rights changes nothing, and learns no name, offset or record. A
-//! right that is removed ends at the next request.
+//! Tests every API in every version. A client without rights changes nothing, and learns no name,
+//! offset or record. A right that is removed ends at the next request.
 
 use super::requests::{self, EXISTING_IDS, group};
 use super::{produce, secured_cluster};
@@ -22,7 +22,8 @@ use uuid::Uuid;
 const UUID_LIKE_TOPIC: &str = "0123456789abcdef0123456789abcdef";
 /// The committed offset of both topics.
 const OFFSET: i64 = 424_242;
-/// What a response must not contain without a right on topics: names, the committed offset, records.
+/// What a response must not contain without a right on topics: names, the committed offset,
+/// records.
 const TOPIC_SECRETS: [&str; 4] = ["orders", UUID_LIKE_TOPIC, "424242", "Batch"];
 
 fn versions() -> impl Iterator<Item = i16> {
@@ -58,7 +59,8 @@ fn leaked_secrets<'a>(request: &Request, response: &Response, secrets: &[&'a str
         .collect()
 }
 
-/// A cluster with records, committed offsets, and the groups and the open transaction of [`EXISTING_IDS`].
+/// A cluster with records, committed offsets, and the groups and the open transaction of
+/// [`EXISTING_IDS`].
 fn populated_cluster() -> Cluster {
     let mut cluster = secured_cluster(|config| {
         config.streams.is_on = true;
@@ -126,7 +128,8 @@ fn populated_cluster() -> Cluster {
     cluster
 }
 
-/// Requests whose responses have topics that they do not name: for all topics, for an id, or about [`EXISTING_IDS`].
+/// Requests whose responses have topics that they do not name: for all topics, for an id, or about
+/// [`EXISTING_IDS`].
 fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
     use m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as ShareOffsets;
     use m::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -322,7 +325,8 @@ fn a_removed_right_ends_at_the_next_request() {
                     required.iter().copied().filter(|right| right != removed).collect();
                 let request = current(&mut cluster);
                 let (is_refused, writes) = send_with_rights(&mut cluster, &rest, version, &request);
-                // Read on a group allows a client to create it, which this request does without any topic too.
+                // Read on a group allows a client to create it, which this request does without any
+                // topic too.
                 let may_write = matches!(request, Request::AlterShareGroupOffsets(_))
                     && removed.1 == ResourceType::Topic;
                 if !is_refused || (writes > 0 && !may_write) {

@@ -1,5 +1,5 @@
-//! Tests topics that a request reaches without naming them, or later than its check: through a session, a regular
-//! expression, a topology, an id, or metadata that the broker does not have yet.
+//! Tests topics that a request reaches without naming them, or later than its check: through a
+//! session, a regular expression, a topology, an id, or metadata that the broker does not have yet.
 
 use super::requests::{self, share_fetch, streams_join};
 use super::{fetch, produce, secured_cluster};

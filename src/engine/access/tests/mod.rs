@@ -1,5 +1,6 @@
-//! Tests logins, and requests with ACLs. `denied.rs` tests every API with the requests of `requests.rs`,
-//! `indirect.rs` topics that a request reaches without naming them, and `tokens.rs` delegation tokens.
+//! Tests logins, and requests with ACLs. `denied.rs` tests every API with the requests of
+//! `requests.rs`, `indirect.rs` topics that a request reaches without naming them, and `tokens.rs`
+//! delegation tokens.
 
 /// A message with some of its fields.
 macro_rules! with {

@@ -1,5 +1,5 @@
-//! Requests of every API for the tests of rights, and the rights that each needs. They name the topic `orders`, the
-//! transactional id `tx`, and the group `billing` or one of [`EXISTING_IDS`].
+//! Requests of every API for the tests of rights, and the rights that each needs. They name the
+//! topic `orders`, the transactional id `tx`, and the group `billing` or one of [`EXISTING_IDS`].
 
 use crate::api::find_coordinator::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use kafka_protocol::messages as m;
@@ -13,11 +13,13 @@ use kafkarium_protocol::records::BatchBuilder;
 use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use uuid::Uuid;
 
-/// A consumer, a share and a Streams group, and a transactional id. In a populated cluster all of them use `orders`.
+/// A consumer, a share and a Streams group, and a transactional id. In a populated cluster all of
+/// them use `orders`.
 pub(crate) const EXISTING_IDS: [&str; 4] = ["consumers", "sharers", "streamers", "payments"];
 
-/// The rights that a request of [`all_requests`] needs, each of them (`KafkaApis`, `ControllerApis`). Without any, every client
-/// may send it. A new API does not compile without its line.
+/// The rights that a request of [`all_requests`] needs, each of them (`KafkaApis`,
+/// `ControllerApis`). Without any, every client may send it. A new API does not compile without its
+/// line.
 #[rustfmt::skip]
 pub(crate) fn required_rights(request: &Request, version: i16) -> &'static [(Operation, ResourceType)] {
     use Operation::{Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs, Read, Write};

@@ -1,5 +1,5 @@
-//! Tests delegation tokens: who may create, change and list them, and the rights of a login with one. Tests the events of
-//! refused logins.
+//! Tests delegation tokens: who may create, change and list them, and the rights of a login with
+//! one. Tests the events of refused logins.
 
 use super::{allow, connection_info, secured_cluster};
 use crate::access::failure::LoginError;

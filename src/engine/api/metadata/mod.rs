@@ -1,7 +1,7 @@
 //! Metadata (key 3): brokers, topics, leaders, from the image that this broker has applied.
 //!
-//! `auto_create.rs` decides whether a requested topic that does not exist is created. Every broker forwards requests to
-//! the controller, so the controller id is always that of a broker.
+//! `auto_create.rs` decides whether a requested topic that does not exist is created. Every broker
+//! forwards requests to the controller, so the controller id is always that of a broker.
 
 use crate::api::{BrokerMetadataContext, BrokerWideRequestHandler, RequestContext, visible};
 use crate::broker::Broker;
@@ -63,7 +63,8 @@ pub(crate) fn build_response(
     };
     let topics = match requested_topics(request, header.version) {
         Some(requested) => {
-            // Each topic once, as in Kafka: a response may be thousands of times as large as the request.
+            // Each topic once, as in Kafka: a response may be thousands of times as large as the
+            // request.
             let mut unique = BTreeSet::new();
             let new =
                 requested.iter().filter(|requested| unique.insert(describer.topic_key(requested)));

@@ -37,7 +37,8 @@ fn broker(fenced: bool) -> BrokerImage {
     }
 }
 
-/// Brokers 1 and 2, 3 fenced; `orders` with three partitions, the second led by a fenced broker; `payments`.
+/// Brokers 1 and 2, 3 fenced; `orders` with three partitions, the second led by a fenced broker;
+/// `payments`.
 fn sample() -> (MetadataImage, ClusterConfig) {
     let mut image = MetadataImage::default();
     for (id, fenced) in [(1, false), (2, false), (3, true)] {

@@ -1,5 +1,6 @@
-//! Access control in the controller: ACLs (CreateAcls, key 30, and DeleteAcls, key 31, versions 1 to 3; `AclControlManager`), passwords
-//! (AlterUserScramCredentials, key 51, version 0, KIP-554; `ScramControlManager`) and delegation tokens (`tokens.rs`).
+//! Access control in the controller: ACLs (CreateAcls, key 30, and DeleteAcls, key 31, versions 1
+//! to 3; `AclControlManager`), passwords (AlterUserScramCredentials, key 51, version 0, KIP-554;
+//! `ScramControlManager`) and delegation tokens (`tokens.rs`).
 
 use crate::access::filter::AclBindingFilter;
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential};

@@ -1,6 +1,7 @@
-//! CreateDelegationToken (key 38, versions 1 to 3), RenewDelegationToken (39, 1 and 2) and ExpireDelegationToken (40, 1
-//! and 2) in the controller (KIP-48, `DelegationTokenControlManager`). The broker that received the request has already
-//! refused it if tokens are off or the client has not logged in (`api/delegation_tokens.rs`).
+//! CreateDelegationToken (key 38, versions 1 to 3), RenewDelegationToken (39, 1 and 2) and
+//! ExpireDelegationToken (40, 1 and 2) in the controller (KIP-48, `DelegationTokenControlManager`).
+//! The broker that received the request has already refused it if tokens are off or the client has
+//! not logged in (`api/delegation_tokens.rs`).
 
 use crate::access::delegation::{DelegationToken, USER_TYPE, find_token_by_hmac, split_principal};
 use crate::access::login::ANONYMOUS;
@@ -118,7 +119,8 @@ impl ControllerAdminRequestHandler for CreateDelegationTokenRequest {
     }
 }
 
-/// The period that a client gets: the requested one, up to the configured limit. 0 or less requests the limit.
+/// The period that a client gets: the requested one, up to the configured limit. 0 or less requests
+/// the limit.
 fn limit_period_ms(requested_ms: i64, limit_ms: u64) -> i64 {
     let limit_ms = i64::try_from(limit_ms).unwrap_or(i64::MAX);
     if requested_ms > 0 { limit_ms.min(requested_ms) } else { limit_ms }
@@ -153,7 +155,8 @@ fn check_owner_or_renewer(
     }
 }
 
-/// Lets a token expire `period_ms` from now, but not after its maximum lifetime. Returns the new expiry time.
+/// Lets a token expire `period_ms` from now, but not after its maximum lifetime. Returns the new
+/// expiry time.
 fn set_token_expiry(
     context: &mut ControllerAdminDecisionContext,
     token: DelegationToken,

@@ -1,12 +1,15 @@
-//! Changes of configurations: IncrementalAlterConfigs (KIP-339), AlterConfigs, and the validation of a new topic's configuration
-//! (`ConfigurationControlManager`, `ConfigAdminManager`).
+//! Changes of configurations: IncrementalAlterConfigs (KIP-339), AlterConfigs, and the validation
+//! of a new topic's configuration (`ConfigurationControlManager`, `ConfigAdminManager`).
 //!
-//! Invariants: configurations in the image are valid by their definitions in `src/base/config_table.rs`. A resource is changed completely or not at
-//! all. If `min.insync.replicas` of a topic changes, the ELR of its partitions is cleared *before* the new value applies, because these replicas are
-//! only known to have every record that was acknowledged with the old value (KIP-966).
+//! Invariants: configurations in the image are valid by their definitions in
+//! `src/base/config_table.rs`. A resource is changed completely or not at all. If
+//! `min.insync.replicas` of a topic changes, the ELR of its partitions is cleared *before* the new
+//! value applies, because these replicas are only known to have every record that was acknowledged
+//! with the old value (KIP-966).
 //!
-//! Deviation: Kafka also clears the ELR of a partition without ISR, which then cannot have a leader. No record is acknowledged there, so the eligible
-//! replicas stay complete, and they are kept.
+//! Deviation: Kafka also clears the ELR of a partition without ISR, which then cannot have a
+//! leader. No record is acknowledged there, so the eligible replicas stay complete, and they are
+//! kept.
 
 use crate::controller::configs::{self, DynamicConfigs};
 use crate::controller::decision_builder::ControllerDecisionBuilder;
@@ -166,8 +169,8 @@ fn replacement_values(configs: &[LegacyConfig]) -> Result<ConfigValues, ApiError
     Ok(values)
 }
 
-/// Changes the named resources, each completely or not at all. `new_values` gets the requested configurations, the
-/// resource and its current values.
+/// Changes the named resources, each completely or not at all. `new_values` gets the requested
+/// configurations, the resource and its current values.
 fn alter_resources<C>(
     draft: &mut ControllerDecisionBuilder,
     requested: Vec<RequestedResource<C>>,
@@ -384,8 +387,8 @@ fn validate_broker_configs(
         def.validate(value).map_err(|reason| (ErrorCode::InvalidConfig, reason))?;
     }
 
-    // With ELR, the controller and every leader have to use the same minimum (KIP-966), so it is set only for the whole
-    // cluster or for a topic.
+    // With ELR, the controller and every leader have to use the same minimum (KIP-966), so it is
+    // set only for the whole cluster or for a topic.
     let has_elr = draft.image.feature_level(ELIGIBLE_LEADER_REPLICAS) >= 1;
     let refused =
         |what: &str| Err((ErrorCode::InvalidConfig, format!("{what} while ELR is enabled.")));
@@ -412,7 +415,8 @@ struct UnwrittenConfigRecords {
 }
 
 impl UnwrittenConfigRecords {
-    /// Adds a record for each value that differs between `before` and `after`, unless the new values are invalid.
+    /// Adds a record for each value that differs between `before` and `after`, unless the new
+    /// values are invalid.
     fn validate_and_add(
         &mut self,
         draft: &ControllerDecisionBuilder,
@@ -443,7 +447,8 @@ impl UnwrittenConfigRecords {
     }
 
     fn write_records(self, draft: &mut ControllerDecisionBuilder) {
-        // The ELR is cleared first: its replicas are only known to be complete under the old minimum (KIP-966).
+        // The ELR is cleared first: its replicas are only known to be complete under the old
+        // minimum (KIP-966).
         let touches_min_isr = |record: &MetadataRecord| matches!(record, MetadataRecord::Config { key, .. } if key == MIN_ISR);
         if self.records.iter().any(touches_min_isr) {
             let mut dynamic = draft.image.configs.clone();
@@ -457,7 +462,8 @@ impl UnwrittenConfigRecords {
     }
 }
 
-/// Clears the ELR in the topics whose `min.insync.replicas` changes when the dynamic configurations become `dynamic`.
+/// Clears the ELR in the topics whose `min.insync.replicas` changes when the dynamic configurations
+/// become `dynamic`.
 fn clear_elr_on_min_isr_change(draft: &mut ControllerDecisionBuilder, dynamic: &DynamicConfigs) {
     let image = draft.image;
     for topic in image.topics.values() {
@@ -475,7 +481,8 @@ fn clear_elr_on_min_isr_change(draft: &mut ControllerDecisionBuilder, dynamic: &
 
             let id = PartitionId::new(topic.id, *number);
             if partition.isr.is_empty() {
-                // Without a leader the high watermark cannot rise, so the eligible replicas stay complete.
+                // Without a leader the high watermark cannot rise, so the eligible replicas stay
+                // complete.
                 let difference = FailoverDifference::EligibleReplicasKept;
                 draft.emit_event(EventKind::KafkaDiffers { partition: id, difference });
             } else {

@@ -1,13 +1,16 @@
-//! The controller's view of brokers: registration, heartbeats, fencing, controlled shutdown, removal (`ClusterControlManager`,
-//! `BrokerHeartbeatManager`).
+//! The controller's view of brokers: registration, heartbeats, fencing, controlled shutdown,
+//! removal (`ClusterControlManager`, `BrokerHeartbeatManager`).
 //!
-//! Invariants: a broker's epoch is the offset of its registration record, so a later registration has a higher one. A fenced broker is unfenced only
-//! after it has applied its own registration. After an unclean shutdown, a broker is in no ISR and no ELR when it registers again (KIP-966).
+//! Invariants: a broker's epoch is the offset of its registration record, so a later registration
+//! has a higher one. A fenced broker is unfenced only after it has applied its own registration.
+//! After an unclean shutdown, a broker is in no ISR and no ELR when it registers again (KIP-966).
 //!
-//! Sessions are not in the log: a new controller gives every unfenced broker a full session timeout.
+//! Sessions are not in the log: a new controller gives every unfenced broker a full session
+//! timeout.
 //!
-//! Deviation from Kafka: a broker that registers again with the same log directory proves that its old process has ended, because two processes
-//! cannot use one. So it is fenced before the session timeout; `RESTART_GRACE_DIVISOR` explains why not at once.
+//! Deviation from Kafka: a broker that registers again with the same log directory proves that its
+//! old process has ended, because two processes cannot use one. So it is fenced before the session
+//! timeout; `RESTART_GRACE_DIVISOR` explains why not at once.
 
 use crate::controller::damaged;
 use crate::controller::decision_builder::{
@@ -28,8 +31,9 @@ use kafkarium_protocol::peer::{
 };
 use std::collections::BTreeMap;
 
-/// A broker that returns is fenced after this part of a session timeout, or as soon as all others have returned. Brokers that return together are fenced
-/// together, so that each partition changes once and not once per broker.
+/// A broker that returns is fenced after this part of a session timeout, or as soon as all others
+/// have returned. Brokers that return together are fenced together, so that each partition changes
+/// once and not once per broker.
 const RESTART_GRACE_DIVISOR: u64 = 12;
 
 /// The metadata offset of a broker that has sent no heartbeat to this controller yet.
@@ -100,7 +104,8 @@ impl BrokerHeartbeatSessions {
         }
     }
 
-    /// Gives a broker's session a full timeout from now. A broker without a session gets one, as a fenced broker.
+    /// Gives a broker's session a full timeout from now. A broker without a session gets one, as a
+    /// fenced broker.
     fn renew(
         &mut self,
         broker: BrokerId,
@@ -123,8 +128,8 @@ impl BrokerHeartbeatSessions {
         session
     }
 
-    /// Whether a broker is unfenced and its session has not expired. Otherwise another process can register with its
-    /// id.
+    /// Whether a broker is unfenced and its session has not expired. Otherwise another process can
+    /// register with its id.
     fn is_alive(&self, broker: BrokerId, now: Instant) -> bool {
         self.by_broker
             .get(&broker)
@@ -182,10 +187,11 @@ pub(super) fn check_broker_epoch(
     }
 }
 
-/// Registers a broker that has started. It starts fenced, after its previous registration has left all ISRs.
+/// Registers a broker that has started. It starts fenced, after its previous registration has left
+/// all ISRs.
 ///
-/// The response is DUPLICATE_BROKER_REGISTRATION while the previous session lasts, and OPERATION_NOT_ATTEMPTED while
-/// partitions remain to be changed.
+/// The response is DUPLICATE_BROKER_REGISTRATION while the previous session lasts, and
+/// OPERATION_NOT_ATTEMPTED while partitions remain to be changed.
 pub(super) fn register_broker(
     sessions: &mut BrokerHeartbeatSessions,
     draft: &mut ControllerDecisionBuilder,
@@ -263,7 +269,8 @@ pub(super) fn register_broker(
     RegisterBrokerResponse { error: ErrorCode::None, broker_epoch }
 }
 
-/// Whether a broker with the same disk has kept all records: it names its last registration only after a clean shutdown (KIP-966).
+/// Whether a broker with the same disk has kept all records: it names its last registration only
+/// after a clean shutdown (KIP-966).
 fn is_clean_restart(
     draft: &ControllerDecisionBuilder,
     existing: &BrokerImage,
@@ -282,7 +289,8 @@ enum BrokerControlState {
     ShutdownNow,
 }
 
-/// Renews a broker's session, and moves the broker towards the state that it requests: fenced, unfenced or shut down.
+/// Renews a broker's session, and moves the broker towards the state that it requests: fenced,
+/// unfenced or shut down.
 pub(super) fn handle_heartbeat(
     sessions: &mut BrokerHeartbeatSessions,
     draft: &mut ControllerDecisionBuilder,
@@ -332,8 +340,8 @@ pub(super) fn handle_heartbeat(
         LeaderAndIsrSweep::new(BulkPartitionChangeCause::BrokerLeft(broker)).run_batch(draft);
     }
 
-    // Once the broker has handed over its partitions, the session keeps the offset of that moment. The other brokers
-    // have to apply the log up to there before it may stop.
+    // Once the broker has handed over its partitions, the session keeps the offset of that moment.
+    // The other brokers have to apply the log up to there before it may stop.
     let has_handed_over = !draft.is_leaving_isrs(broker);
     let last_offset = draft.next_offset() - 1;
     let session = sessions.renew(broker, now, request.current_metadata_offset);
@@ -382,7 +390,8 @@ fn next_broker_state(
         BrokerControlState::ControlledShutdown => {
             let required_offset =
                 sessions.by_broker.get(&request.broker).and_then(|session| session.shutdown_offset);
-            // A new controller does not know the offset: the others have to reach the end of the log.
+            // A new controller does not know the offset: the others have to reach the end of the
+            // log.
             let required_offset = required_offset.unwrap_or(draft.next_offset() - 1);
             let others_have_applied =
                 required_offset <= sessions.lowest_active_offset(draft, request.broker);
@@ -396,8 +405,8 @@ fn next_broker_state(
     }
 }
 
-/// Writes the records that put a broker into the state `next`, and changes its partitions accordingly. Returns whether
-/// that is complete; if not, later steps continue it.
+/// Writes the records that put a broker into the state `next`, and changes its partitions
+/// accordingly. Returns whether that is complete; if not, later steps continue it.
 fn apply_state_transition(
     draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,

@@ -1,11 +1,12 @@
-//! Replicas that have lost records because of a bad disk or a damaged file: they leave ISR and ELR as after an unclean shutdown, and can lead only if
-//! there is no complete replica.
+//! Replicas that have lost records because of a bad disk or a damaged file: they leave ISR and ELR
+//! as after an unclean shutdown, and can lead only if there is no complete replica.
 //!
-//! Invariants: the partition's state names a damaged replica until it is in sync again, so that the next controller knows it too. A replica that is
-//! known to have every committed record takes precedence, and the controller waits for it.
+//! Invariants: the partition's state names a damaged replica until it is in sync again, so that the
+//! next controller knows it too. A replica that is known to have every committed record takes
+//! precedence, and the controller waits for it.
 //!
-//! Kafka has offline log directories (KIP-112), but no replicas that report missing records, and no leader of last resort except the last leader
-//! (KIP-966).
+//! Kafka has offline log directories (KIP-112), but no replicas that report missing records, and no
+//! leader of last resort except the last leader (KIP-966).
 
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::{DamagedReplica, MetadataRecord, PartitionState};
@@ -44,7 +45,8 @@ pub(super) fn on_broker_registered(
     }
 }
 
-/// A running broker has found damaged replicas. They restart in a new leader epoch, so that their fetches in this one no longer count.
+/// A running broker has found damaged replicas. They restart in a new leader epoch, so that their
+/// fetches in this one no longer count.
 pub(super) fn on_damage_reported(
     draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,
@@ -66,7 +68,8 @@ pub(super) fn on_damage_reported(
     }
 }
 
-/// Marks a replica as damaged from `end_offset` on, which removes it from ISR and ELR. `None` marks it as undamaged.
+/// Marks a replica as damaged from `end_offset` on, which removes it from ISR and ELR. `None` marks
+/// it as undamaged.
 fn set_replica_damage(
     draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,
@@ -88,9 +91,10 @@ fn set_replica_damage(
     });
 }
 
-/// The leader if no replica is in sync or eligible, even if it is absent: the first of `complete` that is not damaged. That is the last leader, which has at
-/// least the records of all others that left the ISR, then the replica that left last. Without a complete replica, the damaged one with the most records leads;
-/// one without records, only if all are damaged.
+/// The leader if no replica is in sync or eligible, even if it is absent: the first of `complete`
+/// that is not damaged. That is the last leader, which has at least the records of all others that
+/// left the ISR, then the replica that left last. Without a complete replica, the damaged one with
+/// the most records leads; one without records, only if all are damaged.
 pub(super) fn leader_of_last_resort(
     mut complete: impl Iterator<Item = BrokerId>,
     replicas: &[BrokerId],
@@ -109,8 +113,8 @@ pub(super) fn leader_of_last_resort(
     (best.end_offset >= 0 || replicas.iter().all(is_damaged)).then_some(best.broker)
 }
 
-/// The leader if every complete replica has lost all its records: a replica that had left the ISR before. The records that only those had are lost with any
-/// leader, so waiting does not help.
+/// The leader if every complete replica has lost all its records: a replica that had left the ISR
+/// before. The records that only those had are lost with any leader, so waiting does not help.
 pub(super) fn leader_after_total_loss(
     mut complete: impl Iterator<Item = BrokerId>,
     replicas: &[BrokerId],
@@ -139,8 +143,8 @@ pub(crate) struct OrphanLog {
     pub leader_epoch: i32,
 }
 
-/// Recreates the topics that the metadata log has lost, if their names are free: otherwise their logs would be deleted. The broker that has the logs leads them
-/// as soon as it is unfenced.
+/// Recreates the topics that the metadata log has lost, if their names are free: otherwise their
+/// logs would be deleted. The broker that has the logs leads them as soon as it is unfenced.
 pub(super) fn recreate_orphan_topics(
     draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,

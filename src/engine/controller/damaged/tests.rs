@@ -17,10 +17,12 @@ fn damage(id: PartitionId, end_offset: i64) -> DamagedReplicas {
     DamagedReplicas { partitions: BTreeMap::from([(id, end_offset)]), everything: false }
 }
 
-/// The topic's `min.insync.replicas`, and whether all killed brokers are fenced before the first one returns.
+/// The topic's `min.insync.replicas`, and whether all killed brokers are fenced before the first
+/// one returns.
 const CASES: [(&str, bool); 4] = [("1", false), ("1", true), ("2", false), ("2", true)];
 
-/// Three brokers that were killed together, and a topic on them whose leader is the first, with its own `min.insync.replicas`.
+/// Three brokers that were killed together, and a topic on them whose leader is the first, with its
+/// own `min.insync.replicas`.
 fn killed_cluster(
     (min_insync_replicas, are_fenced): (&str, bool),
 ) -> (ControllerHarness, PartitionId) {

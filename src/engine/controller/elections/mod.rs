@@ -1,8 +1,8 @@
-//! Elections that a client requests or that are due: ElectLeaders (preferred, unclean), the balance of preferred leaders, and unclean elections if
-//! the configuration allows them.
+//! Elections that a client requests or that are due: ElectLeaders (preferred, unclean), the balance
+//! of preferred leaders, and unclean elections if the configuration allows them.
 //!
-//! As in Kafka's KRaft controller, the balance considers every partition and ignores the percentage (`leader.imbalance.per.broker.percentage` can be
-//! read, but has no effect).
+//! As in Kafka's KRaft controller, the balance considers every partition and ignores the percentage
+//! (`leader.imbalance.per.broker.percentage` can be read, but has no effect).
 
 use crate::controller::alter_configs::ApiError;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
@@ -23,7 +23,8 @@ const DEFAULT_UNCLEAN_ELECTION_INTERVAL_MS: u64 = 300_000;
 const PREFERRED_ELECTION: i8 = 0;
 const UNCLEAN_ELECTION: i8 = 1;
 
-/// How often leaderless partitions are checked, in milliseconds (`unclean.leader.election.interval.ms`).
+/// How often leaderless partitions are checked, in milliseconds
+/// (`unclean.leader.election.interval.ms`).
 pub(super) fn unclean_election_interval_ms(config: &ClusterConfig) -> u64 {
     let configured = config.properties.get("unclean.leader.election.interval.ms");
     configured.and_then(|value| value.parse().ok()).unwrap_or(DEFAULT_UNCLEAN_ELECTION_INTERVAL_MS)
@@ -58,7 +59,8 @@ pub(super) fn elect_leaders(
     ElectLeadersResponse::default().with_replica_election_results(results)
 }
 
-/// Refuses an unknown election type. The response and each partition have the error; version 0 has only the latter.
+/// Refuses an unknown election type. The response and each partition have the error; version 0 has
+/// only the latter.
 fn unknown_type_response(version: i16, request: &ElectLeadersRequest) -> ElectLeadersResponse {
     let error = ErrorCode::InvalidRequest;
     let requested = request.topic_partitions.as_deref().unwrap_or_default();
@@ -94,7 +96,8 @@ fn elect_all_partition_leaders(
     results
 }
 
-/// Holds an election in one partition. It is an error if the partition needs none, or no suitable replica is available.
+/// Holds an election in one partition. It is an error if the partition needs none, or no suitable
+/// replica is available.
 fn elect_partition_leader(
     draft: &mut ControllerDecisionBuilder,
     topic: &str,
@@ -153,7 +156,8 @@ fn topic_result(topic: TopicName, partitions: Vec<PartitionResult>) -> ReplicaEl
     ReplicaElectionResult::default().with_topic(topic).with_partition_result(partitions)
 }
 
-/// Elects the preferred leaders that are in sync. Returns whether all are done; if not, call it again at once.
+/// Elects the preferred leaders that are in sync. Returns whether all are done; if not, call it
+/// again at once.
 pub(super) fn elect_preferred_leaders(draft: &mut ControllerDecisionBuilder) -> bool {
     let image = draft.image;
     let mut elections = 0;

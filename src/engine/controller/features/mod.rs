@@ -1,4 +1,5 @@
-//! Features: levels on which the whole cluster has agreed (KIP-584, KIP-1022), and the first records of a new cluster.
+//! Features: levels on which the whole cluster has agreed (KIP-584, KIP-1022), and the first
+//! records of a new cluster.
 //!
 //! Invariant: this release supports every finalized level; level 0 means "off".
 
@@ -56,8 +57,8 @@ const UPGRADE: i8 = 1;
 const SAFE_DOWNGRADE: i8 = 2;
 const UNSAFE_DOWNGRADE: i8 = 3;
 
-/// The first records of a new cluster. As in Kafka, a cluster with ELR has its own `min.insync.replicas`: whether a
-/// replica stays eligible must not depend on one broker's file.
+/// The first records of a new cluster. As in Kafka, a cluster with ELR has its own
+/// `min.insync.replicas`: whether a replica stays eligible must not depend on one broker's file.
 pub(super) fn bootstrap_cluster(draft: &mut ControllerDecisionBuilder) {
     for feature in FEATURES {
         let is_enabled = feature.name != STREAMS_VERSION || draft.config.streams.is_on;
@@ -85,7 +86,8 @@ pub(super) fn update_features(
 ) -> UpdateFeaturesResponse {
     let updates = &request.feature_updates;
     if let Err((error, reason)) = validate_updates(draft, version, updates) {
-        // There is one error for all features, in every version (`QuorumController.updateFeatures`).
+        // There is one error for all features, in every version
+        // (`QuorumController.updateFeatures`).
         let message = format!(
             "The update failed for all features since the following feature had an error: {reason}"
         );

@@ -1,7 +1,8 @@
 //! AlterPartition: a leader requests another ISR (KIP-497, KIP-841, KIP-903).
 //!
-//! The order of the checks is Kafka's (`ReplicationControlManager.validateAlterPartitionData`) and matters: a leader with newer metadata than this
-//! controller has to find another controller, and one with older metadata has to update first.
+//! The order of the checks is Kafka's (`ReplicationControlManager.validateAlterPartitionData`) and
+//! matters: a leader with newer metadata than this controller has to find another controller, and
+//! one with older metadata has to update first.
 
 use crate::controller::brokers::check_broker_epoch;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
@@ -32,7 +33,8 @@ pub(super) fn alter_partitions(
     AlterPartitionResponse { error: ErrorCode::None, partitions }
 }
 
-/// Gives a partition the ISR that the broker `from` requests, and returns the partition's state afterwards.
+/// Gives a partition the ISR that the broker `from` requests, and returns the partition's state
+/// afterwards.
 fn alter_partition(
     draft: &mut ControllerDecisionBuilder,
     from: BrokerId,
@@ -83,7 +85,8 @@ fn error_result(item: &AlterPartitionItem, error: ErrorCode) -> AlterPartitionRe
     }
 }
 
-/// Whether the broker `from` leads the partition in its current state, and may have the ISR that it requests.
+/// Whether the broker `from` leads the partition in its current state, and may have the ISR that it
+/// requests.
 fn validate_alter_partition(
     draft: &ControllerDecisionBuilder,
     partition: &PartitionState,
@@ -124,7 +127,8 @@ fn validate_alter_partition(
     if are_all_eligible { Ok(()) } else { Err(ErrorCode::IneligibleReplica) }
 }
 
-/// Whether a broker is active, and has not registered again since the leader saw it with `broker_epoch` (KIP-903).
+/// Whether a broker is active, and has not registered again since the leader saw it with
+/// `broker_epoch` (KIP-903).
 fn may_join_isr(draft: &ControllerDecisionBuilder, member: BrokerId, broker_epoch: i64) -> bool {
     let Some(registration) = draft.image.brokers.get(&member) else { return false };
     let is_active =

@@ -1,7 +1,8 @@
 //! Reassignment of partitions (KIP-455): AlterPartitionReassignments, ListPartitionReassignments.
 //!
-//! Invariants: new replicas are added first. Old ones are removed last, when the new ones are in sync (`PartitionReassignmentReplicas`). A
-//! reassignment can be cancelled until then, if an old replica is in sync. No old replica is removed before.
+//! Invariants: new replicas are added first. Old ones are removed last, when the new ones are in
+//! sync (`PartitionReassignmentReplicas`). A reassignment can be cancelled until then, if an old
+//! replica is in sync. No old replica is removed before.
 
 use super::partition_change::PartitionElectionRules;
 use crate::controller::alter_configs::ApiError;
@@ -138,7 +139,8 @@ fn cancel_reassignment(
     let replicas = original_replicas(before);
     let isr: Vec<BrokerId> =
         before.isr.iter().copied().filter(|member| replicas.contains(member)).collect();
-    // This also applies if some that stay are eligible but none is in sync: if they turn out to be unclean, the last leader is needed.
+    // This also applies if some that stay are eligible but none is in sync: if they turn out to be
+    // unclean, the last leader is needed.
     if isr.is_empty() && !rules.unclean_election {
         let number = id.partition;
         let message = format!(

@@ -1,7 +1,9 @@
-//! Topics are created, extended and deleted: CreateTopics, CreatePartitions, DeleteTopics (`ReplicationControlManager`).
+//! Topics are created, extended and deleted: CreateTopics, CreatePartitions, DeleteTopics
+//! (`ReplicationControlManager`).
 //!
-//! Invariants: names are legal in Kafka, and no two differ only in '.' and '_'. Partitions are numbered from 0 without gaps. The ISR of a new
-//! partition is its active replicas, and the first of them leads.
+//! Invariants: names are legal in Kafka, and no two differ only in '.' and '_'. Partitions are
+//! numbered from 0 without gaps. The ISR of a new partition is its active replicas, and the first
+//! of them leads.
 //!
 //! Not here: the automatic creation of a topic on a metadata request, which the broker decides.
 
@@ -41,7 +43,8 @@ const STRICT_CREATE_TOPICS_FROM: i16 = 6;
 const STRICT_DELETE_TOPICS_FROM: i16 = 5;
 const STRICT_CREATE_PARTITIONS_FROM: i16 = 3;
 
-/// From this version on, CreateTopics returns a new topic's partition count, replication factor and configuration.
+/// From this version on, CreateTopics returns a new topic's partition count, replication factor and
+/// configuration.
 const CREATE_TOPICS_DETAILS_FROM: i16 = 5;
 /// From this version on, DeleteTopics has the error TOPIC_DELETION_DISABLED.
 const DELETION_DISABLED_ERROR_FROM: i16 = 3;
@@ -216,8 +219,8 @@ fn push_partition_records(
     }
 }
 
-/// Validates a requested topic, and chooses its replicas and its id. On success, its name is added to `used_names`, and
-/// its partitions are subtracted from `partitions_left`.
+/// Validates a requested topic, and chooses its replicas and its id. On success, its name is added
+/// to `used_names`, and its partitions are subtracted from `partitions_left`.
 fn plan_topic<'a>(
     draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
@@ -257,8 +260,8 @@ fn too_many_partitions_error() -> ApiError {
     (ErrorCode::PolicyViolation, "Excessively large number of partitions per request.".to_owned())
 }
 
-/// The partitions of a topic for which the request has only a count and a replication factor. For either, −1 stands for
-/// the brokers' default.
+/// The partitions of a topic for which the request has only a count and a replication factor. For
+/// either, −1 stands for the brokers' default.
 fn place_topic(
     draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
@@ -290,7 +293,8 @@ fn place_topic(
     place_partitions(draft, rng, count, factor)
 }
 
-/// Chooses `factor` replicas for each of `count` new partitions. The active ones among them are the ISR.
+/// Chooses `factor` replicas for each of `count` new partitions. The active ones among them are the
+/// ISR.
 fn place_partitions(
     draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
@@ -324,7 +328,8 @@ fn place_partitions(
     Ok(partitions)
 }
 
-/// The partitions of a topic for which the request lists the replicas of each, in order of their numbers.
+/// The partitions of a topic for which the request lists the replicas of each, in order of their
+/// numbers.
 fn plan_manual_partitions(
     draft: &ControllerDecisionBuilder,
     partitions_left: usize,
@@ -389,7 +394,8 @@ fn plan_manual_partition(
     Ok(PartitionState::new(replicas, isr))
 }
 
-/// Whether requested replicas are valid: registered brokers, each once, as many as in other partitions.
+/// Whether requested replicas are valid: registered brokers, each once, as many as in other
+/// partitions.
 pub(super) fn validate_replica_assignment(
     draft: &ControllerDecisionBuilder,
     replicas: &[BrokerId],
@@ -477,8 +483,8 @@ struct AddedPartitionsPlan {
     partitions: Vec<PartitionState>,
 }
 
-/// Validates a topic's new partition count, and chooses the replicas of the added partitions. On success, they are
-/// subtracted from `partitions_left`.
+/// Validates a topic's new partition count, and chooses the replicas of the added partitions. On
+/// success, they are subtracted from `partitions_left`.
 fn plan_added_partitions(
     draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
@@ -601,7 +607,8 @@ pub(super) fn delete_topics(
     DeleteTopicsResponse::default().with_responses(responses)
 }
 
-/// Finds the topic of each entry of a request. If `delete.topic.enable` is off, each has that error instead.
+/// Finds the topic of each entry of a request. If `delete.topic.enable` is off, each has that error
+/// instead.
 fn resolve_deletions<'a>(
     draft: &ControllerDecisionBuilder<'a>,
     version: i16,

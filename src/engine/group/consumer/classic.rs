@@ -1,6 +1,7 @@
-//! Members of a consumer group that use the classic protocol, after an upgrade or before a downgrade (KIP-848; Kafka's
-//! `classicGroupJoinToConsumerGroup` and similar methods). Their generation is their epoch. They join again whenever a
-//! member with the consumer protocol would get a new assignment.
+//! Members of a consumer group that use the classic protocol, after an upgrade or before a
+//! downgrade (KIP-848; Kafka's `classicGroupJoinToConsumerGroup` and similar methods). Their
+//! generation is their epoch. They join again whenever a member with the consumer protocol would
+//! get a new assignment.
 
 use crate::group::classic::CONSUMER_PROTOCOL_TYPE;
 use crate::group::consumer::classic_conversion::to_topic_ids;
@@ -98,7 +99,8 @@ pub(crate) fn join(
 /// The member that sends a request of the classic protocol.
 ///
 /// # Errors
-/// `UNKNOWN_MEMBER_ID`, also for a member of the consumer protocol, `FENCED_INSTANCE_ID` or `ILLEGAL_GENERATION`.
+/// `UNKNOWN_MEMBER_ID`, also for a member of the consumer protocol, `FENCED_INSTANCE_ID` or
+/// `ILLEGAL_GENERATION`.
 pub(crate) fn find_classic_member<'a>(
     image: &'a ConsumerGroupImage,
     id: &str,
@@ -147,13 +149,15 @@ pub(crate) fn check_sync_protocol(
     }
 }
 
-/// Whether a member has to rejoin before SyncGroup. One that revokes partitions has already rejoined.
+/// Whether a member has to rejoin before SyncGroup. One that revokes partitions has already
+/// rejoined.
 pub(crate) fn must_rejoin_before_sync(image: &ConsumerGroupImage, id: &str) -> bool {
     let current = image.current_assignment(id);
     image.epoch() > current.epoch && current.state != MemberReconciliationState::UnrevokedPartitions
 }
 
-/// Whether a member has to rejoin: the group has changed, it has to revoke partitions, or awaited ones are free.
+/// Whether a member has to rejoin: the group has changed, it has to revoke partitions, or awaited
+/// ones are free.
 pub(crate) fn must_rejoin(image: &ConsumerGroupImage, id: &str) -> bool {
     let current = image.current_assignment(id);
     let is_waiting = || {

@@ -1,5 +1,5 @@
-//! Converts the subscriptions and assignments of classic members, which use topic names, to those of consumer groups,
-//! which use topic ids.
+//! Converts the subscriptions and assignments of classic members, which use topic names, to those
+//! of consumer groups, which use topic ids.
 
 use crate::controller::image::MetadataImage;
 use crate::group::consumer::record::PartitionSet;

@@ -1,5 +1,5 @@
-//! The coordinator's loop for consumer groups: requests and timers come in, decisions are appended to the log, and
-//! responses wait until they are committed (KIP-848).
+//! The coordinator's loop for consumer groups: requests and timers come in, decisions are appended
+//! to the log, and responses wait until they are committed (KIP-848).
 
 use crate::coordinator::CoordinatorContext;
 use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, RebalanceStart};
@@ -133,8 +133,9 @@ impl GroupShard {
             .get(id)
             .is_some_and(|group| group.has_reconnected(&heartbeat.member, heartbeat.connection))
         {
-            // librdkafka waits one heartbeat interval for a response, and then repeats the request unchanged on a new connection.
-            // Kafka sends an assignment only once, but its interval is ten times ours.
+            // librdkafka waits one heartbeat interval for a response, and then repeats the request
+            // unchanged on a new connection. Kafka sends an assignment only once, but its interval
+            // is ten times ours.
             result.assignment = Some(result.current.assigned.clone());
         }
         let cause = match (is_new, has_new_topics) {
@@ -150,7 +151,8 @@ impl GroupShard {
         if let Some(waiting) =
             self.classic_groups.get_mut(id).filter(|_| !outcome.records.is_empty())
         {
-            // The group becomes a consumer group: classic members with waiting requests have to rejoin.
+            // The group becomes a consumer group: classic members with waiting requests have to
+            // rejoin.
             waiting.fail_waiting_requests(ErrorCode::RebalanceInProgress, &mut outcome);
         }
         self.apply_operation_result(cx, context, outcome);
@@ -318,8 +320,8 @@ impl GroupShard {
         self.cancel_removed_member_timers(ModernGroupKind::Consumer, id, members);
     }
 
-    /// Records that the topics were checked and the group epoch changed. If the records could not be written, the next
-    /// decision has to check the topics again.
+    /// Records that the topics were checked and the group epoch changed. If the records could not
+    /// be written, the next decision has to check the topics again.
     fn record_epoch_change(
         &mut self,
         cx: &Ctx,
@@ -380,7 +382,8 @@ impl GroupShard {
         if migration::should_downgrade(update.image(), &[], context.env.config)
             && self.has_consumer_protocol_member(id)
         {
-            // A static member rejoined with the classic protocol, and was the last one with the consumer protocol.
+            // A static member rejoined with the classic protocol, and was the last one with the
+            // consumer protocol.
             let records = migration::downgrade_records(id, update, &[]);
             let follow_ups = vec![GroupWriteFollowUp::Respond {
                 token: join.request.token,
@@ -519,7 +522,8 @@ impl GroupShard {
         self.reschedule_group_timer(id);
     }
 
-    /// Handles a LeaveGroup to a consumer group: each member's error, in order. The response waits for the commit.
+    /// Handles a LeaveGroup to a consumer group: each member's error, in order. The response waits
+    /// for the commit.
     pub(crate) fn on_classic_leave(
         &mut self,
         cx: &mut Ctx,

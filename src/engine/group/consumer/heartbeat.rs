@@ -1,11 +1,12 @@
-//! ConsumerGroupHeartbeat as a decision (KIP-848; Kafka's `GroupMetadataManager.consumerGroupHeartbeat`): a member
-//! joins, reports its subscription and its partitions, and leaves.
+//! ConsumerGroupHeartbeat as a decision (KIP-848; Kafka's
+//! `GroupMetadataManager.consumerGroupHeartbeat`): a member joins, reports its subscription and its
+//! partitions, and leaves.
 //!
-//! Invariants: a request with another epoch than the member's is fenced, unless the last response was lost. A static
-//! member is replaced only after it has left.
+//! Invariants: a request with another epoch than the member's is fenced, unless the last response
+//! was lost. A static member is replaced only after it has left.
 //!
-//! Deviation from Kafka: a member that sends a heartbeat before it has taken over its new partitions has not revoked
-//! them (`is_acquiring`).
+//! Deviation from Kafka: a member that sends a heartbeat before it has taken over its new
+//! partitions has not revoked them (`is_acquiring`).
 
 use crate::group::consumer::image::{ConsumerGroupImage, STATIC_LEAVE_EPOCH};
 use crate::group::consumer::reconcile::difference;
@@ -36,7 +37,8 @@ pub(crate) struct ConsumerHeartbeatResult {
     pub is_acquiring: bool,
 }
 
-/// A member joins or sends a heartbeat. `has_waited`: its last heartbeat came before it had taken over its assignment.
+/// A member joins or sends a heartbeat. `has_waited`: its last heartbeat came before it had taken
+/// over its assignment.
 ///
 /// # Errors
 /// The error for the client.
@@ -91,9 +93,10 @@ pub(crate) fn handle_heartbeat(
     })
 }
 
-/// Whether partitions to revoke are missing only because the member has not taken them over yet. The Java client first
-/// acknowledges the partitions whose topic names it knows, maybe none. It takes over the others when it has the names.
-/// Kafka's coordinator considers them revoked by then, so that for a moment two members read them.
+/// Whether partitions to revoke are missing only because the member has not taken them over yet.
+/// The Java client first acknowledges the partitions whose topic names it knows, maybe none. It
+/// takes over the others when it has the names. Kafka's coordinator considers them revoked by then,
+/// so that for a moment two members read them.
 fn is_assignment_unacknowledged(
     current: &ConsumerMemberAssignment,
     target: &PartitionSet,
@@ -194,8 +197,8 @@ pub(in crate::group) fn check_instance_owner(
     Err(GroupCoordinatorError::new(ErrorCode::FencedInstanceId, message))
 }
 
-/// Checks a member's epoch. The previous epoch is valid if all owned partitions are still assigned: then the response
-/// with the new epoch was lost.
+/// Checks a member's epoch. The previous epoch is valid if all owned partitions are still assigned:
+/// then the response with the new epoch was lost.
 fn check_epoch(
     current: &ConsumerMemberAssignment,
     epoch: i32,
@@ -279,7 +282,8 @@ pub(crate) fn find_leaving_member_id(
 /// A static member leaves temporarily: it keeps its partitions until its session expires.
 pub(crate) fn leave_temporarily(update: &mut ConsumerGroupUpdater, id: &Arc<str>) {
     let current = update.image().current_assignment(id);
-    // When it rejoins it may commit with any epoch, so its partitions count as assigned since epoch 0.
+    // When it rejoins it may commit with any epoch, so its partitions count as assigned since
+    // epoch 0.
     let assignment_epochs =
         iter_partitions(&current.assigned).map(|partition| (partition, 0)).collect();
     let current = ConsumerMemberAssignment {

@@ -1,8 +1,8 @@
-//! The state of a consumer group in its records (KIP-848): its epoch, its members, their target and current
-//! assignments. Only [`ConsumerGroupImage::apply`] changes it.
+//! The state of a consumer group in its records (KIP-848): its epoch, its members, their target and
+//! current assignments. Only [`ConsumerGroupImage::apply`] changes it.
 //!
-//! Invariant: `owners` follows from the current assignments; while a compacted log is read, the last assignment of a
-//! partition counts. In an image from decisions no partition has two owners.
+//! Invariant: `owners` follows from the current assignments; while a compacted log is read, the
+//! last assignment of a partition counts. In an image from decisions no partition has two owners.
 
 use crate::group::consumer::record::{
     ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch,
@@ -42,8 +42,8 @@ impl ConsumerGroupState {
     }
 }
 
-/// The durable state of a consumer group, built from its records: its epochs, members, and target and current
-/// assignments.
+/// The durable state of a consumer group, built from its records: its epochs, members, and target
+/// and current assignments.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ConsumerGroupImage {
     epoch: Option<GroupEpoch>,

@@ -1,6 +1,6 @@
-//! Converts a classic group to a consumer group when the first member with the consumer protocol joins, and back when
-//! the last one leaves (KIP-848, `group.consumer.migration.policy`). Between these, a consumer group has members with
-//! both protocols.
+//! Converts a classic group to a consumer group when the first member with the consumer protocol
+//! joins, and back when the last one leaves (KIP-848, `group.consumer.migration.policy`). Between
+//! these, a consumer group has members with both protocols.
 //!
 //! Invariant: members keep their partitions. The records of both groups change in one append.
 
@@ -50,8 +50,8 @@ pub(crate) fn check_upgrade(
 /// Converts a classic group. Its members keep their partitions in the consumer group.
 ///
 /// # Errors
-/// `GROUP_ID_NOT_FOUND` if a member's subscription cannot be read, or if a custom assignor gave it data, which the
-/// coordinator's assignors ignore (`ConsumerGroup.fromClassicGroup`).
+/// `GROUP_ID_NOT_FOUND` if a member's subscription cannot be read, or if a custom assignor gave it
+/// data, which the coordinator's assignors ignore (`ConsumerGroup.fromClassicGroup`).
 pub(crate) fn upgrade(
     update: &mut ConsumerGroupUpdater,
     group: &ClassicGroup,
@@ -91,7 +91,8 @@ pub(crate) fn upgrade(
             GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, message)
         })?;
         let mut assigned = read_assignment(&member.assignment, update.env().metadata);
-        // A cooperative member reads the partitions that it owned until it rejoins, whatever its new assignment is.
+        // A cooperative member reads the partitions that it owned until it rejoins, whatever its
+        // new assignment is.
         for (topic, number) in
             iter_partitions(&to_topic_ids(&subscription.owned, update.env().metadata))
         {
@@ -139,8 +140,8 @@ fn classic_member_metadata(member: &ClassicGroupMember) -> ClassicMemberMetadata
     }
 }
 
-/// Whether a consumer group becomes a classic one without some of its members: others are left, and all of them use the
-/// classic protocol.
+/// Whether a consumer group becomes a classic one without some of its members: others are left, and
+/// all of them use the classic protocol.
 pub(crate) fn should_downgrade(
     image: &ConsumerGroupImage,
     without: &[Arc<str>],

@@ -1,8 +1,9 @@
-//! One step of a member towards its target assignment (KIP-848; Kafka's `CurrentAssignmentBuilder`): it revokes
-//! partitions, then it moves to the target epoch, then it gets the free partitions.
+//! One step of a member towards its target assignment (KIP-848; Kafka's
+//! `CurrentAssignmentBuilder`): it revokes partitions, then it moves to the target epoch, then it
+//! gets the free partitions.
 //!
-//! Invariant: a partition is assigned to a member only when no other member owns it or still has to revoke it. So no
-//! partition has two owners.
+//! Invariant: a partition is assigned to a member only when no other member owns it or still has to
+//! revoke it. So no partition has two owners.
 
 use crate::group::consumer::record::{
     AssignmentEpochs, ConsumerMemberAssignment, MemberReconciliationState, PartitionSet,

@@ -1,8 +1,10 @@
-//! The records of consumer groups (KIP-848), byte for byte as Kafka 4 writes them: types 3 to 8 and 16 of
-//! `__consumer_offsets`. Their keys have the old encoding, their values are flexible from version 0 on.
+//! The records of consumer groups (KIP-848), byte for byte as Kafka 4 writes them: types 3 to 8 and
+//! 16 of `__consumer_offsets`. Their keys have the old encoding, their values are flexible from
+//! version 0 on.
 //!
-//! Type 4 (the partitions of subscribed topics) was replaced by a hash in type 3; it is read and ignored. Kafka uses
-//! another hash function, so a log that Kafka has written causes one additional rebalance.
+//! Type 4 (the partitions of subscribed topics) was replaced by a hash in type 3; it is read and
+//! ignored. Kafka uses another hash function, so a log that Kafka has written causes one additional
+//! rebalance.
 
 use crate::coordinator::fields::{
     CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length,
@@ -207,7 +209,8 @@ impl ConsumerGroupRecord {
         Some(to.freeze())
     }
 
-    /// Reads a key of one of [`ConsumerGroupRecord::KINDS`] (after its type and group) and its value.
+    /// Reads a key of one of [`ConsumerGroupRecord::KINDS`] (after its type and group) and its
+    /// value.
     ///
     /// # Errors
     /// If the bytes do not match their type and version.

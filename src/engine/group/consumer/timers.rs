@@ -1,5 +1,6 @@
-//! The part of a consumer group's state that is not in its records: timers, the last known topics, and the latest
-//! rebalances. It is lost with the coordinator; the next one starts a session for each member.
+//! The part of a consumer group's state that is not in its records: timers, the last known topics,
+//! and the latest rebalances. It is lost with the coordinator; the next one starts a session for
+//! each member.
 
 use crate::group::classic::RebalanceStart;
 use crate::group::consumer::image::ConsumerGroupImage;
@@ -36,8 +37,8 @@ impl MemberTimer {
     }
 }
 
-/// The in-memory state of a consumer, share or Streams group: its members' timers, the last check of its topics, and
-/// its latest rebalances.
+/// The in-memory state of a consumer, share or Streams group: its members' timers, the last check
+/// of its topics, and its latest rebalances.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct InMemoryGroupState {
     timers: BTreeMap<(Arc<str>, MemberTimer), Instant>,
@@ -141,8 +142,8 @@ impl InMemoryGroupState {
         self.connections.insert(Arc::clone(id), connection);
     }
 
-    /// Whether a member had not taken over its assignment at its last heartbeat. The coordinator waits for that only
-    /// once, because some members never do it.
+    /// Whether a member had not taken over its assignment at its last heartbeat. The coordinator
+    /// waits for that only once, because some members never do it.
     pub(crate) fn is_assignment_unacknowledged(&self, id: &str) -> bool {
         self.acquiring.contains(id)
     }

@@ -1,8 +1,9 @@
-//! A decision about a consumer group in progress (KIP-848): the resulting group, and its records. Nothing of it is
-//! valid before the records are appended.
+//! A decision about a consumer group in progress (KIP-848): the resulting group, and its records.
+//! Nothing of it is valid before the records are appended.
 //!
-//! The steps are those of Kafka's `GroupMetadataManager`: a change of members, subscriptions or topics raises the group
-//! epoch and computes target assignments, and each member moves to its target with its heartbeats.
+//! The steps are those of Kafka's `GroupMetadataManager`: a change of members, subscriptions or
+//! topics raises the group epoch and computes target assignments, and each member moves to its
+//! target with its heartbeats.
 
 use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
@@ -59,7 +60,8 @@ impl ConsumerHeartbeat {
             && self.owned.is_some()
     }
 
-    /// The owned partitions, if they are sent because they changed: then the member has received its assignment.
+    /// The owned partitions, if they are sent because they changed: then the member has received
+    /// its assignment.
     pub(super) fn acknowledged_partitions(&self) -> Option<&PartitionSet> {
         self.owned.as_ref().filter(|_| self.epoch > 0 && self.rebalance_timeout_ms.is_none())
     }
@@ -92,7 +94,8 @@ pub(crate) struct GroupUpdateEnv<'a> {
     pub wall_ms: i64,
 }
 
-/// A change of a consumer group that is being built: the resulting group, and the records that are not appended yet.
+/// A change of a consumer group that is being built: the resulting group, and the records that are
+/// not appended yet.
 #[derive(Debug)]
 pub(crate) struct ConsumerGroupUpdater<'a> {
     group: Arc<str>,
@@ -168,9 +171,10 @@ impl<'a> ConsumerGroupUpdater<'a> {
         self.push_record(ConsumerGroupRecord::Current(Arc::clone(new), Some(current)));
     }
 
-    /// Resolves regular expressions and checks the topics' partitions. Raises the group epoch if they or, with
-    /// `has_changed`, something else changed, and returns whether it did. An expression finds only topics that the
-    /// member with the heartbeat may describe. Without a heartbeat, earlier results remain.
+    /// Resolves regular expressions and checks the topics' partitions. Raises the group epoch if
+    /// they or, with `has_changed`, something else changed, and returns whether it did. An
+    /// expression finds only topics that the member with the heartbeat may describe. Without a
+    /// heartbeat, earlier results remain.
     ///
     /// # Errors
     /// `INVALID_REGULAR_EXPRESSION`.
@@ -323,7 +327,8 @@ impl<'a> ConsumerGroupUpdater<'a> {
     }
 }
 
-/// The supported assignor that most members request, or the first supported one (`group.consumer.assignors`).
+/// The supported assignor that most members request, or the first supported one
+/// (`group.consumer.assignors`).
 pub(crate) fn select_assignor(
     image: &ConsumerGroupImage,
     config: &ClusterConfig,

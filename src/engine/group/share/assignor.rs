@@ -1,8 +1,8 @@
 //! The assignor of share groups (Kafka's `SimpleAssignor`).
 //!
-//! Every partition has about the same number of members, and every member about the same number of partitions. With
-//! fewer members than partitions each partition has one member; otherwise members share partitions. Members keep their
-//! partitions as far as possible.
+//! Every partition has about the same number of members, and every member about the same number of
+//! partitions. With fewer members than partitions each partition has one member; otherwise members
+//! share partitions. Members keep their partitions as far as possible.
 
 use crate::group::consumer::record::{PartitionSet, iter_partitions};
 use kafkarium_protocol::ids::TopicId;
@@ -99,7 +99,8 @@ fn distribute_partitions(
     for of in holders.values_mut() {
         while of.len() < sharing {
             let free = (0..readers.len()).filter(|rank| !of.contains(rank));
-            // The member below its quota with the fewest partitions is next; of equal ones the first.
+            // The member below its quota with the fewest partitions is next; of equal ones the
+            // first.
             let Some(next) =
                 free.min_by_key(|rank| (loads[*rank] >= quota(*rank), loads[*rank], *rank))
             else {
@@ -109,7 +110,8 @@ fn distribute_partitions(
             loads[next] += 1;
         }
     }
-    // The partitions left may belong to these members already. A member without any gets one anyway.
+    // The partitions left may belong to these members already. A member without any gets one
+    // anyway.
     for rank in (0..readers.len()).filter(|rank| loads[*rank] == 0) {
         if let Some(of) = holders.values_mut().min_by_key(|of| of.len()) {
             of.insert(rank);

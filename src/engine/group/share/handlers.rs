@@ -1,5 +1,5 @@
-//! The coordinator's loop for share groups: members join, send heartbeats, leave or time out. Responses wait until they
-//! are committed (KIP-932).
+//! The coordinator's loop for share groups: members join, send heartbeats, leave or time out.
+//! Responses wait until they are committed (KIP-932).
 
 use crate::coordinator::CoordinatorContext;
 use crate::group::classic::RebalanceStart;

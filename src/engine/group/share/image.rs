@@ -1,5 +1,5 @@
-//! The state of a share group in its records: its epoch, its members with their partitions, and the partitions with a
-//! state. Only [`ShareGroupImage::apply`] changes it.
+//! The state of a share group in its records: its epoch, its members with their partitions, and the
+//! partitions with a state. Only [`ShareGroupImage::apply`] changes it.
 
 use crate::group::consumer::record::{GroupEpoch, PartitionSet};
 use crate::group::insert_or_remove;
@@ -10,8 +10,8 @@ use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The durable state of a share group, built from its records: its epochs, members, assignments, and the partitions
-/// with a state.
+/// The durable state of a share group, built from its records: its epochs, members, assignments,
+/// and the partitions with a state.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ShareGroupImage {
     epoch: Option<GroupEpoch>,

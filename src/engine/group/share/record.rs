@@ -1,5 +1,6 @@
-//! The records of share groups, byte for byte as Kafka 4.2 writes them: types 10 to 15 of `__consumer_offsets`. Their
-//! keys have the old encoding, their values are flexible from version 0 on.
+//! The records of share groups, byte for byte as Kafka 4.2 writes them: types 10 to 15 of
+//! `__consumer_offsets`. Their keys have the old encoding, their values are flexible from version 0
+//! on.
 
 use crate::coordinator::fields::{
     CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length,

@@ -1,6 +1,7 @@
-//! The states of a share group's partitions: created before the partitions are assigned, changed or deleted by
-//! administrators while the group has no members, and deleted with the group. Share coordinators store these states;
-//! this module decides the requests to them, and handles the responses.
+//! The states of a share group's partitions: created before the partitions are assigned, changed or
+//! deleted by administrators while the group has no members, and deleted with the group. Share
+//! coordinators store these states; this module decides the requests to them, and handles the
+//! responses.
 
 use crate::coordinator::CoordinatorContext;
 use crate::group::record::GroupRecord;
@@ -21,8 +22,9 @@ impl GroupShard {
         self.shares.get(id).is_some_and(|group| group.is_initializing)
     }
 
-    /// Starts work when the group's records are committed (`GroupCoordinatorService.persisterInitialize`). A coordinator
-    /// that was replaced does not know it: its late requests would change states in use.
+    /// Starts work when the group's records are committed
+    /// (`GroupCoordinatorService.persisterInitialize`). A coordinator that was replaced does not
+    /// know it: its late requests would change states in use.
     fn queue_share_operation(
         &mut self,
         cx: &mut Ctx,
@@ -68,7 +70,8 @@ impl GroupShard {
         );
     }
 
-    /// States were initialized, or their coordinators refused: the next heartbeat requests missing ones again.
+    /// States were initialized, or their coordinators refused: the next heartbeat requests missing
+    /// ones again.
     pub(crate) fn on_share_states_initialized(
         &mut self,
         cx: &mut Ctx,
@@ -142,7 +145,8 @@ impl GroupShard {
         if image.members().len() == 0 { Ok(()) } else { Err(ErrorCode::NonEmptyGroup) }
     }
 
-    /// Checks that administrators may set a share group's offsets: it has no members. It need not exist yet.
+    /// Checks that administrators may set a share group's offsets: it has no members. It need not
+    /// exist yet.
     ///
     /// # Errors
     /// `GROUP_ID_NOT_FOUND` if the name belongs to a group of another type, or `NON_EMPTY_GROUP`.
@@ -207,8 +211,8 @@ impl GroupShard {
         );
     }
 
-    /// Deletes the states of a share group in some topics. Writes its record about states again, which only a coordinator
-    /// that was not replaced can commit.
+    /// Deletes the states of a share group in some topics. Writes its record about states again,
+    /// which only a coordinator that was not replaced can commit.
     pub(crate) fn delete_share_states(
         &mut self,
         cx: &mut Ctx,

@@ -1,5 +1,6 @@
 //! A decision about a share group in progress: the resulting group, and its records (Kafka's
-//! `GroupMetadataManager.shareGroupHeartbeat`). Nothing of it is valid before the records are appended.
+//! `GroupMetadataManager.shareGroupHeartbeat`). Nothing of it is valid before the records are
+//! appended.
 
 use crate::controller::image::MetadataImage;
 use crate::group::consumer::record::{GroupEpoch, PartitionSet};
@@ -30,7 +31,8 @@ pub(crate) struct ShareHeartbeat {
     pub client_host: Arc<str>,
 }
 
-/// A change of a share group that is being built: the resulting group, and the records that are not appended yet.
+/// A change of a share group that is being built: the resulting group, and the records that are not
+/// appended yet.
 #[derive(Debug)]
 pub(crate) struct ShareGroupUpdater<'a> {
     group: Arc<str>,
@@ -119,7 +121,8 @@ impl<'a> ShareGroupUpdater<'a> {
         Ok((self.image.current_assignment(&heartbeat.member), sends_assignment))
     }
 
-    /// Checks a member's epoch. The previous one is valid too, because the response with the new one may be lost.
+    /// Checks a member's epoch. The previous one is valid too, because the response with the new
+    /// one may be lost.
     fn check_member_epoch(&self, heartbeat: &ShareHeartbeat) -> Result<(), GroupCoordinatorError> {
         if self.image.member(&heartbeat.member).is_none() {
             let message = format!("Member {} is not a member of the group.", heartbeat.member);
@@ -180,8 +183,8 @@ impl<'a> ShareGroupUpdater<'a> {
             .collect()
     }
 
-    /// Raises the group epoch if the group `has_changed` or other partitions can be assigned. Then all members get new
-    /// targets.
+    /// Raises the group epoch if the group `has_changed` or other partitions can be assigned. Then
+    /// all members get new targets.
     fn update_target_assignment(&mut self, has_changed: bool) {
         let partitions = self.assignable_partitions();
         let metadata_hash = hash_partitions(&partitions);
@@ -208,7 +211,8 @@ impl<'a> ShareGroupUpdater<'a> {
         self.push_record(ShareGroupRecord::TargetEpoch(Some(epoch)));
     }
 
-    /// Marks subscribed partitions without a state as initializing, and returns all that are to be initialized now.
+    /// Marks subscribed partitions without a state as initializing, and returns all that are to be
+    /// initialized now.
     pub(crate) fn mark_partitions_initializing(&mut self) -> Vec<PartitionId> {
         let mut states = self.image.state_partition_metadata();
         let mut missing = Vec::new();

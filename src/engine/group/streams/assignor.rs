@@ -1,10 +1,13 @@
-//! The assignor of Streams groups (KIP-1071; Kafka's `StickyTaskAssignor`): members keep their tasks as far as the
-//! distribution is fair, and a task of a removed member goes to a member with its state.
+//! The assignor of Streams groups (KIP-1071; Kafka's `StickyTaskAssignor`): members keep their
+//! tasks as far as the distribution is fair, and a task of a removed member goes to a member with
+//! its state.
 //!
-//! Active tasks are distributed first, so that each member gets the same number, and about the same of each subtopology.
-//! Then each task with state gets its standbys, never two copies in one process.
+//! Active tasks are distributed first, so that each member gets the same number, and about the same
+//! of each subtopology. Then each task with state gets its standbys, never two copies in one
+//! process.
 //!
-//! Not here: client tags (racks of standbys) and warm-up tasks, which Kafka 4.2 does not have either.
+//! Not here: client tags (racks of standbys) and warm-up tasks, which Kafka 4.2 does not have
+//! either.
 
 use crate::group::streams::record::{SubtopologyTasks, TasksByRole};
 use crate::group::streams::topics::ConfiguredTopology;
@@ -23,7 +26,8 @@ pub(crate) struct TaskAssignorMember {
     pub target: TasksByRole,
 }
 
-/// How many tasks a member may keep: its share of those that are left, over the members that do not have theirs yet.
+/// How many tasks a member may keep: its share of those that are left, over the members that do not
+/// have theirs yet.
 struct MemberTaskQuota {
     tasks: usize,
     members: usize,
@@ -78,13 +82,15 @@ impl<'a> StreamsAssignorState<'a> {
         self.counts[index]
     }
 
-    /// The member with the fewest tasks of the process that has the fewest for its size, among those that do not have the task.
+    /// The member with the fewest tasks of the process that has the fewest for its size, among
+    /// those that do not have the task.
     fn least_loaded_member(&self, task: &TaskId) -> Option<usize> {
         let free =
             |index: &usize| !self.processes[&*self.candidates[*index].process].2.contains(task);
         let load = |index: &usize| {
             let (members, tasks, _) = &self.processes[&*self.candidates[*index].process];
-            // The average number of tasks per member of a process, in millionths, to avoid fractions.
+            // The average number of tasks per member of a process, in millionths, to avoid
+            // fractions.
             (tasks * 1_000_000 / members, self.counts[*index], *index)
         };
         (0..self.candidates.len()).filter(free).min_by_key(load)

@@ -1,5 +1,5 @@
-//! The coordinator's loop for Streams groups: requests and timers come in, decisions are appended to the log, and
-//! responses wait until they are committed.
+//! The coordinator's loop for Streams groups: requests and timers come in, decisions are appended
+//! to the log, and responses wait until they are committed.
 
 use crate::controller::configs::{ResolvedStreamsConfig, streams_group_settings};
 use crate::coordinator::CoordinatorContext;
@@ -80,7 +80,8 @@ impl GroupShard {
         StreamsGroupUpdater::new(id, env, group_settings(context, id).standbys, image)
     }
 
-    /// Handles a StreamsGroupHeartbeat. Returns the missing topics, if the member may create them all.
+    /// Handles a StreamsGroupHeartbeat. Returns the missing topics, if the member may create them
+    /// all.
     pub(crate) fn handle_streams_heartbeat(
         &mut self,
         cx: &mut Ctx,
@@ -101,7 +102,8 @@ impl GroupShard {
         })
     }
 
-    /// Until when a new group assigns no tasks, so that more members can join (`group.streams.initial.rebalance.delay.ms`).
+    /// Until when a new group assigns no tasks, so that more members can join
+    /// (`group.streams.initial.rebalance.delay.ms`).
     fn streams_initial_delay_end(
         &self,
         cx: &Ctx,
@@ -379,7 +381,8 @@ impl GroupShard {
     }
 }
 
-/// Why the missing internal topics are not created, as an addition to their status (`KafkaApis.handleStreamsGroupHeartbeat`).
+/// Why the missing internal topics are not created, as an addition to their status
+/// (`KafkaApis.handleStreamsGroupHeartbeat`).
 fn creation_failure(heartbeat: &StreamsHeartbeat, result: &StreamsHeartbeatResult) -> String {
     if !result.unauthorized_topics.is_empty() {
         return format!(
@@ -412,7 +415,8 @@ pub(crate) fn tasks_to_wire(tasks: &SubtopologyTasks) -> Vec<TaskIds> {
     tasks.iter().map(ids).collect()
 }
 
-/// The partitions that tasks read: in each source topic of their subtopology, the one with the task's number.
+/// The partitions that tasks read: in each source topic of their subtopology, the one with the
+/// task's number.
 pub(crate) fn task_partitions<'a>(
     image: &StreamsGroupImage,
     partitions_in: impl Fn(&str) -> Option<i32>,

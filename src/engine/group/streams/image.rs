@@ -1,5 +1,5 @@
-//! The state of a Streams group in its records (KIP-1071): its epoch, its topology, its members, their target and
-//! current tasks. Only [`StreamsGroupImage::apply`] changes it.
+//! The state of a Streams group in its records (KIP-1071): its epoch, its topology, its members,
+//! their target and current tasks. Only [`StreamsGroupImage::apply`] changes it.
 
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::insert_or_remove;
@@ -39,8 +39,8 @@ impl StreamsGroupState {
     }
 }
 
-/// The durable state of a Streams group, built from its records: its epochs, topology, members, and target and
-/// current tasks.
+/// The durable state of a Streams group, built from its records: its epochs, topology, members, and
+/// target and current tasks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StreamsGroupImage {
     epoch: Option<Arc<StreamsEpochRecord>>,

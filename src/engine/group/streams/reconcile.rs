@@ -1,8 +1,9 @@
-//! One step of a member towards its target assignment (KIP-1071; Kafka's `CurrentAssignmentBuilder`): it revokes tasks,
-//! then it moves to the target epoch, then it gets the free tasks.
+//! One step of a member towards its target assignment (KIP-1071; Kafka's
+//! `CurrentAssignmentBuilder`): it revokes tasks, then it moves to the target epoch, then it gets
+//! the free tasks.
 //!
-//! Invariant: an active task is assigned to a member only when no other member runs it or still has to revoke it. A
-//! process never has two copies of a task.
+//! Invariant: an active task is assigned to a member only when no other member runs it or still has
+//! to revoke it. A process never has two copies of a task.
 
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::streams::image::StreamsGroupImage;
@@ -124,7 +125,8 @@ pub(crate) fn reconcile_step(
         task_ids.map(|task| (task.clone(), had(&task).unwrap_or(target_epoch))).collect()
     };
     if !to_revoke.is_empty() && still_owns(owned, &to_revoke) {
-        // The new epoch confirms the previous revocation. The target has changed since then, so it stays below its epoch.
+        // The new epoch confirms the previous revocation. The target has changed since then, so it
+        // stays below its epoch.
         let has_revoked = current.state == MemberReconciliationState::UnrevokedPartitions;
         return StreamsAssignment {
             assignment_epochs: assignment_epochs(&[&retained, &to_revoke]),

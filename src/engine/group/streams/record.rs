@@ -1,7 +1,9 @@
-//! The records of Streams groups (KIP-1071), byte for byte as Kafka 4.2 writes them: types 17 and 19 to 23 of
-//! `__consumer_offsets`. Their keys have the old encoding, their values are flexible from version 0 on.
+//! The records of Streams groups (KIP-1071), byte for byte as Kafka 4.2 writes them: types 17 and
+//! 19 to 23 of `__consumer_offsets`. Their keys have the old encoding, their values are flexible
+//! from version 0 on.
 //!
-//! Kafka uses another hash function for the topics, so a log that Kafka has written causes one additional rebalance.
+//! Kafka uses another hash function for the topics, so a log that Kafka has written causes one
+//! additional rebalance.
 
 use crate::coordinator::fields::{
     CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length,
@@ -179,7 +181,8 @@ impl StreamsGroupRecord {
         Some(to.freeze())
     }
 
-    /// Reads a key of one of [`StreamsGroupRecord::KINDS`] (after its type and group) and its value.
+    /// Reads a key of one of [`StreamsGroupRecord::KINDS`] (after its type and group) and its
+    /// value.
     ///
     /// # Errors
     /// If the bytes do not match their type and version.

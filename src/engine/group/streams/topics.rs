@@ -1,5 +1,5 @@
-//! The topics of a topology (KIP-1071; Kafka's `InternalTopicManager`): the required number of partitions, the
-//! resulting number of tasks, and the topics to create.
+//! The topics of a topology (KIP-1071; Kafka's `InternalTopicManager`): the required number of
+//! partitions, the resulting number of tasks, and the topics to create.
 //!
 //! | topic | partitions |
 //! |---|---|
@@ -67,7 +67,8 @@ impl ConfiguredTopology {
     }
 }
 
-/// The names of all topics that a topology reads, writes or creates. A name may occur several times.
+/// The names of all topics that a topology reads, writes or creates. A name may occur several
+/// times.
 pub(crate) fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
     let names = topology.subtopologies.iter().flat_map(|one| {
         let internal = one.repartition_source_topics.iter().chain(&one.state_changelog_topics);
@@ -218,7 +219,8 @@ fn creatable_topic(info: &TopicInfo, partitions: i32) -> CreatableTopic {
         .with_configs(info.topic_configs.iter().map(config).collect())
 }
 
-/// The numbers of partitions of repartition topics: from the topology, or derived from these, one subtopology after another.
+/// The numbers of partitions of repartition topics: from the topology, or derived from these, one
+/// subtopology after another.
 fn repartition_partition_counts(
     all: &[Subtopology],
     existing: &impl Fn(&str) -> Option<i32>,

@@ -1,6 +1,7 @@
-//! Decisions about a Streams group in progress (KIP-1071; `GroupMetadataManager.streamsGroupHeartbeat`): a change of
-//! members, topology, topics or settings raises the group epoch and computes target assignments, and each member moves
-//! to its target with its heartbeats.
+//! Decisions about a Streams group in progress (KIP-1071;
+//! `GroupMetadataManager.streamsGroupHeartbeat`): a change of members, topology, topics or settings
+//! raises the group epoch and computes target assignments, and each member moves to its target with
+//! its heartbeats.
 
 use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
@@ -92,7 +93,8 @@ pub(crate) struct StreamsHeartbeatResult {
     pub replaced: Option<Arc<str>>,
 }
 
-/// A change of a Streams group that is being built: the resulting group, and the records that are not appended yet.
+/// A change of a Streams group that is being built: the resulting group, and the records that are
+/// not appended yet.
 #[derive(Debug)]
 pub(crate) struct StreamsGroupUpdater<'a> {
     group: Arc<str>,
@@ -104,7 +106,8 @@ pub(crate) struct StreamsGroupUpdater<'a> {
 }
 
 impl<'a> StreamsGroupUpdater<'a> {
-    /// An update without changes. `standbys` is the number of standby replicas of each stateful task.
+    /// An update without changes. `standbys` is the number of standby replicas of each stateful
+    /// task.
     pub(crate) fn new(
         group: &Arc<str>,
         env: GroupUpdateEnv<'a>,
@@ -146,7 +149,8 @@ impl<'a> StreamsGroupUpdater<'a> {
         self.records.push(GroupRecord::Streams { group: Arc::clone(&self.group), record });
     }
 
-    /// A member joins or sends a heartbeat. `checked_topology` is the result of a check of the current topics, if there was one.
+    /// A member joins or sends a heartbeat. `checked_topology` is the result of a check of the
+    /// current topics, if there was one.
     ///
     /// # Errors
     /// The error for the client.
@@ -215,7 +219,8 @@ impl<'a> StreamsGroupUpdater<'a> {
         })
     }
 
-    /// Gives a member that joins the tasks of the static member with its instance id (KIP-345), and returns that one.
+    /// Gives a member that joins the tasks of the static member with its instance id (KIP-345), and
+    /// returns that one.
     fn replace_static_member(
         &mut self,
         heartbeat: &StreamsHeartbeat,
@@ -257,7 +262,8 @@ impl<'a> StreamsGroupUpdater<'a> {
         self.push_record(StreamsGroupRecord::Current(Arc::clone(id), Some(current)));
     }
 
-    /// Stores what a heartbeat changes in its member. Returns whether the group needs a new assignment.
+    /// Stores what a heartbeat changes in its member. Returns whether the group needs a new
+    /// assignment.
     fn update_member(&mut self, heartbeat: &StreamsHeartbeat) -> bool {
         let updated = self.updated_member(heartbeat);
         let before = self.image.member(&heartbeat.member);
@@ -275,8 +281,8 @@ impl<'a> StreamsGroupUpdater<'a> {
         !is_same_instance
     }
 
-    /// Checks a member's epoch. The previous epoch is valid if all owned tasks are still assigned: then the response
-    /// with the new epoch was lost.
+    /// Checks a member's epoch. The previous epoch is valid if all owned tasks are still assigned:
+    /// then the response with the new epoch was lost.
     fn check_member_epoch(
         &self,
         heartbeat: &StreamsHeartbeat,
@@ -449,7 +455,8 @@ impl<'a> StreamsGroupUpdater<'a> {
         let target = self.image.target_assignment(id);
         let mut next =
             reconcile_step(&current, target_epoch, &target, heartbeat.owned.as_ref(), &others);
-        // A member that rejoins restarts at the committed offsets. A late commit from before would process records twice.
+        // A member that rejoins restarts at the committed offsets. A late commit from before would
+        // process records twice.
         if heartbeat.epoch == 0 {
             next.assignment_epochs.values_mut().for_each(|epoch| *epoch = next.epoch);
         }

@@ -1,5 +1,5 @@
-//! Tests consumer groups (KIP-848): joining, reconciliation, fencing, static members, regular expressions, timeouts,
-//! and responses.
+//! Tests consumer groups (KIP-848): joining, reconciliation, fencing, static members, regular
+//! expressions, timeouts, and responses.
 
 use super::{Cluster, GROUP, TOPIC, to_str_bytes};
 use crate::group::consumer::image::ConsumerGroupState;
@@ -15,7 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A client's partitions by topic.
 pub(super) type OwnedPartitions = BTreeMap<TopicId, BTreeSet<i32>>;
 
-/// A client with the consumer protocol. It revokes partitions at once, and reports that with its next heartbeat.
+/// A client with the consumer protocol. It revokes partitions at once, and reports that with its
+/// next heartbeat.
 #[derive(Debug, Clone)]
 pub(super) struct TestConsumer {
     pub(super) id: String,
@@ -151,7 +152,8 @@ fn the_second_member_waits_for_partitions_that_the_first_revokes() {
     assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!((b.epoch, b.partitions()), (2, vec![]));
     assert_eq!(cluster.consumer_state(), "Reconciling");
-    // The first member gets its new assignment, and keeps its epoch until it has revoked partitions.
+    // The first member gets its new assignment, and keeps its epoch until it has revoked
+    // partitions.
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!((a.epoch, a.partitions()), (1, vec![0]));
     assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
@@ -195,7 +197,8 @@ fn the_second_member_waits_for_partitions_that_the_first_revokes() {
     cluster.assert_replay_equals_live();
 }
 
-/// A client may report that it owns nothing, because it does not know the name of its new topic yet (the Java client does that).
+/// A client may report that it owns nothing, because it does not know the name of its new topic yet
+/// (the Java client does that).
 #[test]
 fn a_partition_that_a_member_does_not_own_yet_is_not_revoked() {
     let mut cluster = Cluster::new();
@@ -381,7 +384,8 @@ fn each_revocation_restarts_the_rebalance_timeout() {
     );
     let mut others = vec![b];
     for id in ["c", "d"] {
-        // It processes the records of a partition to revoke for most of its ten seconds, while another member joins.
+        // It processes the records of a partition to revoke for most of its ten seconds, while
+        // another member joins.
         let before = a.owned.clone();
         assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
         let kept = std::mem::replace(&mut a.owned, before);
@@ -517,7 +521,8 @@ fn no_response_is_sent_before_its_records_are_committed() {
     let mut a = TestConsumer::new("a");
     cluster.set_disk_slow(true);
     let first = cluster.send(1, Request::ConsumerGroupHeartbeat(a.request()));
-    // The client repeats the request: nothing changes, but its response has to wait for the commit too.
+    // The client repeats the request: nothing changes, but its response has to wait for the commit
+    // too.
     let again = cluster.send(1, Request::ConsumerGroupHeartbeat(a.request()));
     assert!(!cluster.responses.contains_key(&first) && !cluster.responses.contains_key(&again));
     assert_eq!(cluster.consumer_describe().error_code, ErrorCode::GroupIdNotFound.code());

@@ -1,6 +1,6 @@
-//! Tests random histories of a consumer group: members of both protocols join, leave, time out and lose responses,
-//! topics grow, and the coordinator dies. After every step no partition has two members with valid epochs, and the log
-//! matches the coordinator's state.
+//! Tests random histories of a consumer group: members of both protocols join, leave, time out and
+//! lose responses, topics grow, and the coordinator dies. After every step no partition has two
+//! members with valid epochs, and the log matches the coordinator's state.
 
 use super::consumers::{OwnedPartitions, TestConsumer};
 use super::{Cluster, GROUP, TOPIC, to_str_bytes};

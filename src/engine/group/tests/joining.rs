@@ -161,7 +161,8 @@ fn a_member_that_joins_or_leaves_starts_a_rebalance() {
     assert_eq!((a_joined.generation_id, a_joined.members.len(), third.members.len()), (2, 3, 0));
     assert_eq!(cluster.join_response(b_joins).leader, a_joined.leader);
     assert_eq!(cluster.describe().group_state.as_str(), "CompletingRebalance");
-    // A member leaves before the leader has sent the assignment: members that wait for it have to rejoin.
+    // A member leaves before the leader has sent the assignment: members that wait for it have to
+    // rejoin.
     let b_syncs = cluster.sync(0, &b, 2, &[]);
     assert_eq!(leave(&mut cluster, 5, &third.member_id).members[0].error_code, 0);
     assert_eq!(cluster.sync_response(b_syncs).0, ErrorCode::RebalanceInProgress);

@@ -1,4 +1,5 @@
-//! Tests groups that change their protocol while members work, and classic members in a consumer group.
+//! Tests groups that change their protocol while members work, and classic members in a consumer
+//! group.
 
 use super::consumers::{TestConsumer, settle};
 use super::{Cluster, TOPIC, to_str_bytes};
@@ -87,7 +88,8 @@ fn a_classic_group_is_upgraded_and_downgraded_while_it_works() {
     cluster.assert_replay_equals_live();
 }
 
-/// A rebalance that is interrupted clears the members' assignments, but a cooperative member continues to read.
+/// A rebalance that is interrupted clears the members' assignments, but a cooperative member
+/// continues to read.
 #[test]
 fn what_a_cooperative_member_owns_is_not_free_when_its_group_is_upgraded_amid_a_rebalance() {
     let mut cluster = Cluster::new();
@@ -140,7 +142,8 @@ fn the_migration_policy_limits_upgrades_and_downgrades() {
         config.group_consumer_migration_policy = GroupMigrationPolicy::Disabled
     });
     assert_eq!(TestConsumer::new("new").heartbeat(&mut cluster), ErrorCode::None);
-    // The policy only limits changes of a group's protocol (`GroupMetadataManager.classicGroupJoinToConsumerGroup`).
+    // The policy only limits changes of a group's protocol
+    // (`GroupMetadataManager.classicGroupJoinToConsumerGroup`).
     let token = cluster.join(3, "", |_| {});
     assert_eq!(cluster.join_response(token).error_code, ErrorCode::None.code());
     let mut cluster = Cluster::with_config(|config| {

@@ -1,5 +1,6 @@
-//! One broker with groups: requests go in as clients send them, and responses come out in each version. `joining.rs` tests rebalances, `offsets.rs`
-//! committed offsets and restarts, `consumers.rs` consumer groups (KIP-848), `streams.rs` those of Kafka Streams, `migration.rs`
+//! One broker with groups: requests go in as clients send them, and responses come out in each
+//! version. `joining.rs` tests rebalances, `offsets.rs` committed offsets and restarts,
+//! `consumers.rs` consumer groups (KIP-848), `streams.rs` those of Kafka Streams, `migration.rs`
 //! groups that change their protocol, and `consumers_random.rs` random histories.
 
 mod consumers;

@@ -15,7 +15,8 @@ fn cluster() -> Cluster {
     Cluster::with_config(|config| config.streams.is_on = true)
 }
 
-/// Reads orders, repartitions them by city, and counts them: two subtopologies with a topic between.
+/// Reads orders, repartitions them by city, and counts them: two subtopologies with a topic
+/// between.
 fn topology() -> Topology {
     let info = |name: &str, key: &str, value: &str| TopicInfo {
         name: to_str_bytes(name),
@@ -270,7 +271,8 @@ fn a_new_group_waits_for_more_members() {
     assert_eq!(codes(&third.heartbeat(&mut cluster)), [0_i8; 0], "it has members");
 }
 
-/// An application that fails shuts down all of its instances, even if the member that requests it leaves at once.
+/// An application that fails shuts down all of its instances, even if the member that requests it
+/// leaves at once.
 #[test]
 fn a_member_that_leaves_can_shut_the_others_down() {
     let mut cluster = cluster();
@@ -416,7 +418,8 @@ fn each_revocation_has_its_own_epoch_and_the_whole_rebalance_timeout() {
     let mut others = ["b", "c", "d"].map(StreamsMember::new);
     others[0].heartbeat(&mut cluster);
     first.heartbeat(&mut cluster);
-    // The members heartbeat for 8 s of the rebalance timeout of 10 s, while the first one still owns its tasks.
+    // The members heartbeat for 8 s of the rebalance timeout of 10 s, while the first one still
+    // owns its tasks.
     let mut wait = |request: &StreamsGroupHeartbeatRequest, cluster: &mut Cluster| {
         for _ in 0..8 {
             cluster.advance(1_000);

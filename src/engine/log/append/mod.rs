@@ -1,10 +1,12 @@
 //! Validates and appends batches to a log (Kafka's `LogValidator`, `UnifiedLog.append`).
 //!
-//! Invariants: an append succeeds or fails completely. Bodies are not copied, and records are not decoded: those of clients are checked in place
-//! (`validation.rs`), those of coordinators and the quorum are trusted. A duplicate batch of an idempotent producer gets the offsets of the first
+//! Invariants: an append succeeds or fails completely. Bodies are not copied, and records are not
+//! decoded: those of clients are checked in place (`validation.rs`), those of coordinators and the
+//! quorum are trusted. A duplicate batch of an idempotent producer gets the offsets of the first
 //! one, and writes nothing.
 //!
-//! Deviation from Kafka: batches keep the producer's compression. `docs/compatibility.md` has the other differences.
+//! Deviation from Kafka: batches keep the producer's compression. `docs/compatibility.md` has the
+//! other differences.
 
 use crate::io::{Ctx, StorageOp};
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
@@ -27,7 +29,8 @@ pub struct LogAppendInfo {
     pub last_offset: i64,
     /// The append time of the records, in milliseconds, if the topic uses LogAppendTime.
     pub log_append_time_ms: Option<i64>,
-    /// Whether the log already had the records. They may not be replicated yet, so acks=all still waits.
+    /// Whether the log already had the records. They may not be replicated yet, so acks=all still
+    /// waits.
     pub is_duplicate: bool,
 }
 
@@ -65,9 +68,9 @@ impl From<ProducerStateError> for AppendError {
 }
 
 impl PartitionLog {
-    /// Appends as the leader of an epoch: assigns offsets, sets the epoch (and the time, with LogAppendTime), and emits
-    /// [`EventKind::Appended`]. With `from_client` the rules for clients apply, otherwise those for coordinators and
-    /// the quorum.
+    /// Appends as the leader of an epoch: assigns offsets, sets the epoch (and the time, with
+    /// LogAppendTime), and emits [`EventKind::Appended`]. With `from_client` the rules for clients
+    /// apply, otherwise those for coordinators and the quorum.
     ///
     /// # Errors
     /// If a batch breaks a rule; then nothing is written.
@@ -152,12 +155,12 @@ impl PartitionLog {
         })
     }
 
-    /// Appends batches from the leader with their own offsets and epochs. Offsets have to rise. Gaps are valid, because
-    /// the leader's log may have them.
+    /// Appends batches from the leader with their own offsets and epochs. Offsets have to rise.
+    /// Gaps are valid, because the leader's log may have them.
     ///
     /// # Errors
-    /// `CorruptMessage` for a wrong CRC or falling epochs, `OffsetOutOfRange` for batches that start before the log end
-    /// offset. Then nothing is written.
+    /// `CorruptMessage` for a wrong CRC or falling epochs, `OffsetOutOfRange` for batches that
+    /// start before the log end offset. Then nothing is written.
     pub(crate) fn append_as_follower(
         &mut self,
         cx: &mut Ctx<'_>,
@@ -165,7 +168,8 @@ impl PartitionLog {
     ) -> Result<(), AppendError> {
         let Some(first) = batches.first() else { return Ok(()) };
 
-        // The leader's log may start within a batch (DeleteRecords). A replica that starts there gets all of it.
+        // The leader's log may start within a batch (DeleteRecords). A replica that starts there
+        // gets all of it.
         let starts_within = self.start_offset == self.end_offset
             && first.header.base_offset < self.end_offset
             && first.header.next_offset() > self.end_offset;
@@ -197,7 +201,8 @@ impl PartitionLog {
             epoch = Some(header.leader_epoch);
         }
 
-        // The empty log restarts at the base of the first batch, and gets its own start offset back afterwards.
+        // The empty log restarts at the base of the first batch, and gets its own start offset back
+        // afterwards.
         let start_offset = self.start_offset;
         if starts_within {
             self.clear(cx, first.header.base_offset);
@@ -212,8 +217,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Checks a batch apart from its producer's state. A client's batch may be corrected. The first rule that it breaks
-    /// decides the error code.
+    /// Checks a batch apart from its producer's state. A client's batch may be corrected. The first
+    /// rule that it breaks decides the error code.
     fn validate_batch(
         &self,
         cx: &Ctx<'_>,
@@ -266,7 +271,8 @@ impl PartitionLog {
         Err(AppendError::new(ErrorCode::MessageTooLarge, message))
     }
 
-    /// Checks batches against the state of their producers: epochs, transactions, and sequence numbers of clients.
+    /// Checks batches against the state of their producers: epochs, transactions, and sequence
+    /// numbers of clients.
     fn check_producers(&self, batches: &[Batch], from_client: bool) -> Result<(), AppendError> {
         for batch in batches.iter().filter(|batch| batch.header.has_producer_id()) {
             if EndTxnMarker::is_marker_batch(&batch.header) {
@@ -296,8 +302,9 @@ impl PartitionLog {
             self.write_checkpoint(cx);
         }
 
-        // Not at the batch's own offset: compaction may have removed the epoch's first records from the leader's log.
-        // Records that another replica wrote there in an earlier epoch must not count as committed.
+        // Not at the batch's own offset: compaction may have removed the epoch's first records from
+        // the leader's log. Records that another replica wrote there in an earlier epoch must not
+        // count as committed.
         let is_new = self.epochs.assign(header.leader_epoch, self.end_offset);
         self.write_epochs(cx, is_new);
 

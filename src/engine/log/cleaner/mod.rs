@@ -1,15 +1,18 @@
-//! Compaction of one log: the last record of each key stays (Kafka's `LogCleaner`, `Cleaner`, `LogCleanerManager`; tombstones and markers by
-//! KIP-534).
+//! Compaction of one log: the last record of each key stays (Kafka's `LogCleaner`, `Cleaner`,
+//! `LogCleanerManager`; tombstones and markers by KIP-534).
 //!
-//! A pass has two phases. First it records the last offset of each key in the dirty part. Then it goes through the log from its start, and rewrites
-//! batches that lose records. It works in slices of bounded size, each complete and in order. A pass that ends early, for example in a crash, leaves
-//! a correct log that is only less compact.
+//! A pass has two phases. First it records the last offset of each key in the dirty part. Then it
+//! goes through the log from its start, and rewrites batches that lose records. It works in slices
+//! of bounded size, each complete and in order. A pass that ends early, for example in a crash,
+//! leaves a correct log that is only less compact.
 //!
-//! Invariants: offsets do not change. Nothing at or above the last stable offset or in the active segment is changed. A producer's last batch stays,
-//! empty if necessary, and so does the last batch below the bound, so a log never ends in a gap. The keys themselves are stored, not their hashes, so
-//! no collision can lose a record.
+//! Invariants: offsets do not change. Nothing at or above the last stable offset or in the active
+//! segment is changed. A producer's last batch stays, empty if necessary, and so does the last
+//! batch below the bound, so a log never ends in a gap. The keys themselves are stored, not their
+//! hashes, so no collision can lose a record.
 //!
-//! Not here: which log is compacted next (`replica/cleaner.rs`), and the bytes of a batch (`protocol/records/filter.rs`).
+//! Not here: which log is compacted next (`replica/cleaner.rs`), and the bytes of a batch
+//! (`protocol/records/filter.rs`).
 
 use crate::io::{Ctx, LogReadError, StorageOp};
 use crate::log::partition_log::PartitionLog;
@@ -28,8 +31,8 @@ use std::ops::Range;
 
 /// How much of a log one step reads, in bytes: about a millisecond's work.
 const SLICE_BYTES: usize = 128 * 1024;
-/// The memory for the keys of a pass, in bytes (`log.cleaner.dedupe.buffer.size` is 128 MiB in Kafka). With more keys,
-/// a pass ends earlier in the log, and the next one continues.
+/// The memory for the keys of a pass, in bytes (`log.cleaner.dedupe.buffer.size` is 128 MiB in
+/// Kafka). With more keys, a pass ends earlier in the log, and the next one continues.
 const DEDUPE_BUFFER_BYTES: usize = 32 * 1024 * 1024;
 /// The overhead of a key, in bytes.
 const KEY_OVERHEAD: usize = 48;
@@ -62,7 +65,8 @@ pub enum CleaningStepResult {
     /// The pass is not complete.
     InProgress,
     Done(CleanerStats),
-    /// There was nothing to do, or the log was truncated meanwhile, so that the offset map is invalid.
+    /// There was nothing to do, or the log was truncated meanwhile, so that the offset map is
+    /// invalid.
     Aborted,
 }
 
@@ -89,8 +93,9 @@ pub struct CleaningPass {
     aborted: Vec<AbortedTransaction>,
     /// Producers with batches of a transaction whose marker was not reached yet.
     in_transaction: BTreeSet<i64>,
-    /// The offsets of markers without any records of their transaction. This pass drops their aborted transactions, and a later one removes
-    /// the markers: a consumer that still gets the aborted transaction needs the marker to stop skipping.
+    /// The offsets of markers without any records of their transaction. This pass drops their
+    /// aborted transactions, and a later one removes the markers: a consumer that still gets the
+    /// aborted transaction needs the marker to stop skipping.
     empty_markers: BTreeSet<i64>,
     /// The remaining size of each segment in bytes, by its base offset.
     segments: BTreeMap<i64, u64>,
@@ -117,13 +122,14 @@ struct ChangedBatches {
 }
 
 impl PartitionLog {
-    /// The end offset of the last pass: below it each key occurs once, except for newer records above.
+    /// The end offset of the last pass: below it each key occurs once, except for newer records
+    /// above.
     pub(crate) fn first_dirty_offset(&self) -> i64 {
         self.clean_end.max(self.start_offset)
     }
 
-    /// The limit for a pass (`LogCleanerManager.cleanableOffsets`): the last stable offset, the active segment, or the
-    /// first segment that is younger than `min.compaction.lag.ms`.
+    /// The limit for a pass (`LogCleanerManager.cleanableOffsets`): the last stable offset, the
+    /// active segment, or the first segment that is younger than `min.compaction.lag.ms`.
     fn cleanable_end(&self, wall: WallTime, stable_end: i64, config: &TopicConfig) -> i64 {
         let segments = self.segments.as_slice();
         let (active, closed) = segments.split_last().expect("a log has a segment");
@@ -178,7 +184,8 @@ impl PartitionLog {
         is_enough.then_some(CleaningPriority { is_due, ratio_millionths })
     }
 
-    /// When the result of [`PartitionLog::cleaning_priority`] may change without a write, in milliseconds of wall time.
+    /// When the result of [`PartitionLog::cleaning_priority`] may change without a write, in
+    /// milliseconds of wall time.
     pub(crate) fn next_cleaning_check_ms(
         &self,
         wall: WallTime,
@@ -285,7 +292,8 @@ impl PartitionLog {
         Ok(CleaningStepResult::InProgress)
     }
 
-    /// Compacts a slice of the log. Only the part from its first changed batch to its last is written again.
+    /// Compacts a slice of the log. Only the part from its first changed batch to its last is
+    /// written again.
     fn rewrite_batches(
         &mut self,
         cx: &mut Ctx<'_>,
@@ -338,7 +346,8 @@ impl PartitionLog {
         config: &TopicConfig,
         batch: &Batch,
     ) -> BatchRetention {
-        // Tombstones and markers get a delete horizon from one pass, and are removed by a pass after that time (KIP-534).
+        // Tombstones and markers get a delete horizon from one pass, and are removed by a pass
+        // after that time (KIP-534).
         let header = &batch.header;
         let horizon = header.delete_horizon_ms();
         let is_past_horizon = horizon.is_some_and(|horizon| horizon <= cx.wall.0);
@@ -377,8 +386,8 @@ impl PartitionLog {
         }
     }
 
-    /// A batch without records stays if it has its producer's last sequence number, or its epoch in a last marker, or
-    /// if the log would end in a gap without it.
+    /// A batch without records stays if it has its producer's last sequence number, or its epoch in
+    /// a last marker, or if the log would end in a gap without it.
     fn decide_empty_batch_retention(
         &self,
         cleaning: &CleaningPass,
@@ -394,7 +403,8 @@ impl PartitionLog {
         }
     }
 
-    /// Completes a pass: updates segments and aborted transactions, and stores how far the log is compacted.
+    /// Completes a pass: updates segments and aborted transactions, and stores how far the log is
+    /// compacted.
     fn end_cleaning(&mut self, cx: &mut Ctx<'_>, cleaning: &CleaningPass) -> CleanerStats {
         self.segments.apply_compaction(&cleaning.segments, cleaning.end);
         self.producers.transactions.remove_aborted(&cleaning.empty_markers);
@@ -439,7 +449,8 @@ impl PartitionLog {
 }
 
 impl CleaningPass {
-    /// Adds the keys of a batch to the offset map. False if the map is full: then the pass ends after this batch.
+    /// Adds the keys of a batch to the offset map. False if the map is full: then the pass ends
+    /// after this batch.
     fn add_to_offset_map(&mut self, batch: &Batch) -> bool {
         let header = &batch.header;
         if let Some(last) =
@@ -478,7 +489,8 @@ impl CleaningPass {
         self.is_rewriting = true;
     }
 
-    /// Counts a batch of a segment, and what is left of it, for the statistics and the sizes of the segments.
+    /// Counts a batch of a segment, and what is left of it, for the statistics and the sizes of the
+    /// segments.
     fn count_batch(&mut self, segment: i64, batch: &Batch, kept: Option<&Batch>) {
         let record_count = |batch: &Batch| u64::try_from(batch.header.record_count).unwrap_or(0);
         let kept_bytes = kept.map_or(0, |kept| to_u64(kept.size()));
@@ -490,8 +502,8 @@ impl CleaningPass {
         self.stats.bytes_after += kept_bytes;
     }
 
-    /// Removes the records of a batch that later ones replace. A batch that keeps a tombstone and has no delete horizon
-    /// gets `new_horizon_ms`.
+    /// Removes the records of a batch that later ones replace. A batch that keeps a tombstone and
+    /// has no delete horizon gets `new_horizon_ms`.
     fn filter_records(
         &self,
         batch: &Batch,
@@ -530,9 +542,9 @@ impl CleaningPass {
         is_latest && (record.value.is_some() || !drops_tombstones)
     }
 
-    /// Whether a batch has records of an aborted transaction, or the marker of a transaction without remaining records
-    /// (`CleanedTransactionMetadata`). It has to see each batch once, in order, to know which transactions have
-    /// records.
+    /// Whether a batch has records of an aborted transaction, or the marker of a transaction
+    /// without remaining records (`CleanedTransactionMetadata`). It has to see each batch once, in
+    /// order, to know which transactions have records.
     fn track_transaction_and_check_discard(&mut self, header: &BatchHeader) -> bool {
         if EndTxnMarker::is_marker_batch(header) {
             return !self.in_transaction.remove(&header.producer_id);
@@ -551,7 +563,8 @@ impl CleaningPass {
 
     /// Whether a batch has records of an aborted transaction.
     fn is_aborted_batch(&self, header: &BatchHeader) -> bool {
-        // The transactions are ordered by their markers, and those that ended before the batch cannot contain it.
+        // The transactions are ordered by their markers, and those that ended before the batch
+        // cannot contain it.
         let first =
             self.aborted.partition_point(|aborted| aborted.last_offset < header.base_offset);
         let contains_batch = |aborted: &AbortedTransaction| {

@@ -1,5 +1,5 @@
-//! Tests the cleaner on one log, and against a model: whatever is written and wherever a pass is interrupted, a
-//! consumer finds the last record of each key.
+//! Tests the cleaner on one log, and against a model: whatever is written and wherever a pass is
+//! interrupted, a consumer finds the last record of each key.
 
 use super::*;
 use crate::log::testing::{LOG, NOW_MS, TestLog, marker};
@@ -197,7 +197,8 @@ fn aborted_and_committed() -> TestLog {
     fixture
 }
 
-/// A consumer with an aborted transaction in its response skips all transactional records of the producer up to the marker.
+/// A consumer with an aborted transaction in its response skips all transactional records of the
+/// producer up to the marker.
 #[test]
 fn a_listed_aborted_transaction_keeps_its_marker() {
     let mut fixture = aborted_and_committed();
@@ -239,7 +240,8 @@ fn a_truncated_log_lists_no_transaction_whose_marker_is_removed() {
     let config = fixture.config.clone();
     put(&mut fixture, &[("x", Some("1"))]);
     clean(&mut fixture).expect("dirty");
-    // The pass that sets the delete horizon starts with a checkpoint, which still lists the transaction.
+    // The pass that sets the delete horizon starts with a checkpoint, which still lists the
+    // transaction.
     put(&mut fixture, &[("x", Some("2"))]);
     let listed = fixture.log.end_offset();
     let log = &mut fixture.log;

@@ -1,8 +1,11 @@
-//! Removes an unreadable range from a log, as if compaction had removed its records: consumers skip it.
+//! Removes an unreadable range from a log, as if compaction had removed its records: consumers skip
+//! it.
 //!
-//! Invariants: the log end offset stays, so no offset is used twice. The rest of the log is readable.
+//! Invariants: the log end offset stays, so no offset is used twice. The rest of the log is
+//! readable.
 //!
-//! Not here: whether this is allowed (only if there is no other replica, or if the log is fetched again anyway).
+//! Not here: whether this is allowed (only if there is no other replica, or if the log is fetched
+//! again anyway).
 
 use crate::io::{Ctx, StorageOp, StoreLogSummary};
 use crate::log::epochs::LeaderEpochCache;
@@ -39,8 +42,8 @@ impl PartitionLog {
     }
 }
 
-/// The writes that remove a damaged range from a log with the offsets from `start` to `end`. `epoch` is that of its
-/// last record.
+/// The writes that remove a damaged range from a log with the offsets from `start` to `end`.
+/// `epoch` is that of its last record.
 fn removal_ops(
     cx: &Ctx<'_>,
     log: LogId,

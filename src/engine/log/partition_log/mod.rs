@@ -1,11 +1,12 @@
 //! One replica's log: its offsets, its data in the store, and the part that is safe.
 //!
-//! Invariants: `start_offset <= persisted_end <= end_offset`. Every write goes through this type, so the state here always matches the store. The
-//! order of writes makes every prefix recoverable: an epoch is written before its first batch, and checkpoints above a truncation are removed before
-//! the truncation.
+//! Invariants: `start_offset <= persisted_end <= end_offset`. Every write goes through this type,
+//! so the state here always matches the store. The order of writes makes every prefix recoverable:
+//! an epoch is written before its first batch, and checkpoints above a truncation are removed
+//! before the truncation.
 //!
-//! Not here: appending (`append/mod.rs`), reading (`read/mod.rs`), compaction (`cleaner.rs`), recovery and checkpoints (`recovery.rs`), retention
-//! (`retention/mod.rs`).
+//! Not here: appending (`append/mod.rs`), reading (`read/mod.rs`), compaction (`cleaner.rs`),
+//! recovery and checkpoints (`recovery.rs`), retention (`retention/mod.rs`).
 
 use crate::io::{Ctx, LogReadError, StorageOp};
 use crate::log::epochs::LeaderEpochCache;
@@ -23,7 +24,8 @@ use kafkarium_protocol::ids::{EpochEnd, LogId, PartitionId};
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
-/// Identifies the last batch before a checkpoint, so that a checkpoint from before a truncation is not trusted.
+/// Identifies the last batch before a checkpoint, so that a checkpoint from before a truncation is
+/// not trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct BatchFingerprint {
     pub(super) base_offset: i64,
@@ -50,7 +52,8 @@ pub(super) struct PendingWrite {
     end_offset: i64,
 }
 
-/// The log of one replica: offsets, epochs, producers, segments and time index. The bytes are in the store.
+/// The log of one replica: offsets, epochs, producers, segments and time index. The bytes are in
+/// the store.
 #[derive(Debug, Clone)]
 pub struct PartitionLog {
     pub(super) id: LogId,
@@ -78,7 +81,8 @@ pub struct PartitionLog {
     pub(super) clean_end: i64,
     /// The number of truncations of the log.
     pub(super) truncations: u64,
-    /// The lowest offset from which on records were removed or replaced since [`PartitionLog::take_first_changed_offset`].
+    /// The lowest offset from which on records were removed or replaced since
+    /// [`PartitionLog::take_first_changed_offset`].
     pub(super) first_changed_offset: Option<i64>,
 }
 
@@ -108,7 +112,8 @@ impl PartitionLog {
         }
     }
 
-    /// Creates an empty log in the store, with Kafka's defaults for segments until [`PartitionLog::configure_segments`].
+    /// Creates an empty log in the store, with Kafka's defaults for segments until
+    /// [`PartitionLog::configure_segments`].
     pub fn create(
         cx: &mut Ctx<'_>,
         id: LogId,
@@ -123,7 +128,8 @@ impl PartitionLog {
         log
     }
 
-    /// Applies the topic's limits for segments (`segment.bytes`, `segment.ms`). A leader's append also does it.
+    /// Applies the topic's limits for segments (`segment.bytes`, `segment.ms`). A leader's append
+    /// also does it.
     pub(crate) fn configure_segments(&mut self, config: &TopicConfig) {
         self.segments.configure(config);
     }
@@ -147,8 +153,8 @@ impl PartitionLog {
         self.end_offset
     }
 
-    /// The offset up to which records are as durable as the durability mode promises. `Persisted` raises it, truncation
-    /// lowers it.
+    /// The offset up to which records are as durable as the durability mode promises. `Persisted`
+    /// raises it, truncation lowers it.
     pub fn persisted_end(&self) -> i64 {
         self.persisted_end
     }
@@ -158,8 +164,8 @@ impl PartitionLog {
         self.segments.size_bytes()
     }
 
-    /// The latest leader epoch, with or without records; `None` if there is none. A follower sends it as
-    /// `last_fetched_epoch`.
+    /// The latest leader epoch, with or without records; `None` if there is none. A follower sends
+    /// it as `last_fetched_epoch`.
     pub fn last_epoch(&self) -> Option<i32> {
         self.epochs.latest_epoch()
     }
@@ -170,14 +176,16 @@ impl PartitionLog {
     }
 
     /// The largest epoch that is not above the requested one, with its end offset (KIP-279,
-    /// `LeaderEpochFileCache.endOffsetFor`); −1 for both if the requested epoch is newer than all known ones.
+    /// `LeaderEpochFileCache.endOffsetFor`); −1 for both if the requested epoch is newer than all
+    /// known ones.
     pub(crate) fn end_offset_for_epoch(&self, epoch: i32) -> EpochEnd {
         self.epochs.end_offset_for(epoch, self.end_offset)
     }
 
-    /// Whether a follower's log diverges from this one (KIP-595; `Partition.readRecords`). Then it gets this result
-    /// without records, and has to truncate. An `end_offset` of −1 means that its epoch is unknown here, for which
-    /// Kafka returns `OFFSET_OUT_OF_RANGE`. Without an epoch (−1) there is no check.
+    /// Whether a follower's log diverges from this one (KIP-595; `Partition.readRecords`). Then it
+    /// gets this result without records, and has to truncate. An `end_offset` of −1 means that its
+    /// epoch is unknown here, for which Kafka returns `OFFSET_OUT_OF_RANGE`. Without an epoch (−1)
+    /// there is no check.
     pub fn diverging_epoch(&self, last_fetched_epoch: i32, fetch_offset: i64) -> Option<EpochEnd> {
         if last_fetched_epoch < 0 {
             return None;
@@ -200,9 +208,10 @@ impl PartitionLog {
         self.write_epochs(cx, is_new);
     }
 
-    /// Truncates the log to an offset, or to the base of the batch that contains it: Kafka leaves a gap there, and the
-    /// records before the offset would be lost. Removes epochs from there on, even if the log end stays (KAFKA-10706),
-    /// and rebuilds the producers. Below the log start offset all records go. Returns whether the log changed.
+    /// Truncates the log to an offset, or to the base of the batch that contains it: Kafka leaves a
+    /// gap there, and the records before the offset would be lost. Removes epochs from there on,
+    /// even if the log end stays (KAFKA-10706), and rebuilds the producers. Below the log start
+    /// offset all records go. Returns whether the log changed.
     ///
     /// # Errors
     /// If the log cannot be read.
@@ -273,7 +282,8 @@ impl PartitionLog {
         Ok(plan)
     }
 
-    /// After a truncation: indexes the batches after the last remaining entry again, and finds the last batch.
+    /// After a truncation: indexes the batches after the last remaining entry again, and finds the
+    /// last batch.
     fn rebuild_time_index(&mut self, cx: &Ctx<'_>) -> Result<(), LogReadError> {
         let from = self.time_index.truncate(self.end_offset).unwrap_or(self.start_offset);
         let index = &mut self.time_index;
@@ -292,7 +302,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Deletes all records and restarts at an offset: for a replica that is too far behind, or after a snapshot.
+    /// Deletes all records and restarts at an offset: for a replica that is too far behind, or
+    /// after a snapshot.
     pub(crate) fn reset_to_offset(
         &mut self,
         cx: &mut Ctx<'_>,
@@ -338,12 +349,14 @@ impl PartitionLog {
             Some(self.first_changed_offset.map_or(offset, |first| first.min(offset)));
     }
 
-    /// The lowest offset from which on records were removed or replaced since the last call: a copy of the log is valid up to there.
+    /// The lowest offset from which on records were removed or replaced since the last call: a copy
+    /// of the log is valid up to there.
     pub(crate) fn take_first_changed_offset(&mut self) -> Option<i64> {
         self.first_changed_offset.take()
     }
 
-    /// The same log with another id, under which the store has all of its batches, and perhaps earlier ones from `stored_start` on.
+    /// The same log with another id, under which the store has all of its batches, and perhaps
+    /// earlier ones from `stored_start` on.
     #[must_use]
     pub(crate) fn move_to_log_id(
         &self,
@@ -377,8 +390,8 @@ impl PartitionLog {
         self.write_storage_op(cx, StorageOp::DeleteLog { log: self.id });
     }
 
-    /// Handles `Persisted { seq }`: earlier writes are persisted. Returns whether [`PartitionLog::persisted_end`]
-    /// changed.
+    /// Handles `Persisted { seq }`: earlier writes are persisted. Returns whether
+    /// [`PartitionLog::persisted_end`] changed.
     pub(crate) fn on_persisted(&mut self, seq: u64) -> bool {
         let before = self.persisted_end;
         while let Some(&write) = self.pending_writes.front()
@@ -396,8 +409,9 @@ impl PartitionLog {
         !self.pending_writes.is_empty()
     }
 
-    /// The end for consumers with read_committed: the first record of a transaction that is open or whose marker is not
-    /// below the high watermark, else the high watermark (`UnifiedLog.lastStableOffset`).
+    /// The end for consumers with read_committed: the first record of a transaction that is open or
+    /// whose marker is not below the high watermark, else the high watermark
+    /// (`UnifiedLog.lastStableOffset`).
     pub fn last_stable_offset(&self, high_watermark: i64) -> i64 {
         match self.producers.transactions.first_unstable_offset(high_watermark) {
             Some(first) => first.max(self.start_offset).min(high_watermark),
@@ -405,8 +419,8 @@ impl PartitionLog {
         }
     }
 
-    /// The aborted transactions with records from `from` to before `upper`, for the response to a Fetch with
-    /// read_committed.
+    /// The aborted transactions with records from `from` to before `upper`, for the response to a
+    /// Fetch with read_committed.
     pub(crate) fn aborted_transactions(&self, from: i64, upper: i64) -> Vec<AbortedTransaction> {
         self.producers.transactions.aborted_between(from, upper)
     }
@@ -456,7 +470,8 @@ impl PartitionLog {
         self.producers.transactions.remove_replicated(high_watermark);
     }
 
-    /// Removes producers that have been idle for this long (`producer.id.expiration.ms`) and have no open transaction.
+    /// Removes producers that have been idle for this long (`producer.id.expiration.ms`) and have
+    /// no open transaction.
     pub(crate) fn expire_producers(&mut self, wall: WallTime, expiration_ms: u64) {
         let expiration_ms = i64::try_from(expiration_ms).unwrap_or(i64::MAX);
         self.producers.expire(wall.0.saturating_sub(expiration_ms));

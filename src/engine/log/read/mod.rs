@@ -1,6 +1,7 @@
 //! Reads from a log: batches for Fetch, offsets for ListOffsets.
 //!
-//! Invariants: batches are returned complete and as stored. Only ListOffsets by timestamp decodes them, one at a time.
+//! Invariants: batches are returned complete and as stored. Only ListOffsets by timestamp decodes
+//! them, one at a time.
 
 use crate::io::{LogReadError, LogReader};
 use crate::log::partition_log::PartitionLog;
@@ -19,9 +20,9 @@ pub struct TimestampAndOffset {
 }
 
 impl PartitionLog {
-    /// Reads batches, beginning with the one that contains `from`. They end at or below `limit_offset`, and have at
-    /// most `max_bytes` in total; the first one is returned whatever its size. The caller has checked that `from` is in
-    /// the log.
+    /// Reads batches, beginning with the one that contains `from`. They end at or below
+    /// `limit_offset`, and have at most `max_bytes` in total; the first one is returned whatever
+    /// its size. The caller has checked that `from` is in the log.
     ///
     /// # Errors
     /// If the log cannot be read.
@@ -93,8 +94,8 @@ impl PartitionLog {
         }
     }
 
-    /// The first of the records below `limit_offset` that have the largest timestamp (ListOffsets −3, KIP-734); `None`
-    /// if no record has a timestamp.
+    /// The first of the records below `limit_offset` that have the largest timestamp (ListOffsets
+    /// −3, KIP-734); `None` if no record has a timestamp.
     ///
     /// # Errors
     /// If the log cannot be read.
@@ -103,7 +104,8 @@ impl PartitionLog {
         read: &dyn LogReader,
         limit_offset: i64,
     ) -> Result<Option<TimestampAndOffset>, LogReadError> {
-        // The index has the largest timestamp up to its last entry below the limit, and the headers have the rest.
+        // The index has the largest timestamp up to its last entry below the limit, and the headers
+        // have the rest.
         let indexed = self.time_index.max_timestamp_below(limit_offset);
         let (mut largest, unindexed_from) = indexed.unwrap_or((-1, self.start_offset));
         let from = unindexed_from.max(self.start_offset);
@@ -122,7 +124,8 @@ impl PartitionLog {
             return Ok(Some(found));
         }
 
-        // The record with the largest indexed timestamp was deleted, so the remaining log has to be searched.
+        // The record with the largest indexed timestamp was deleted, so the remaining log has to be
+        // searched.
         let mut best: Option<BatchHeader> = None;
         read.scan_headers(self.id, self.start_offset, &mut |header| {
             if header.base_offset >= limit_offset {
@@ -157,8 +160,8 @@ impl PartitionLog {
         Ok(found)
     }
 
-    /// The first record in a batch that is in the log and has a wanted timestamp. An unreadable body counts as one
-    /// record.
+    /// The first record in a batch that is in the log and has a wanted timestamp. An unreadable
+    /// body counts as one record.
     fn find_record_by_timestamp(
         &self,
         read: &dyn LogReader,

@@ -83,7 +83,8 @@ fn the_largest_remaining_timestamp_is_found_after_a_trim() {
 fn a_body_that_cannot_be_read_counts_as_its_first_record() {
     let mut fixture = TestLog::new();
     let good = batch_at_times(&[10, 20]);
-    // Not from a client: a leader that trusts compressed records may have such a batch, or logs of earlier builds.
+    // Not from a client: a leader that trusts compressed records may have such a batch, or logs of
+    // earlier builds.
     let odd =
         kafkarium_protocol::batch::Batch::from_parts(good.header, bytes::Bytes::from_static(b"?"));
     fixture.append_internal(2, vec![odd]).expect("appended");

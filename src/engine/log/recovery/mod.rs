@@ -1,7 +1,8 @@
 //! The state of a log after a restart, from its last checkpoint and the headers of later batches.
 //!
-//! Invariants: recovery reads a bounded part of a log, because there is a checkpoint every 16 MiB and for each new segment. A checkpoint is valid
-//! only if its offset is in the log and the batch before it is the one after which it was written; otherwise an older one is used, or none. Epochs
+//! Invariants: recovery reads a bounded part of a log, because there is a checkpoint every 16 MiB
+//! and for each new segment. A checkpoint is valid only if its offset is in the log and the batch
+//! before it is the one after which it was written; otherwise an older one is used, or none. Epochs
 //! are truncated to the end of the recovered log.
 //!
 //! Not here: how a store finds its own end after a crash.
@@ -35,7 +36,8 @@ struct LogRecoveryCheckpoint {
 }
 
 impl LogRecoveryCheckpoint {
-    /// Reads [`PartitionLog::encode_checkpoint`]; `None` if the bytes are invalid or of another version.
+    /// Reads [`PartitionLog::encode_checkpoint`]; `None` if the bytes are invalid or of another
+    /// version.
     fn decode(offset: i64, mut from: Bytes, config: &TopicConfig) -> Option<LogRecoveryCheckpoint> {
         if from.try_get_u8().ok()? != VERSION {
             return None;
@@ -80,8 +82,8 @@ impl PartitionLog {
         let checkpoint =
             if stored_epochs.is_some() { log.read_last_checkpoint(read, config)? } else { None };
         log.epochs = stored_epochs.clone().unwrap_or_default();
-        // An epoch that starts at the log end has no records. But if retention has deleted all records, it is the epoch
-        // of the last one.
+        // An epoch that starts at the log end has no records. But if retention has deleted all
+        // records, it is the epoch of the last one.
         let all_trimmed = info.start_offset == info.end_offset && info.start_offset > 0;
         log.epochs.truncate_from_end(info.end_offset + i64::from(all_trimmed));
 
@@ -110,8 +112,8 @@ impl PartitionLog {
         Ok(log)
     }
 
-    /// Applies the headers of all batches from an offset on, as their appends did. Returns the markers, whose content
-    /// still has to be read.
+    /// Applies the headers of all batches from an offset on, as their appends did. Returns the
+    /// markers, whose content still has to be read.
     fn replay_headers_from(
         &mut self,
         read: &dyn LogReader,
@@ -123,10 +125,11 @@ impl PartitionLog {
         let mut end = from;
 
         read.scan_headers(id, from, &mut |header| {
-            // The first batch may start before the log start offset. But one that starts before a checkpoint is already
-            // in the checkpoint.
+            // The first batch may start before the log start offset. But one that starts before a
+            // checkpoint is already in the checkpoint.
             if header.base_offset >= from || from == start_offset {
-                // A stored epoch stays valid: it may start before its first batch, if compaction removed others.
+                // A stored epoch stays valid: it may start before its first batch, if compaction
+                // removed others.
                 let at = header.base_offset.max(start_offset);
                 if self.epochs.epoch_at(at) != Some(header.leader_epoch) {
                     self.epochs.assign(header.leader_epoch, at);
@@ -166,7 +169,8 @@ impl PartitionLog {
         self.drop_aborted_without_marker(read, from)
     }
 
-    /// Drops aborted transactions whose markers compaction has removed since the checkpoint: consumers would skip records until a missing marker.
+    /// Drops aborted transactions whose markers compaction has removed since the checkpoint:
+    /// consumers would skip records until a missing marker.
     fn drop_aborted_without_marker(
         &mut self,
         read: &dyn LogReader,
@@ -195,7 +199,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Reads the markers whose headers were applied, to learn which of their transactions were aborted.
+    /// Reads the markers whose headers were applied, to learn which of their transactions were
+    /// aborted.
     fn read_and_apply_markers(
         &mut self,
         read: &dyn LogReader,
@@ -210,8 +215,9 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Writes a checkpoint at the log end if there are changes, so that recovery does not read the log before it.
-    /// Appends and retention call it themselves, and a controlled shutdown should too.
+    /// Writes a checkpoint at the log end if there are changes, so that recovery does not read the
+    /// log before it. Appends and retention call it themselves, and a controlled shutdown should
+    /// too.
     pub(crate) fn checkpoint_if_changed(&mut self, cx: &mut Ctx<'_>) {
         if self.needs_checkpoint() {
             self.write_checkpoint(cx);
@@ -231,7 +237,8 @@ impl PartitionLog {
         // Recovery from this checkpoint does not read the headers that would correct the epochs.
         self.write_epochs(cx, false);
 
-        // Checkpoints beyond the log end describe records that are gone. One at the end is overwritten.
+        // Checkpoints beyond the log end describe records that are gone. One at the end is
+        // overwritten.
         let stale = self
             .checkpoints
             .split_off(self.checkpoints.partition_point(|&offset| offset < self.end_offset));
@@ -314,7 +321,8 @@ impl PartitionLog {
         Ok(None)
     }
 
-    /// Whether the log still has the batch after which a checkpoint was written, as far as that can be known.
+    /// Whether the log still has the batch after which a checkpoint was written, as far as that can
+    /// be known.
     fn is_valid_checkpoint(
         &self,
         read: &dyn LogReader,

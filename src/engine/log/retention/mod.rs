@@ -1,5 +1,6 @@
-//! Raises the log start offset: by retention (whole segments, Kafka's `UnifiedLog.deleteOldSegments`), by DeleteRecords, or because the leader's
-//! start offset has risen.
+//! Raises the log start offset: by retention (whole segments, Kafka's
+//! `UnifiedLog.deleteOldSegments`), by DeleteRecords, or because the leader's start offset has
+//! risen.
 //!
 //! Invariants: retention never exceeds the high watermark. The start offset never decreases.
 
@@ -9,8 +10,8 @@ use crate::observe::EventKind;
 use kafkarium_base::config::TopicConfig;
 
 impl PartitionLog {
-    /// Raises the log start offset (DeleteRecords, or the leader's log start offset), at most to the log end offset.
-    /// Returns whether it changed.
+    /// Raises the log start offset (DeleteRecords, or the leader's log start offset), at most to
+    /// the log end offset. Returns whether it changed.
     pub fn advance_start_offset(&mut self, cx: &mut Ctx<'_>, start_offset: i64) -> bool {
         let start_offset = start_offset.min(self.end_offset);
         if start_offset <= self.start_offset {
@@ -21,14 +22,16 @@ impl PartitionLog {
         true
     }
 
-    /// Deletes the records below an offset within the log, with what is known of them. Emits no event.
+    /// Deletes the records below an offset within the log, with what is known of them. Emits no
+    /// event.
     pub(super) fn set_start_offset(&mut self, cx: &mut Ctx<'_>, start_offset: i64) {
         assert!(
             (self.start_offset..=self.end_offset).contains(&start_offset),
             "a log start within the log"
         );
         if !self.producers.is_empty() {
-            // Producers are remembered longer than their batches: their state must not depend on deleted ones.
+            // Producers are remembered longer than their batches: their state must not depend on
+            // deleted ones.
             self.checkpoint_if_changed(cx);
         }
 
@@ -43,9 +46,10 @@ impl PartitionLog {
         self.producers.transactions.truncate_from_start(start_offset);
     }
 
-    /// Applies `retention.ms` and `retention.bytes` (if `cleanup.policy` contains `delete`). Deletes complete segments
-    /// below the high watermark, oldest first. The active one is deleted only if it is due too, and then a new one
-    /// starts. Returns the new log start offset if it changed.
+    /// Applies `retention.ms` and `retention.bytes` (if `cleanup.policy` contains `delete`).
+    /// Deletes complete segments below the high watermark, oldest first. The active one is deleted
+    /// only if it is due too, and then a new one starts. Returns the new log start offset if it
+    /// changed.
     pub(crate) fn apply_retention(
         &mut self,
         cx: &mut Ctx<'_>,
@@ -72,8 +76,8 @@ impl PartitionLog {
         self.advance_start_offset(cx, start_offset).then_some(start_offset)
     }
 
-    /// When [`PartitionLog::apply_retention`] next has segments to delete, in milliseconds of wall time, if nothing changes
-    /// before. The high watermark may still prevent it. `None`: never.
+    /// When [`PartitionLog::apply_retention`] next has segments to delete, in milliseconds of wall
+    /// time, if nothing changes before. The high watermark may still prevent it. `None`: never.
     pub(crate) fn retention_due_ms(&self, config: &TopicConfig) -> Option<i64> {
         if !config.cleanup_delete || self.start_offset == self.end_offset {
             return None;
@@ -102,8 +106,8 @@ impl PartitionLog {
         let segments = self.segments.as_slice();
         let retention_ms =
             config.retention_ms.map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
-        // The bytes to delete by size. Segments that are deleted by time count too, because Kafka deletes by time
-        // first.
+        // The bytes to delete by size. Segments that are deleted by time count too, because Kafka
+        // deletes by time first.
         let mut excess =
             config.retention_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
 

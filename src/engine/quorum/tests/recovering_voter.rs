@@ -73,7 +73,8 @@ fn a_recovering_voter_waits_for_all_other_voters() {
     assert_ne!(world.leader(), Some(leader));
 }
 
-/// The last records are on the disks of the leader and of one other voter, which then loses them; the third never had them. All were killed.
+/// The last records are on the disks of the leader and of one other voter, which then loses them;
+/// the third never had them. All were killed.
 fn world_with_lost_records() -> (World, [BrokerId; 3]) {
     let (mut world, leader) = world_with_leader(3);
     let others: Vec<BrokerId> =
@@ -175,7 +176,8 @@ fn when_most_voters_are_damaged_the_intact_one_leads_in_the_end() {
     world.run_until(SECOND, "all have caught up", all_are_repaired);
 }
 
-/// The last leader, the intact voter and the one with the longest log are the same or different ones.
+/// The last leader, the intact voter and the one with the longest log are the same or different
+/// ones.
 #[test]
 fn recovering_voters_and_one_intact_voter_elect_the_longest_log() {
     let roles = (1..=3).flat_map(|intact| (1..=3).map(move |longest| (3, id(intact), id(longest))));

@@ -1,4 +1,5 @@
-//! Tests the reports about the quorum: refused votes with their reasons, timers, requests and the newest records.
+//! Tests the reports about the quorum: refused votes with their reasons, timers, requests and the
+//! newest records.
 
 use super::world::{World, id};
 use crate::controller::record::MetadataRecord;

@@ -1,5 +1,5 @@
-//! Tests random runs with crashes, power losses, cut links, lost messages and slow disks: first for safety, then,
-//! without faults, for liveness.
+//! Tests random runs with crashes, power losses, cut links, lost messages and slow disks: first for
+//! safety, then, without faults, for liveness.
 
 use super::world::{QuorumProcess, World};
 use kafkarium_base::prng::Prng;
@@ -89,8 +89,8 @@ fn inject_fault(world: &mut World, swarm: &SwarmConfig, rng: &mut Prng) {
     }
 }
 
-/// Two voters that cannot reach each other start elections at once. A voter whose vote is being written, or was just
-/// written, loses power and restarts.
+/// Two voters that cannot reach each other start elections at once. A voter whose vote is being
+/// written, or was just written, loses power and restarts.
 fn start_competing_elections(world: &mut World, swarm: &SwarmConfig, rng: &mut Prng) {
     let mut ids = world.ids();
     rng.shuffle(&mut ids);
@@ -133,8 +133,8 @@ fn start_competing_elections(world: &mut World, swarm: &SwarmConfig, rng: &mut P
     world.advance(rng.next_between(0, 40));
 }
 
-/// A wiped broker has lost its votes and records. The quorum tolerates one at a time: all other voters are intact and
-/// know it, which the command `wipe` requires too.
+/// A wiped broker has lost its votes and records. The quorum tolerates one at a time: all other
+/// voters are intact and know it, which the command `wipe` requires too.
 fn wipe_if_safe(world: &mut World, id: BrokerId) {
     let is_intact = |other: BrokerId| {
         let Some(process) = &world.nodes[&other].process else { return false };

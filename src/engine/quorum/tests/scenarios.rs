@@ -281,7 +281,8 @@ fn records_of_earlier_epochs_are_committed_only_with_one_of_the_leaders_own() {
     world.start_all();
     world.step(leader, |process, cx| process.quorum.become_candidate(cx, "told to"));
     world.run_until(SECOND, "it leads again", |world| world.leader() == Some(leader));
-    // A response holds one batch, so that a majority had the old record before it had the one that starts the epoch.
+    // A response holds one batch, so that a majority had the old record before it had the one that
+    // starts the epoch.
     assert!(world.quorum(leader).high_watermark() > end);
     assert!(!has_event(
         &world,

@@ -1,9 +1,10 @@
-//! A simulation of a few quorum members: stores in memory, and a queue of messages and writes with random delays,
-//! losses, cut links, and crashes with and without loss of unsynced data. The seed determines everything.
+//! A simulation of a few quorum members: stores in memory, and a queue of messages and writes with
+//! random delays, losses, cut links, and crashes with and without loss of unsynced data. The seed
+//! determines everything.
 //!
-//! After every step it checks ElectionSafety, LeaderCompleteness, identical committed records, that the high watermark
-//! only rises and is within the log, and that a majority has synced what a leader commits; from time to time also
-//! LogMatching.
+//! After every step it checks ElectionSafety, LeaderCompleteness, identical committed records, that
+//! the high watermark only rises and is within the log, and that a majority has synced what a
+//! leader commits; from time to time also LogMatching.
 
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord};
@@ -251,8 +252,8 @@ impl World {
         }
     }
 
-    /// A leader has what was committed in the epochs before its own. (It may be late: leaders of later epochs can be
-    /// further.)
+    /// A leader has what was committed in the epochs before its own. (It may be late: leaders of
+    /// later epochs can be further.)
     fn check_leader_completeness(&self, id: BrokerId) {
         let quorum = self.quorum(id);
         let is_required = |(_, epoch): &(&i64, &i32)| **epoch < quorum.epoch();

@@ -1,4 +1,5 @@
-//! Tests Fetch and its sessions, ListOffsets, DeleteRecords, and the APIs that describe, one rule at a time.
+//! Tests Fetch and its sessions, ListOffsets, DeleteRecords, and the APIs that describe, one rule
+//! at a time.
 
 use super::*;
 use kafka_protocol::messages::delete_records_request::{

@@ -40,7 +40,8 @@ impl World {
         self.replica(broker).log.dir().0
     }
 
-    /// What DescribeLogDirs returns of the partition: directory, size, lag, and whether it is a future log.
+    /// What DescribeLogDirs returns of the partition: directory, size, lag, and whether it is a
+    /// future log.
     fn describe_log_dirs(&mut self, broker: i32) -> Vec<(usize, i64, i64, bool)> {
         let token = self.submit(
             broker,

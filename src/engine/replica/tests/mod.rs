@@ -1,5 +1,6 @@
-//! The replica manager in a small cluster: a simulated network, disks that persist on command, and a scripted controller. `scenarios.rs` has a
-//! scenario for each rule, and `random.rs` random ones from seeds.
+//! The replica manager in a small cluster: a simulated network, disks that persist on command, and
+//! a scripted controller. `scenarios.rs` has a scenario for each rule, and `random.rs` random ones
+//! from seeds.
 
 mod consumers;
 mod damaged;

@@ -1,5 +1,6 @@
-//! Tests random runs: brokers die, restart and lose power, links are cut, metadata is late, leaders change. Records
-//! that were acknowledged with acks=all keep their offsets, and replicas are identical below their high watermarks.
+//! Tests random runs: brokers die, restart and lose power, links are cut, metadata is late, leaders
+//! change. Records that were acknowledged with acks=all keep their offsets, and replicas are
+//! identical below their high watermarks.
 
 use super::*;
 use crate::io::LogReader;
@@ -147,7 +148,8 @@ impl RandomReplicaRun {
         self.fence(broker);
     }
 
-    /// A broker dies and restarts before it is missed: the controller learns of both from its registration.
+    /// A broker dies and restarts before it is missed: the controller learns of both from its
+    /// registration.
     fn bounce(&mut self) {
         let broker = self.any_broker();
         let others =
@@ -171,7 +173,8 @@ impl RandomReplicaRun {
         }
     }
 
-    /// The controller fences a broker: it leaves the ISR unless it is the last member, and an in-sync replica leads.
+    /// The controller fences a broker: it leaves the ISR unless it is the last member, and an
+    /// in-sync replica leads.
     fn fence(&mut self, broker: i32) {
         self.world.set_fenced(broker, true);
         let dead = BrokerId(broker);

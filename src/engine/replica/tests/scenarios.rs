@@ -220,7 +220,8 @@ fn a_follower_truncates_records_that_the_new_leader_lacks() {
 
 #[test]
 fn a_fast_double_failover_leaves_no_replica_with_another_history() {
-    // Two successive leaders wrote a record each at the same offset, and a third replica has neither (KIP-279).
+    // Two successive leaders wrote a record each at the same offset, and a third replica has
+    // neither (KIP-279).
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.set_config("min.insync.replicas", "1");
     for (a, b) in [(1, 2), (1, 3), (2, 3)] {
@@ -385,8 +386,8 @@ fn metadata_from_before_the_registration_makes_no_leader_and_deletes_no_log() {
     world.kill(1);
     world.elect(2, &[2, 3]);
     world.recover(BrokerId(1), broker_epoch + 5_000, image);
-    // The image from before the broker's death still names it as the leader, and one without the topic gives it no
-    // replica.
+    // The image from before the broker's death still names it as the leader, and one without the
+    // topic gives it no replica.
     let token = world.produce(1, -1, &["b"]);
     world.process_mut(1).image = Arc::default();
     let delta = MetadataDelta { is_snapshot: true, ..MetadataDelta::default() };
@@ -425,7 +426,8 @@ fn deleting_a_topic_deletes_its_logs_and_fails_parked_requests() {
     world.advance(3_000);
 }
 
-/// Its journal may still have the deletion of the old log, which would apply to a new one with that id.
+/// Its journal may still have the deletion of the old log, which would apply to a new one with that
+/// id.
 #[test]
 fn the_id_of_a_deleted_log_is_not_reused() {
     let mut world = World::with_topic(3, &[1, 2, 3]);

@@ -1,8 +1,8 @@
 //! Which records a member gets (Kafka's `SharePartition.acquire`).
 //!
-//! A record that was delivered several times may be the one that its consumers fail on. From half the delivery limit on,
-//! each delivery has half as many records of its batch as the one before, and the last delivery has one. So a bad
-//! record is archived alone.
+//! A record that was delivered several times may be the one that its consumers fail on. From half
+//! the delivery limit on, each delivery has half as many records of its batch as the one before,
+//! and the last delivery has one. So a bad record is archived alone.
 
 use super::{AcquisitionLock, InFlightState, ShareInFlightRecords, ShareLogBatchOffsets};
 
@@ -15,11 +15,13 @@ pub(crate) struct ShareAcquireParams {
     pub max_records: i64,
     /// Whether `max_records` is a strict limit; otherwise the last batch is delivered completely.
     pub is_strict: bool,
-    /// The limit of [`ShareInFlightRecords::in_flight_count`]; from there on no new records are delivered.
+    /// The limit of [`ShareInFlightRecords::in_flight_count`]; from there on no new records are
+    /// delivered.
     pub max_locks: i64,
     /// The maximum number of deliveries of a record.
     pub delivery_limit: i16,
-    /// How many new records form a batch, which is one entry in the response. A strict request gets one batch.
+    /// How many new records form a batch, which is one entry in the response. A strict request gets
+    /// one batch.
     pub batch_size: i64,
 }
 
@@ -109,7 +111,8 @@ impl ShareInFlightRecords {
         acquired
     }
 
-    /// Adds new records up to an offset. Those that one request adds from `first_new` on form batches of `batch_size`.
+    /// Adds new records up to an offset. Those that one request adds from `first_new` on form
+    /// batches of `batch_size`.
     fn add_batch(&mut self, last: i64, first_new: i64, batch_size: i64) {
         let newest = self.batches.last_key_value().map(|(first, _)| *first);
         let open =

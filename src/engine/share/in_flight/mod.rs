@@ -1,10 +1,12 @@
-//! The states of the records of a share partition in its leader (Kafka's `SharePartition` and `InFlightBatch`).
+//! The states of the records of a share partition in its leader (Kafka's `SharePartition` and
+//! `InFlightBatch`).
 //!
-//! Records are not read: neighbours with the same state are one range. The ranges cover all offsets from the first
-//! unfinished record to the last one that was ever delivered.
+//! Records are not read: neighbours with the same state are one range. The ranges cover all offsets
+//! from the first unfinished record to the last one that was ever delivered.
 //!
-//! Invariants: one member at a time holds a record, and only it can acknowledge it. A finished record stays finished.
-//! An acknowledgement is valid when it is stored; until then the member holds the record.
+//! Invariants: one member at a time holds a record, and only it can acknowledge it. A finished
+//! record stays finished. An acknowledgement is valid when it is stored; until then the member
+//! holds the record.
 
 mod acquire;
 #[cfg(test)]
@@ -108,7 +110,8 @@ pub(crate) struct ShareGroupDeliveryConfig {
     pub is_renew_ack: bool,
 }
 
-/// How many records of a share partition are finished since this broker became its leader. The loaded state counts too.
+/// How many records of a share partition are finished since this broker became its leader. The
+/// loaded state counts too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct FinishedShareRecordCounts {
     /// Members have accepted them.
@@ -128,13 +131,15 @@ impl FinishedShareRecordCounts {
     }
 }
 
-/// The records of a share partition between its start offset and its end offset, with their delivery states.
+/// The records of a share partition between its start offset and its end offset, with their
+/// delivery states.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ShareInFlightRecords {
     start_offset: i64,
     end_offset: i64,
     ranges: BTreeMap<i64, ShareInFlightRange>,
-    /// The first and last offsets of records that were first delivered together, or were stored together (`InFlightBatch`).
+    /// The first and last offsets of records that were first delivered together, or were stored
+    /// together (`InFlightBatch`).
     batches: BTreeMap<i64, i64>,
     finished: FinishedShareRecordCounts,
 }
@@ -151,7 +156,8 @@ impl ShareInFlightRecords {
         }
     }
 
-    /// Loads the stored state. Drops what is above the log end offset, because other records will be written there.
+    /// Loads the stored state. Drops what is above the log end offset, because other records will
+    /// be written there.
     pub(crate) fn load(
         start: i64,
         batches: &[ShareStateBatch],
@@ -205,8 +211,8 @@ impl ShareInFlightRecords {
         available.map_or(self.end_offset, |(first, _)| first)
     }
 
-    /// How many offsets count towards the limit of record locks: all from the first unfinished record on, finished ones
-    /// too (`SharePartition.numInFlightRecords`).
+    /// How many offsets count towards the limit of record locks: all from the first unfinished
+    /// record on, finished ones too (`SharePartition.numInFlightRecords`).
     pub(crate) fn in_flight_count(&self) -> i64 {
         self.end_offset - self.start_offset
     }
@@ -284,7 +290,8 @@ impl ShareInFlightRecords {
         self.extend_to_offset(last, InFlightState::Archived, 0);
     }
 
-    /// The log start offset has risen. Members can still acknowledge deleted records that they have acquired.
+    /// The log start offset has risen. Members can still acknowledge deleted records that they have
+    /// acquired.
     pub(crate) fn archive_before(&mut self, log_start: i64) {
         if self.start_offset < log_start {
             self.archive_range(self.start_offset, log_start - 1);
@@ -309,11 +316,13 @@ impl ShareInFlightRecords {
                 || known.by_ref().take_while(|(first, _)| *first <= batch.last).any(is_available))
     }
 
-    /// Applies a member's acknowledgements, all or none. Returns whether there are changes to store.
+    /// Applies a member's acknowledgements, all or none. Returns whether there are changes to
+    /// store.
     ///
     /// # Errors
-    /// `INVALID_RECORD_STATE` if it has not acquired a record, acknowledges it twice, or may not renew its lock.
-    /// `INVALID_REQUEST` if offsets lie after the records in flight, or as for [`parse_acks`].
+    /// `INVALID_RECORD_STATE` if it has not acquired a record, acknowledges it twice, or may not
+    /// renew its lock. `INVALID_REQUEST` if offsets lie after the records in flight, or as for
+    /// [`parse_acks`].
     pub(crate) fn acknowledge(
         &mut self,
         member: &str,
@@ -322,7 +331,8 @@ impl ShareInFlightRecords {
         params: ShareGroupDeliveryConfig,
     ) -> Result<bool, ErrorCode> {
         let mut runs = parse_acks(acks, params.is_renew_ack)?;
-        // A repeated acknowledgement of dropped records is valid, because its response may have been lost.
+        // A repeated acknowledgement of dropped records is valid, because its response may have
+        // been lost.
         let start = self.start_offset;
         runs.retain_mut(|(first, last, _)| {
             *first = (*first).max(start);
@@ -371,7 +381,8 @@ impl ShareInFlightRecords {
         Ok(is_changed)
     }
 
-    /// A write has ended: its acknowledgements are final, or after a failure the members keep their locks.
+    /// A write has ended: its acknowledgements are final, or after a failure the members keep their
+    /// locks.
     pub(crate) fn on_write_done(&mut self, number: u64, is_written: bool) {
         for (first, range) in &mut self.ranges {
             if let InFlightState::Acknowledging { lock, into, write } = &range.state
@@ -399,7 +410,8 @@ impl ShareInFlightRecords {
         self.release_matching(delivery_limit, |lock| *lock.member == *member)
     }
 
-    /// Makes records available again, unless they were delivered too often (`SharePartition.releaseAcquiredRecords`).
+    /// Makes records available again, unless they were delivered too often
+    /// (`SharePartition.releaseAcquiredRecords`).
     fn release_matching(
         &mut self,
         delivery_limit: i16,
@@ -433,8 +445,9 @@ impl ShareInFlightRecords {
         self.ranges.values().filter_map(until).min()
     }
 
-    /// The state to store, with acknowledgements that are being written: the first unfinished record, how many records
-    /// after it are finished, and the state of each range. A current delivery does not count.
+    /// The state to store, with acknowledgements that are being written: the first unfinished
+    /// record, how many records after it are finished, and the state of each range. A current
+    /// delivery does not count.
     pub(crate) fn to_stored(&self) -> (i64, i32, Vec<ShareStateBatch>) {
         let mut batches: Vec<ShareStateBatch> = Vec::with_capacity(self.ranges.len());
         let mut start = self.end_offset;
@@ -468,7 +481,8 @@ impl ShareInFlightRecords {
     }
 }
 
-/// The first offset, the last offset and the type of each run of acknowledgements (`KafkaApis.validateAcknowledgementBatches`).
+/// The first offset, the last offset and the type of each run of acknowledgements
+/// (`KafkaApis.validateAcknowledgementBatches`).
 ///
 /// # Errors
 /// `INVALID_REQUEST` if a type is unknown, or the batches are not in order.

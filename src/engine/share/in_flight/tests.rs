@@ -162,7 +162,8 @@ fn records_that_were_first_delivered_together_are_delivered_together_again() {
     );
 }
 
-/// The deliveries to a member that releases all that it gets together with a bad record, and accepts the rest.
+/// The deliveries to a member that releases all that it gets together with a bad record, and
+/// accepts the rest.
 fn deliveries_around(
     bad: i64,
     log: &[ShareLogBatchOffsets],
@@ -274,7 +275,8 @@ fn the_stored_state_is_loaded_up_to_the_log_end_offset() {
     assert_eq!(ShareInFlightRecords::load(7, &[], 3), ShareInFlightRecords::new(3));
 }
 
-/// Members acquire, accept, release and lose records at random: each record is accepted exactly once.
+/// Members acquire, accept, release and lose records at random: each record is accepted exactly
+/// once.
 #[test]
 #[ignore = "slow"]
 fn every_record_is_accepted_once_whatever_happens() {

@@ -1,5 +1,5 @@
-//! Brokers with share groups: requests go in as clients send them, and every response is encoded in its version.
-//! `failover.rs` tests crashes of leaders and coordinators.
+//! Brokers with share groups: requests go in as clients send them, and every response is encoded in
+//! its version. `failover.rs` tests crashes of leaders and coordinators.
 
 mod failover;
 mod injected;
@@ -314,7 +314,8 @@ fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
     assert_eq!(b.fetch(&mut world, 0, &[]).1, [(1, 1, 2)], "delivered in vain");
 }
 
-/// Some clients fetch on one connection and acknowledge on another, which they close when they do not need it.
+/// Some clients fetch on one connection and acknowledge on another, which they close when they do
+/// not need it.
 #[test]
 fn a_session_ends_with_the_connection_that_it_began_on() {
     let mut world = World::with_shares(1);

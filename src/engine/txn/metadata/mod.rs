@@ -1,8 +1,10 @@
-//! The state of one transactional id, and the rules for changes of it (Kafka's `TransactionMetadata` and `TransactionCoordinator`; KIP-98, KIP-360,
-//! KIP-588, KIP-890). There are only decisions here: each takes the present state and returns the next one, or the error. The shard executes them.
+//! The state of one transactional id, and the rules for changes of it (Kafka's
+//! `TransactionMetadata` and `TransactionCoordinator`; KIP-98, KIP-360, KIP-588, KIP-890). There
+//! are only decisions here: each takes the present state and returns the next one, or the error.
+//! The shard executes them.
 //!
-//! Invariants: a producer epoch never decreases. A transaction ends once, with the first decision. With transaction version 2, every end of a
-//! transaction raises the producer epoch.
+//! Invariants: a producer epoch never decreases. A transaction ends once, with the first decision.
+//! With transaction version 2, every end of a transaction raises the producer epoch.
 
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
@@ -11,7 +13,8 @@ use std::sync::Arc;
 /// Means: no producer id.
 pub(crate) const NO_PRODUCER: i64 = -1;
 pub(crate) const NO_EPOCH: i16 = -1;
-/// From this transaction version on, each end raises the producer epoch (`TransactionVersion.supportsEpochBump`).
+/// From this transaction version on, each end raises the producer epoch
+/// (`TransactionVersion.supportsEpochBump`).
 pub(crate) const EPOCH_BUMP_VERSION: i16 = 2;
 
 /// A topic's name and a partition of it.
@@ -80,11 +83,13 @@ pub struct TransactionMetadata {
     pub producer_id: i64,
     /// The previous producer id; −1 if there is none.
     pub previous_producer_id: i64,
-    /// The next producer id, when the transaction is complete: the epochs of the current one are used up.
+    /// The next producer id, when the transaction is complete: the epochs of the current one are
+    /// used up.
     pub next_producer_id: i64,
     /// The producer's epoch; −1 before the first.
     pub producer_epoch: i16,
-    /// The epoch before the last bump by a client, so that it may repeat the request (KIP-360). Not written.
+    /// The epoch before the last bump by a client, so that it may repeat the request (KIP-360). Not
+    /// written.
     pub last_producer_epoch: i16,
     /// The transaction timeout, in milliseconds.
     pub timeout_ms: i32,
@@ -141,7 +146,8 @@ pub enum EndTxnOutcome {
 /// Takes a new producer id, if one is available.
 pub type ProducerIdSource<'a> = &'a mut dyn FnMut() -> Option<i64>;
 
-/// Epochs end one below the maximum, which is reserved for fencing (`TransactionMetadata.isEpochExhausted`).
+/// Epochs end one below the maximum, which is reserved for fencing
+/// (`TransactionMetadata.isEpochExhausted`).
 fn is_epoch_exhausted(epoch: i16) -> bool {
     epoch >= i16::MAX - 1
 }
@@ -180,8 +186,8 @@ impl TransactionMetadata {
     /// Initializes a producer, also again after an error.
     ///
     /// # Errors
-    /// `PRODUCER_FENCED`, `CONCURRENT_TRANSACTIONS` while a transaction ends, `COORDINATOR_LOAD_IN_PROGRESS` while no
-    /// producer id is available.
+    /// `PRODUCER_FENCED`, `CONCURRENT_TRANSACTIONS` while a transaction ends,
+    /// `COORDINATOR_LOAD_IN_PROGRESS` while no producer id is available.
     pub(crate) fn init_producer(
         &self,
         init: InitProducerParams,
@@ -266,10 +272,12 @@ impl TransactionMetadata {
         self.prepare_end(false, EPOCH_BUMP_VERSION, now_ms, next_id)
     }
 
-    /// The state after a successor has started, or else after a timeout, from which the producer can recover (KIP-588).
+    /// The state after a successor has started, or else after a timeout, from which the producer
+    /// can recover (KIP-588).
     ///
     /// # Errors
-    /// `CONCURRENT_TRANSACTIONS` while a transaction ends, `COORDINATOR_LOAD_IN_PROGRESS` while no producer id is available.
+    /// `CONCURRENT_TRANSACTIONS` while a transaction ends, `COORDINATOR_LOAD_IN_PROGRESS` while no
+    /// producer id is available.
     pub(crate) fn fence(
         &self,
         has_successor: bool,
@@ -283,7 +291,8 @@ impl TransactionMetadata {
             state.started_at_ms = if is_open { self.started_at_ms } else { now_ms };
             return state.prepare_fencing_abort(now_ms, next_id);
         }
-        // A successor takes one epoch for the abort and one for itself. After only one, old requests count as retries.
+        // A successor takes one epoch for the abort and one for itself. After only one, old
+        // requests count as retries.
         state.producer_epoch += i16::from(is_open && !is_epoch_exhausted(self.producer_epoch));
         let init = InitProducerParams { timeout_ms: self.timeout_ms, expected: None };
         let (InitProducerOutcome::Ready(next) | InitProducerOutcome::AbortFirst(next)) =
@@ -302,13 +311,15 @@ impl TransactionMetadata {
         self.check_not_prepared()
     }
 
-    /// With version 2 a client gets its next epoch, or even its next id, when the end is decided. The old ones are
-    /// valid until the markers are written. So this check comes first (KAFKA-18464, KAFKA-18660).
+    /// With version 2 a client gets its next epoch, or even its next id, when the end is decided.
+    /// The old ones are valid until the markers are written. So this check comes first
+    /// (KAFKA-18464, KAFKA-18660).
     fn check_not_prepared(&self) -> Result<(), ErrorCode> {
         if self.status.is_prepared() { Err(ErrorCode::ConcurrentTransactions) } else { Ok(()) }
     }
 
-    /// Adds partitions to the transaction, which starts with the first; `None` if it has them already.
+    /// Adds partitions to the transaction, which starts with the first; `None` if it has them
+    /// already.
     ///
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING`, `PRODUCER_FENCED` or `CONCURRENT_TRANSACTIONS`.
@@ -354,12 +365,12 @@ impl TransactionMetadata {
         }
     }
 
-    /// Ends the client's transaction. With version 2 the request can be repeated, and an abort is valid without a
-    /// transaction.
+    /// Ends the client's transaction. With version 2 the request can be repeated, and an abort is
+    /// valid without a transaction.
     ///
     /// # Errors
-    /// `INVALID_PRODUCER_ID_MAPPING`, `PRODUCER_FENCED`, `CONCURRENT_TRANSACTIONS`, `INVALID_TXN_STATE`, or
-    /// `COORDINATOR_LOAD_IN_PROGRESS` while no producer id is available.
+    /// `INVALID_PRODUCER_ID_MAPPING`, `PRODUCER_FENCED`, `CONCURRENT_TRANSACTIONS`,
+    /// `INVALID_TXN_STATE`, or `COORDINATOR_LOAD_IN_PROGRESS` while no producer id is available.
     pub(crate) fn end_txn(
         &self,
         end: EndTxnParams,
@@ -422,9 +433,11 @@ impl TransactionMetadata {
                 Ok(EndTxnOutcome::AlreadyEnded)
             }
             (CompleteCommit, false) if is_retry => Err(ErrorCode::InvalidTxnState),
-            // Only the coordinator can have aborted it, after its timeout (KAFKA-20785). Its client can initialize again.
+            // Only the coordinator can have aborted it, after its timeout (KAFKA-20785). Its client
+            // can initialize again.
             (CompleteAbort, true) if is_retry => Err(ErrorCode::ProducerFenced),
-            // There is no transaction: the abort raises the epoch, so that late requests cannot join the next one.
+            // There is no transaction: the abort raises the epoch, so that late requests cannot
+            // join the next one.
             (CompleteCommit | CompleteAbort | Empty, false) => {
                 let prepared = self.prepare_end(false, end.client_version, now_ms, next_id)?;
                 Ok(EndTxnOutcome::Prepare(TransactionMetadata {

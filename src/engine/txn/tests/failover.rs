@@ -39,7 +39,8 @@ fn the_next_coordinator_finishes_what_was_decided() {
         for partition in [0, 1] {
             assert_eq!(world.produce(12, producer, partition, 0, "a"), ErrorCode::None);
         }
-        // The other replicas get the decision; then the coordinator crashes before any other leader has its markers.
+        // The other replicas get the decision; then the coordinator crashes before any other leader
+        // has its markers.
         let end = m::EndTxnRequest::default()
             .with_transactional_id(transactional_id())
             .with_producer_id(m::ProducerId(producer.id))
@@ -159,7 +160,8 @@ fn a_restarted_broker_has_its_transactions_as_they_were() {
     world.advance(3_000);
     assert_eq!(world.coordinator(), 1);
     assert_eq!(world.read_committed(1), (0, vec![]), "it is still open");
-    // A field that only a repeated InitProducerId needs is not written (`TransactionMetadata.lastProducerEpoch`).
+    // A field that only a repeated InitProducerId needs is not written
+    // (`TransactionMetadata.lastProducerEpoch`).
     before[0].state.last_producer_epoch = -1;
     assert_eq!(states(&world), before);
     assert_eq!(world.end_txn(5, second, true).0, ErrorCode::None);

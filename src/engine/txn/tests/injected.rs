@@ -4,7 +4,8 @@ use super::*;
 use ErrorCode::{InvalidProducerEpoch, ProducerFenced};
 use kafkarium_protocol::api::ApiKey;
 
-/// Three brokers, and a transaction with a record in a partition that its coordinator does not lead.
+/// Three brokers, and a transaction with a record in a partition that its coordinator does not
+/// lead.
 fn open_transaction() -> (World, ProducerIdAndEpoch, i32) {
     let mut world = World::new(3);
     world.fixture.transaction_timeout_ms = 60_000;

@@ -1,5 +1,6 @@
-//! Transactions through the APIs, on one broker and on three. `world.rs` is the cluster, `failover.rs` tests failovers, `offsets.rs` offsets that
-//! groups commit in transactions, and `random.rs` random histories.
+//! Transactions through the APIs, on one broker and on three. `world.rs` is the cluster,
+//! `failover.rs` tests failovers, `offsets.rs` offsets that groups commit in transactions, and
+//! `random.rs` random histories.
 
 mod failover;
 mod injected;
@@ -185,7 +186,8 @@ impl World {
         error(response.responses[0].partition_responses[0].error_code)
     }
 
-    /// A partition for a consumer with read_committed: the last stable offset, and the values that it does not skip.
+    /// A partition for a consumer with read_committed: the last stable offset, and the values that
+    /// it does not skip.
     fn read_committed(&mut self, partition: i32) -> (i64, Vec<String>) {
         let leader = self.leader(TOPIC, partition);
         let requested = m::fetch_request::FetchPartition::default()
@@ -318,7 +320,8 @@ fn no_record_overtakes_one_whose_verification_failed() {
     let partition =
         (0..2).find(|number| world.leader(TOPIC, *number) != coordinator).expect("two leaders");
     assert_eq!(world.add_partitions(producer, &[partition]), ErrorCode::None);
-    // The leader's verification request for the first batch is lost, but not the one for the second.
+    // The leader's verification request for the first batch is lost, but not the one for the
+    // second.
     world.fixture.lose_verifications = true;
     assert_eq!(world.produce(9, producer, partition, 0, "a"), ErrorCode::NotEnoughReplicas);
     world.fixture.lose_verifications = false;
@@ -375,7 +378,8 @@ fn a_transaction_can_begin_while_the_previous_markers_are_in_flight() {
     world.fixture.late_markers = Some(Vec::new());
     let (result, second) = world.end_txn(5, first, true);
     assert_eq!(result, ErrorCode::None);
-    // The coordinator is busy, so the leader will repeat its verification request; the marker ends the guard of the first one.
+    // The coordinator is busy, so the leader will repeat its verification request; the marker ends
+    // the guard of the first one.
     let token = world.send_batch(12, second, partition, 0, "b");
     assert_eq!(world.fixture.late_markers.as_ref().map(Vec::len), Some(1));
     world.deliver_markers();

@@ -1,6 +1,7 @@
-//! Tests transfers between two accounts, a partition each, while brokers die and markers are lost: a consumer with
-//! read_committed sees both halves of a transfer or none, every acknowledged transfer and no aborted one; and at the
-//! end no transaction is open (ReadCommitted, NoHangingTransaction).
+//! Tests transfers between two accounts, a partition each, while brokers die and markers are lost:
+//! a consumer with read_committed sees both halves of a transfer or none, every acknowledged
+//! transfer and no aborted one; and at the end no transaction is open (ReadCommitted,
+//! NoHangingTransaction).
 
 use super::*;
 use kafkarium_base::prng::Prng;

@@ -1,5 +1,6 @@
-//! Simulated brokers for these tests: messages arrive at once, disks respond at once unless a test delays them, and
-//! time jumps from one timer to the next. Requests are those of clients, and every response is encoded in its version.
+//! Simulated brokers for these tests: messages arrive at once, disks respond at once unless a test
+//! delays them, and time jumps from one timer to the next. Requests are those of clients, and every
+//! response is encoded in its version.
 
 use crate::io::Input;
 use crate::test_cluster::{BrokerFixture, Envelope, TestCluster};

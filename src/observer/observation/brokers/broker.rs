@@ -1,7 +1,8 @@
-//! The state of one broker: the host's actions on it, its latest report, and what follows from both.
+//! The state of one broker: the host's actions on it, its latest report, and what follows from
+//! both.
 //!
-//! Invariants: only the host knows whether a process runs, and only the metadata knows whether the broker is fenced. A
-//! broker that does not answer has no rate.
+//! Invariants: only the host knows whether a process runs, and only the metadata knows whether the
+//! broker is fenced. A broker that does not answer has no rate.
 //!
 //! Not here: its replicas (`partitions`).
 
@@ -72,7 +73,8 @@ pub(crate) struct BrokerOutage {
     repair: Option<OutageRepair>,
 }
 
-/// The later steps of an outage, as far as they have happened. Times are cluster times in milliseconds.
+/// The later steps of an outage, as far as they have happened. Times are cluster times in
+/// milliseconds.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 struct OutageRepair {
     fenced_at_ms: Option<u64>,
@@ -101,7 +103,8 @@ pub(crate) struct ObservedBroker {
     #[serde(rename = "fact")]
     pub(crate) state_event: Option<CausalEventId>,
     was_unfenced: bool,
-    /// Whether its own last report calls it fenced. It serves clients only after it has learned that it is not.
+    /// Whether its own last report calls it fenced. It serves clients only after it has learned
+    /// that it is not.
     #[serde(default)]
     reports_fenced: bool,
     /// The end of its own metadata when it first reported that it serves clients.
@@ -109,7 +112,8 @@ pub(crate) struct ObservedBroker {
     serving_since_offset: Option<i64>,
     pub(crate) fenced_at_ms: Option<u64>,
     pub(crate) fencing: Option<CausalEventId>,
-    /// When the controller will fence it without a further heartbeat, as the controller reported last.
+    /// When the controller will fence it without a further heartbeat, as the controller reported
+    /// last.
     pub(crate) session_ends_ms: Option<u64>,
     #[serde(rename = "loss")]
     pub(crate) outage: Option<BrokerOutage>,
@@ -139,7 +143,8 @@ pub(crate) struct ObservedBroker {
     /// The log directories that have failed while it keeps running (KIP-112).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) failed_log_dirs: Vec<String>,
-    /// In an attached cluster: the partitions that it leads by its own metadata, and that have another leader in a later epoch.
+    /// In an attached cluster: the partitions that it leads by its own metadata, and that have
+    /// another leader in a later epoch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) stale_leaderships: Vec<PartitionId>,
     log_bytes: u64,
@@ -198,7 +203,8 @@ impl ObservedBroker {
         !self.state.is_dead() && self.disk.is_some_and(|disk| disk.is_full)
     }
 
-    /// The host changed the state of its process, or the process ended by itself: at `at_ms`, or between `earliest_ms` and then.
+    /// The host changed the state of its process, or the process ended by itself: at `at_ms`, or
+    /// between `earliest_ms` and then.
     pub(crate) fn set_process_state(
         &mut self,
         earliest_ms: Option<u64>,
@@ -210,7 +216,8 @@ impl ObservedBroker {
             state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Stopping);
         let was_down = self.host_state.is_dead() || self.host_state == BrokerState::Suspended;
         match &mut self.outage {
-            // The end of a controlled shutdown, or a kill while it is suspended, belongs to the same loss.
+            // The end of a controlled shutdown, or a kill while it is suspended, belongs to the
+            // same loss.
             Some(outage) if is_outage && outage.back_at_ms.is_none() => {
                 outage.state = state.clone()
             }
@@ -338,7 +345,8 @@ impl ObservedBroker {
         true
     }
 
-    /// Records that a partition it led has a new leader elsewhere, since `at_ms` or since a time between `earliest_ms` and then.
+    /// Records that a partition it led has a new leader elsewhere, since `at_ms` or since a time
+    /// between `earliest_ms` and then.
     pub(crate) fn record_leader_change(&mut self, earliest_ms: Option<u64>, at_ms: u64) {
         if let Some(outage) = self.outage.as_mut().filter(|outage| outage.back_at_ms.is_none()) {
             outage.elected += 1;
@@ -347,7 +355,8 @@ impl ObservedBroker {
         }
     }
 
-    /// Notes the steps of its outage that have happened by now. `lag` is the sum of the lags of its replicas, in records.
+    /// Notes the steps of its outage that have happened by now. `lag` is the sum of the lags of its
+    /// replicas, in records.
     pub(crate) fn record_repair_steps(&mut self, at_ms: u64, lag: u64) {
         let Some(BrokerOutage { back_at_ms, repair: Some(repair), .. }) = &mut self.outage else {
             return;
@@ -359,7 +368,8 @@ impl ObservedBroker {
         let is_started = matches!(self.host_state, BrokerState::Starting | BrokerState::Running);
         repair.started_at_ms = is_started.then(|| repair.started_at_ms.unwrap_or(at_ms));
         repair.missed_records = repair.missed_records.max(lag);
-        // A new process is fenced until it has registered, which is not the fencing of the failed one.
+        // A new process is fenced until it has registered, which is not the fencing of the failed
+        // one.
         if !is_started {
             repair.fenced_at_ms = repair.fenced_at_ms.or(self.fenced_at_ms);
         }
@@ -554,7 +564,8 @@ impl ObservedBroker {
         }
     }
 
-    /// Whether its process takes part in the quorum, which it does before it has registered as a broker.
+    /// Whether its process takes part in the quorum, which it does before it has registered as a
+    /// broker.
     pub(crate) fn is_in_quorum(&self) -> bool {
         self.state.is_responsive()
             || (self.state == BrokerState::Starting && self.host_state == BrokerState::Running)

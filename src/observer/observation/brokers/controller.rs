@@ -19,7 +19,8 @@ pub(crate) struct ObservedController {
 }
 
 impl ObservedController {
-    /// A cluster that starts has no controller yet. Whether an attached one has is unknown until a broker reports it.
+    /// A cluster that starts has no controller yet. Whether an attached one has is unknown until a
+    /// broker reports it.
     pub(crate) fn new(is_attached: bool) -> ObservedController {
         ObservedController {
             missing_since_ms: (!is_attached).then_some(0),
@@ -60,12 +61,14 @@ impl ObservedController {
         &mut self.history
     }
 
-    /// Whether the time of a fencing can be predicted. An attached cluster does not report when heartbeats arrived.
+    /// Whether the time of a fencing can be predicted. An attached cluster does not report when
+    /// heartbeats arrived.
     pub(crate) fn can_predict_fencing(&self, is_attached: bool) -> bool {
         self.active.is_some() && !is_attached && self.commit_stall(is_attached).is_none()
     }
 
-    /// The active controller, if it cannot commit. An attached console has no report of it that is known to be current.
+    /// The active controller, if it cannot commit. An attached console has no report of it that is
+    /// known to be current.
     pub(crate) fn commit_stall(&self, is_attached: bool) -> Option<CommitStall> {
         if is_attached {
             return None;

@@ -1,6 +1,7 @@
 //! The data that disks have lost, as brokers report it, for the headline and its explanation.
 //!
-//! Invariant: a loss that other replicas have repaired is forgotten. A permanent loss is shown as long as it is recent.
+//! Invariant: a loss that other replicas have repaired is forgotten. A permanent loss is shown as
+//! long as it is recent.
 
 use super::super::partitions::ObservedPartitions;
 use kafkarium_engine::observe::CausalEventId;

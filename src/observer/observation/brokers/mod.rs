@@ -26,13 +26,15 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{ActiveFault, BrokerState, NodeName};
 use std::collections::BTreeMap;
 
-/// All brokers and dedicated controllers, with the measurements and losses of their disks and links. A change of an unknown node is ignored.
+/// All brokers and dedicated controllers, with the measurements and losses of their disks and
+/// links. A change of an unknown node is ignored.
 #[derive(Debug, Clone)]
 pub(crate) struct ObservedBrokers {
     nodes: BTreeMap<BrokerId, ObservedBroker>,
     /// The availability of the nodes that the partitions were last updated with.
     liveness: LivenessByBroker,
-    /// The brokers of an attached cluster whose host refuses connections, which proves that the link to it works.
+    /// The brokers of an attached cluster whose host refuses connections, which proves that the
+    /// link to it works.
     refusing: Vec<BrokerId>,
     disk_losses: ObservedDiskRecordLosses,
     io: BrokerIoAnomalyDetector,
@@ -154,7 +156,8 @@ impl ObservedBrokers {
         self.iter().map(|node| node.byte_rates().in_per_s).sum()
     }
 
-    /// The voters of the quorum, by the metadata or, before there is any, by the broker with the newest log.
+    /// The voters of the quorum, by the metadata or, before there is any, by the broker with the
+    /// newest log.
     pub(crate) fn voters(&self, image: &MetadataImage) -> Vec<BrokerId> {
         if !image.voters.is_empty() {
             return image.voters.keys().copied().collect();
@@ -167,7 +170,8 @@ impl ObservedBrokers {
             .unwrap_or_default()
     }
 
-    /// The running node that reports that it leads the quorum. A replaced leader may not know it yet, so the highest epoch counts.
+    /// The running node that reports that it leads the quorum. A replaced leader may not know it
+    /// yet, so the highest epoch counts.
     pub(crate) fn quorum_leader(&self) -> Option<BrokerId> {
         let claimed_epoch = |node: &ObservedBroker| {
             let quorum = node.quorum.as_ref()?;
@@ -263,7 +267,8 @@ impl ObservedBrokers {
         }
     }
 
-    /// Adds a sample to the histories of each node. An attached cluster does not report bytes, so its samples count records.
+    /// Adds a sample to the histories of each node. An attached cluster does not report bytes, so
+    /// its samples count records.
     pub(crate) fn sample_rates(
         &mut self,
         at_ms: u64,
@@ -280,7 +285,8 @@ impl ObservedBrokers {
 
 /// Changes by snapshots and events.
 impl ObservedBrokers {
-    /// Applies what a node reports of itself and, if it is the controller, of the sessions of brokers.
+    /// Applies what a node reports of itself and, if it is the controller, of the sessions of
+    /// brokers.
     pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         if let Some(node) = self.nodes.get_mut(&snapshot.broker) {
             node.apply_snapshot(snapshot);
@@ -299,7 +305,8 @@ impl ObservedBrokers {
         }
     }
 
-    /// Updates the displayed states, and ends the event of a start that is complete. Returns whether a state has changed.
+    /// Updates the displayed states, and ends the event of a start that is complete. Returns
+    /// whether a state has changed.
     pub(crate) fn update_states(
         &mut self,
         image: &MetadataImage,
@@ -335,7 +342,8 @@ impl ObservedBrokers {
         has_changed
     }
 
-    /// Derives [`Self::liveness`] from the states. Returns the nodes whose availability has changed, which includes new and removed ones.
+    /// Derives [`Self::liveness`] from the states. Returns the nodes whose availability has
+    /// changed, which includes new and removed ones.
     pub(crate) fn update_liveness(&mut self) -> Vec<BrokerId> {
         let liveness = self.iter().map(|node| (node.id, node.availability())).collect();
         let before = std::mem::replace(&mut self.liveness, liveness);

@@ -2,7 +2,8 @@
 //!
 //! Invariant: records and terms are ring buffers, which recorded states share.
 //!
-//! Not here: the texts for metadata records (`events/metadata_text`), and the present state of the members (`quorum_view`).
+//! Not here: the texts for metadata records (`events/metadata_text`), and the present state of the
+//! members (`quorum_view`).
 
 use super::super::metadata_text::{MetadataRecordTopicNames, describe_record};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -92,7 +93,8 @@ impl ObservedQuorumHistory {
         self.elected
     }
 
-    /// Applies what a broker reports of the quorum. `earlier_image` still has the names of topics that its records delete.
+    /// Applies what a broker reports of the quorum. `earlier_image` still has the names of topics
+    /// that its records delete.
     pub(crate) fn apply_snapshot(
         &mut self,
         snapshot: &BrokerSnapshot,

@@ -1,7 +1,8 @@
 //! The state of the metadata quorum, from the reports of its members and the measured links.
 //!
-//! Invariants: the cost depends only on the number of brokers. A broker that is down keeps its last report. Whether two brokers can reach each
-//! other follows from their messages, never from the injected faults.
+//! Invariants: the cost depends only on the number of brokers. A broker that is down keeps its last
+//! report. Whether two brokers can reach each other follows from their messages, never from the
+//! injected faults.
 //!
 //! Not here: the explanation (`explain/quorum`).
 
@@ -110,7 +111,8 @@ impl<'a> QuorumReader<'a> {
         }
     }
 
-    /// How many voters a broker can reach, itself included if it votes. One whose state is unknown does not count as missing.
+    /// How many voters a broker can reach, itself included if it votes. One whose state is unknown
+    /// does not count as missing.
     fn reachable_voter_count(&self, from: BrokerId, voters: &[BrokerId]) -> usize {
         let may_run =
             |broker: &ObservedBroker| broker.is_in_quorum() || broker.state == BrokerState::Unknown;

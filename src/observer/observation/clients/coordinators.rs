@@ -1,6 +1,7 @@
 //! What coordinators report: their groups and transactional ids, and the records of share groups.
 //!
-//! Invariant: a broker that is down coordinates nothing; the new coordinator reports its groups again.
+//! Invariant: a broker that is down coordinates nothing; the new coordinator reports its groups
+//! again.
 //!
 //! Not here: members, offsets and lag (`groups`).
 
@@ -23,20 +24,24 @@ use std::sync::Arc;
 
 /// The topic that stores groups.
 const GROUPS_TOPIC: &str = "__consumer_offsets";
-/// A new coordinator has loaded and reported its groups within this time, unless it has a problem, in milliseconds.
+/// A new coordinator has loaded and reported its groups within this time, unless it has a problem,
+/// in milliseconds.
 const COORDINATOR_MOVE_MS: u64 = 500;
 /// A transaction that is open for this long moves to the top, in milliseconds.
 const LONG_OPEN_MS: i64 = 1_000;
-/// The approximate sizes of a group, and of a transactional id, a share partition or one of its ranges.
+/// The approximate sizes of a group, and of a transactional id, a share partition or one of its
+/// ranges.
 const GROUP_BYTES: usize = 128;
 const ENTRY_BYTES: usize = 64;
 
-/// Everything that coordinators report: groups with their histories, transactional ids, and the records of share groups.
+/// Everything that coordinators report: groups with their histories, transactional ids, and the
+/// records of share groups.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ObservedCoordinators {
     snapshots: CoordinatorSnapshots,
     groups: ObservedGroups,
-    /// When the offsets of groups were reported, in milliseconds; `None` if every snapshot has them.
+    /// When the offsets of groups were reported, in milliseconds; `None` if every snapshot has
+    /// them.
     offsets_reported_at: Option<BTreeMap<Arc<str>, u64>>,
 }
 
@@ -94,7 +99,8 @@ impl ObservedCoordinators {
         self.groups.record_load(partition, broker, at_ms);
     }
 
-    /// Stores the lists of a snapshot. [`Self::update_groups`] follows once the partitions are up to date.
+    /// Stores the lists of a snapshot. [`Self::update_groups`] follows once the partitions are up
+    /// to date.
     pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         self.snapshots.apply_snapshot(snapshot);
     }
@@ -155,7 +161,8 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
 
     fn coordinator(&self, partition: i32) -> Option<BrokerId> {
         if let Some(broker) = pseudo_partition_broker(partition) {
-            // A broker that is cut off still answers for its groups, but the metadata lets it lead nothing.
+            // A broker that is cut off still answers for its groups, but the metadata lets it lead
+            // nothing.
             let is_replaced = self.partitions.by_name(GROUPS_TOPIC, 0).is_some()
                 && self.partitions.broker_partition_counts(broker).leaders == 0;
             let is_up = matches!(self.liveness.get(&broker), Some(BrokerAvailability::Up { .. }));
@@ -207,7 +214,8 @@ pub(crate) struct ObservedTransactionalId {
     pub(crate) is_open: bool,
     /// Its result is decided.
     is_ending: bool,
-    /// When it began, by its coordinator's wall clock, in milliseconds since 1970. Negative until an attached cluster has described it.
+    /// When it began, by its coordinator's wall clock, in milliseconds since 1970. Negative until
+    /// an attached cluster has described it.
     started_at_ms: i64,
     /// The transaction timeout, in milliseconds.
     timeout_ms: u64,
@@ -436,7 +444,8 @@ impl CoordinatorSnapshots {
         (rows.collect(), total)
     }
 
-    /// The transaction that has been open in a partition for longest, and for how long, in milliseconds.
+    /// The transaction that has been open in a partition for longest, and for how long, in
+    /// milliseconds.
     pub(crate) fn oldest_transaction_in(
         &self,
         liveness: &LivenessByBroker,
@@ -452,8 +461,8 @@ impl CoordinatorSnapshots {
     }
 }
 
-/// Keeps the first `count`. Transactions that are open for long come first, the oldest at the top. The others are ordered by name, so that rows do
-/// not jump.
+/// Keeps the first `count`. Transactions that are open for long come first, the oldest at the top.
+/// The others are ordered by name, so that rows do not jump.
 fn sort_and_truncate_transactions(
     all: &mut Vec<(BrokerId, &ObservedTransactionalId)>,
     count: usize,

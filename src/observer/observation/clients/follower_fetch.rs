@@ -1,6 +1,7 @@
 //! Consumers that read from a follower, because it is in their rack (KIP-392).
 //!
-//! Invariant: the partition's leader has sent the consumer there, which is valid as long as it leads. A consumer that reads from the leader is left out.
+//! Invariant: the partition's leader has sent the consumer there, which is valid as long as it
+//! leads. A consumer that reads from the leader is left out.
 //!
 //! Not here: which replica is the nearest (`engine/api/fetch`).
 

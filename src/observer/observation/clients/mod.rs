@@ -22,7 +22,8 @@ use std::sync::Arc;
 /// The period over which rates are averaged, in milliseconds.
 const RATE_WINDOW_MS: u64 = 1_000;
 
-/// What the brokers have counted of their clients. The groups of these are in [`coordinators::ObservedCoordinators`].
+/// What the brokers have counted of their clients. The groups of these are in
+/// [`coordinators::ObservedCoordinators`].
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ObservedClients {
     traffic: ObservedClientTraffic,

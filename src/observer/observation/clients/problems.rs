@@ -1,4 +1,5 @@
-//! The observations behind the findings about clients: missing coordinators, commits beyond a log, long transactions, and quotas.
+//! The observations behind the findings about clients: missing coordinators, commits beyond a log,
+//! long transactions, and quotas.
 
 use super::super::snapshot_planner::ROUND_ROBIN_PARTITIONS;
 use super::ClientReader;
@@ -13,7 +14,8 @@ const SNAPSHOT_DELAY_MS: u64 = 1_000;
 
 impl ClientReader<'_> {
     pub(crate) fn groups_without_coordinator(&self) -> Option<GroupsWithoutCoordinator> {
-        // A coordinator is the leader of a partition, so a healthy cluster needs no pass over its groups.
+        // A coordinator is the leader of a partition, so a healthy cluster needs no pass over its
+        // groups.
         if self.partitions.health_counts().no_leader == 0 {
             return None;
         }

@@ -46,7 +46,8 @@ impl<'a> ClientReader<'a> {
         self.coordinators.group_lookups(self.partitions, self.liveness, self.time.at_ms)
     }
 
-    /// The present users of a topic, a line each: groups that read it, and whether it is written to.
+    /// The present users of a topic, a line each: groups that read it, and whether it is written
+    /// to.
     pub(crate) fn describe_topic_usage(&self, topic: &str) -> Vec<String> {
         let mut lines = Vec::new();
         for TopicReader { group, members, lag } in
@@ -63,7 +64,8 @@ impl<'a> ClientReader<'a> {
         lines
     }
 
-    /// The partitions with committed offsets of these groups: their lag depends on the ends of these.
+    /// The partitions with committed offsets of these groups: their lag depends on the ends of
+    /// these.
     pub(crate) fn partitions_read_by(&self, groups: &[Arc<str>]) -> Vec<PartitionId> {
         let mut ids = Vec::new();
         for (topic, partitions) in
@@ -77,7 +79,8 @@ impl<'a> ClientReader<'a> {
         ids
     }
 
-    /// The lag of a group. It is only known if its offsets are recent, and the end of every partition is known.
+    /// The lag of a group. It is only known if its offsets are recent, and the end of every
+    /// partition is known.
     pub(crate) fn group_lag(&self, group: &str) -> Measured {
         if self.groups.has_stale_offsets(group, self.time.at_ms) {
             return self.groups.old_lag(group, self.time.at_ms);
@@ -125,7 +128,8 @@ impl<'a> ClientReader<'a> {
         }
     }
 
-    /// The offsets below the high watermark of a partition. Without a leader, the log of the last one counts.
+    /// The offsets below the high watermark of a partition. Without a leader, the log of the last
+    /// one counts.
     fn record_count(&self, name: &PartitionName) -> Option<u64> {
         let partition = self.partitions.by_name(&name.topic, name.partition)?;
         let log = partition.replica_report(partition.state.leader.or(partition.last_leader)?)?;

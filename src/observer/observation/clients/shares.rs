@@ -73,7 +73,8 @@ pub(crate) struct SharePartitionLag {
     pub(crate) lag: u64,
 }
 
-/// The lag of a share group in each partition: as its leader reports it, or else as its coordinator has stored it.
+/// The lag of a share group in each partition: as its leader reports it, or else as its coordinator
+/// has stored it.
 pub(crate) fn share_partition_lags(
     coordinated: &CoordinatorSnapshots,
     partitions: &ObservedPartitions,

@@ -1,6 +1,7 @@
 //! Diagnoses what clients get: errors, slow responses, or no response.
 //!
-//! Invariant: an error that clients retry is no diagnosis of its own while a broker, disk or link explains it.
+//! Invariant: an error that clients retry is no diagnosis of its own while a broker, disk or link
+//! explains it.
 
 use super::super::partition::ObservedPartition;
 use super::Diagnoser;
@@ -15,8 +16,8 @@ use kafkarium_view::{
 };
 use std::sync::Arc;
 
-/// A retriable error is a problem once it has repeated for this long, and until it has paused for as long, in milliseconds.
-/// Clients retry within a second.
+/// A retriable error is a problem once it has repeated for this long, and until it has paused for
+/// as long, in milliseconds. Clients retry within a second.
 const REPEAT_MS: u64 = 2_000;
 /// The fewest errors of a series that repeats.
 const REPEATS_MIN: u64 = 3;

@@ -1,4 +1,5 @@
-//! Diagnoses brokers, disks and links: from the states of processes and from measurements, or else from offsets and ISRs alone.
+//! Diagnoses brokers, disks and links: from the states of processes and from measurements, or else
+//! from offsets and ISRs alone.
 
 use super::super::broker::ObservedBroker;
 use super::super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
@@ -13,7 +14,8 @@ use kafkarium_view::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long a diagnosis outlasts its symptom, in milliseconds: with a slow disk or link, stalls come and go.
+/// How long a diagnosis outlasts its symptom, in milliseconds: with a slow disk or link, stalls
+/// come and go.
 const SYMPTOM_RETENTION_MS: u64 = 3_000;
 
 impl Diagnoser<'_> {
@@ -193,7 +195,8 @@ impl Diagnoser<'_> {
         ))
     }
 
-    /// The anomalies with a recent symptom. All links with the same kind of anomaly are one diagnosis.
+    /// The anomalies with a recent symptom. All links with the same kind of anomaly are one
+    /// diagnosis.
     pub(super) fn diagnose_io_anomalies(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found = Vec::new();
         let mut links: BTreeMap<DiagnosisCause, Vec<FaultyLink<'_>>> = BTreeMap::new();
@@ -245,7 +248,8 @@ impl Diagnoser<'_> {
         found
     }
 
-    /// The worst partition that no diagnosis explains, with everything that its offsets and its ISR leave possible.
+    /// The worst partition that no diagnosis explains, with everything that its offsets and its ISR
+    /// leave possible.
     fn diagnose_unexplained_partition(
         &self,
         found: &[ClusterProblemDiagnosis],
@@ -274,8 +278,8 @@ impl Diagnoser<'_> {
             _ => out_of_sync,
         };
 
-        // If every replica has the records, one of them cannot persist them or report that. If no follower has them, the leader
-        // may be the one that is cut off.
+        // If every replica has the records, one of them cannot persist them or report that. If no
+        // follower has them, the leader may be the one that is cut off.
         let is_undecided = behind.is_empty() || behind.len() + 1 >= state.replicas.len();
         let brokers = if is_undecided { &state.replicas } else { &behind };
 

@@ -1,7 +1,8 @@
 //! Finds slow disks and faulty links in the measurements of brokers.
 //!
-//! Invariants: a link is judged only while the processes at both ends run, and only by messages that were sent since then. So
-//! a dead or suspended broker never looks like a faulty link. A recording has the anomalies, not the measurements.
+//! Invariants: a link is judged only while the processes at both ends run, and only by messages
+//! that were sent since then. So a dead or suspended broker never looks like a faulty link. A
+//! recording has the anomalies, not the measurements.
 //!
 //! Not here: whether an anomaly has a symptom (`cluster`).
 
@@ -14,11 +15,13 @@ use std::collections::BTreeMap;
 
 /// A write or a message is slow from this duration on, in milliseconds.
 const SLOW_MS: u64 = 100;
-/// A link is silent if a message has not arrived after this time, in milliseconds. It is shorter than a stall of a high watermark.
+/// A link is silent if a message has not arrived after this time, in milliseconds. It is shorter
+/// than a stall of a high watermark.
 const SILENT_MS: u64 = 200;
 /// How long a measurement describes the present, in milliseconds.
 const CURRENT_MS: u64 = 3_000;
-/// A link loses messages if this many are missing within [`CURRENT_MS`] of each other: a reset loses one.
+/// A link loses messages if this many are missing within [`CURRENT_MS`] of each other: a reset
+/// loses one.
 const LOST_MIN: u64 = 2;
 /// A link to clients is down once a frame has waited on it for this long, in milliseconds.
 const CLIENT_FRAME_TIMEOUT_MS: u64 = 1_000;
@@ -137,7 +140,8 @@ impl BrokerIoAnomalyDetector {
         self.anomalies.retain(|device, _| !device.involves(id));
     }
 
-    /// Judges the disk of a running broker, and the links to it. A sender repeats a request after `request_timeout_ms`.
+    /// Judges the disk of a running broker, and the links to it. A sender repeats a request after
+    /// `request_timeout_ms`.
     pub(crate) fn apply_snapshot(
         &mut self,
         snapshot: &BrokerSnapshot,
@@ -171,7 +175,8 @@ impl BrokerIoAnomalyDetector {
                 now_ms,
             );
 
-            // Brokers count whole messages, so they cannot tell a link that is down from one that still passes the bytes of a large message.
+            // Brokers count whole messages, so they cannot tell a link that is down from one that
+            // still passes the bytes of a large message.
             if let Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms }) =
                 anomaly
                 && is_throttled((*from, id))
@@ -309,7 +314,8 @@ impl ObservedLinkDeliveryState {
             Some(sent_ms) if lost < LOST_MIN || now_ms >= sent_ms + CURRENT_MS => {
                 Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms: sent_ms })
             }
-            // One gap can be as old as the last use of its connection. Only another one shows that the link still loses messages.
+            // One gap can be as old as the last use of its connection. Only another one shows that
+            // the link still loses messages.
             _ if lost >= LOST_MIN
                 && self.previous_loss_ms > 0
                 && now_ms < self.previous_loss_ms + CURRENT_MS =>
@@ -326,7 +332,8 @@ impl ObservedLinkDeliveryState {
     /// The messages that were lost since the link last lost none for a while.
     fn count_recent_losses(&mut self, received: &PeerMessageArrivalMetrics, now_ms: u64) -> u64 {
         let missing = received.missing;
-        // A loss shows only with the next message. After a long pause, it may be as old as the pause.
+        // A loss shows only with the next message. After a long pause, it may be as old as the
+        // pause.
         let previous_sent_ms =
             std::mem::replace(&mut self.last_sent_ms, received.newest.sent_at_ms);
         if received.newest.sent_at_ms > previous_sent_ms + CURRENT_MS {

@@ -1,7 +1,7 @@
 //! Diagnoses why a group falls behind.
 //!
-//! Invariants: the consumer's own work is invisible, so it is the cause only if no other one fits. All numbers come from the
-//! group's lag history, as do those of the Groups and Pipelines screens.
+//! Invariants: the consumer's own work is invisible, so it is the cause only if no other one fits.
+//! All numbers come from the group's lag history, as do those of the Groups and Pipelines screens.
 
 use super::super::coordinators::format_member_count;
 use super::super::groups::{
@@ -84,7 +84,8 @@ fn format_number(value: u64) -> String {
 }
 
 impl Diagnoser<'_> {
-    /// The worst groups that fall behind and are not idle, then the selected group if it falls behind too.
+    /// The worst groups that fall behind and are not idle, then the selected group if it falls
+    /// behind too.
     pub(in crate::observation) fn lagging_groups(
         &self,
         view: Option<&GroupsScreenData>,
@@ -98,7 +99,8 @@ impl Diagnoser<'_> {
         names.iter().chain(&selected).filter_map(|name| self.diagnose_lag(name)).collect()
     }
 
-    /// At most `limit` groups that fall behind, with idle ones, and with those whose lag is in partitions without a leader.
+    /// At most `limit` groups that fall behind, with idle ones, and with those whose lag is in
+    /// partitions without a leader.
     pub(in crate::observation) fn all_lagging_groups(
         &self,
         limit: usize,
@@ -108,7 +110,8 @@ impl Diagnoser<'_> {
         names.iter().filter_map(|name| self.diagnose_lag(name)).collect()
     }
 
-    /// The `count` worst groups, the first ones with the cause of a growing lag. `known` has diagnoses of this moment.
+    /// The `count` worst groups, the first ones with the cause of a growing lag. `known` has
+    /// diagnoses of this moment.
     pub(in crate::observation) fn group_summaries(
         &self,
         count: usize,
@@ -117,7 +120,8 @@ impl Diagnoser<'_> {
         let mut groups =
             self.groups.summaries(count, self.time.at_ms, &self.clients.group_lookups());
 
-        // A group that cannot read one of its partitions does not keep up, even before its lag has a trend.
+        // A group that cannot read one of its partitions does not keep up, even before its lag has
+        // a trend.
         let has_leaderless = self.partitions.health_counts().no_leader > 0;
         for group in groups
             .rows
@@ -133,7 +137,8 @@ impl Diagnoser<'_> {
             }
         }
 
-        // Between two rare commits, only the fetches show how far a group is. A throttled consumer commits rarely too.
+        // Between two rare commits, only the fetches show how far a group is. A throttled consumer
+        // commits rarely too.
         for group in
             groups.rows.iter_mut().filter(|group| group.age_ms.value() > Some(COMMIT_DELAY_MS))
         {
@@ -288,8 +293,8 @@ impl Diagnoser<'_> {
         diagnosis
     }
 
-    /// Whether every member is seen to fetch at the end of its topics. That never ends an alarm: librdkafka also fetches ahead for an
-    /// application that hangs.
+    /// Whether every member is seen to fetch at the end of its topics. That never ends an alarm:
+    /// librdkafka also fetches ahead for an application that hangs.
     fn fetches_newest_records(&self, group: &str) -> bool {
         let mut assignments = self
             .groups
@@ -312,7 +317,8 @@ impl Diagnoser<'_> {
             .reachable_leader(self.liveness)
     }
 
-    /// A partition that the group has not read to its end, and that has had no leader for longer than an election takes.
+    /// A partition that the group has not read to its end, and that has had no leader for longer
+    /// than an election takes.
     fn leaderless_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         let is_leaderless = |trend: &&PartitionLagTrend| {
             let partition = self.partitions.by_name(&trend.name.topic, trend.name.partition);
@@ -349,7 +355,8 @@ impl Diagnoser<'_> {
             .filter(|one| one.cause == DiagnosisCause::ClientLinkDown);
         let mut found = down.chain(self.diagnose_slow_client_links());
 
-        // A group without members reads nothing over any link. The link is its cause only if it has made them leave.
+        // A group without members reads nothing over any link. The link is its cause only if it has
+        // made them leave.
         let has_removed_members = |link: &ClusterProblemDiagnosis| {
             link.involves_broker(group.detail.coordinator) && link.since_ms <= group.detail.since_ms
         };
@@ -422,8 +429,8 @@ impl Diagnoser<'_> {
         (wait_ms > 0).then(|| LagCause::new(DiagnosisCause::Quota, suspect, summary))
     }
 
-    /// A transaction at whose first record the group's commits stop. An attached cluster does not report that offset: there
-    /// the commits have to stop when the transaction begins.
+    /// A transaction at whose first record the group's commits stop. An attached cluster does not
+    /// report that offset: there the commits have to stop when the transaction begins.
     fn open_transaction_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         group.partitions_falling_behind().iter().find_map(|trend| {
             let (id, open_ms) = self
@@ -531,7 +538,8 @@ fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
         _ => "It".to_owned(),
     };
 
-    // The rates are those of all partitions that the slow members read, or of all if the members are not known.
+    // The rates are those of all partitions that the slow members read, or of all if the members
+    // are not known.
     let is_reader = |owns: &[_]| {
         group.partitions_falling_behind().iter().any(|trend| owns.contains(&trend.name))
     };

@@ -1,4 +1,5 @@
-//! `broker metrics`: the measurements of disks and links that a diagnosis judges, without the judgement.
+//! `broker metrics`: the measurements of disks and links that a diagnosis judges, without the
+//! judgement.
 
 use super::Diagnoser;
 use crate::client_errors::SERIES_GAP_MS;

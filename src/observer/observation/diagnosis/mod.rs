@@ -1,10 +1,11 @@
 //! Finds the causes of a cluster's problems, and of a group's lag.
 //!
-//! Invariants: a diagnosis uses only what is observed: states of processes, measurements, events and offsets. It never reads
-//! the injected faults. If the observations fit several causes, it lists every suspect and is not certain. A fault without a
-//! symptom has no diagnosis.
+//! Invariants: a diagnosis uses only what is observed: states of processes, measurements, events
+//! and offsets. It never reads the injected faults. If the observations fit several causes, it
+//! lists every suspect and is not certain. A fault without a symptom has no diagnosis.
 //!
-//! Not here: the ranking of problems (`view/assessment`), and the events that followed from a cause (`explain`).
+//! Not here: the ranking of problems (`view/assessment`), and the events that followed from a cause
+//! (`explain`).
 
 mod clients;
 mod cluster;

@@ -66,7 +66,8 @@ impl Diagnoser<'_> {
         has_voter.then(|| "There is no controller.".to_owned())
     }
 
-    /// The problem of a partition. If others have it too, the sentence has their number instead of its name.
+    /// The problem of a partition. If others have it too, the sentence has their number instead of
+    /// its name.
     pub(super) fn partition_symptom(&self, partition: &ObservedPartition) -> String {
         if partition.counted.below_min_isr.is_some() {
             return self.refused_writes_symptom(partition);
@@ -111,7 +112,8 @@ impl Diagnoser<'_> {
     }
 }
 
-/// The name of a partition if it is the only one of its kind, or else the number of partitions, with the verb that agrees.
+/// The name of a partition if it is the only one of its kind, or else the number of partitions,
+/// with the verb that agrees.
 fn subject(
     partition: &ObservedPartition,
     count: PartitionCount,

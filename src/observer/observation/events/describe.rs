@@ -1,7 +1,7 @@
 //! Turns the events of the engine and the host into events with a line of text.
 //!
-//! Invariants: every event is linked to its cause, also if it has no line. The last event of a partition is also stored
-//! with the partition, so its reason outlives the ring buffer.
+//! Invariants: every event is linked to its cause, also if it has no line. The last event of a
+//! partition is also stored with the partition, so its reason outlives the ring buffer.
 //!
 //! Not here: the ring buffer (`event_ring`).
 
@@ -43,7 +43,8 @@ pub(crate) fn describe_process_state(
         BrokerState::Stopping => {
             (TimelineKind::BrokerStopped, format!("{node} hands over to stop"))
         }
-        // A resumed broker just continues. A start is complete when the controller unfences the broker.
+        // A resumed broker just continues. A start is complete when the controller unfences the
+        // broker.
         BrokerState::Running | BrokerState::Fenced | BrokerState::Unknown => return None,
     })
 }
@@ -86,7 +87,8 @@ impl EventDescription {
 }
 
 impl Observer {
-    /// Applies an event of a broker. Only events without an entry may be missing; for others, call [`Observer::record_event_gap`].
+    /// Applies an event of a broker. Only events without an entry may be missing; for others, call
+    /// [`Observer::record_event_gap`].
     pub fn apply_event(&mut self, event: &BrokerEvent) {
         let at_ms = event.at.as_millis();
         if !self.host.is_attached() {
@@ -246,7 +248,8 @@ impl Observer {
         )
     }
 
-    /// Clients retry many times a second, which would push other events out of the timeline: a text is shown once a minute.
+    /// Clients retry many times a second, which would push other events out of the timeline: a text
+    /// is shown once a minute.
     fn describe_login_failure(
         &self,
         broker: BrokerId,
@@ -474,8 +477,8 @@ impl Observer {
         })
     }
 
-    /// The cause of an event that names none: the host's action on the broker. A session expires because the broker is silent, and only
-    /// the host knows why it is.
+    /// The cause of an event that names none: the host's action on the broker. A session expires
+    /// because the broker is silent, and only the host knows why it is.
     fn infer_cause(&self, kind: &EventKind) -> Option<CausalEventId> {
         match kind {
             EventKind::BrokerFenced { broker, .. } => {

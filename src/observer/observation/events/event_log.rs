@@ -1,11 +1,12 @@
-//! The events of the ring as rows for queries: one row for each event, also if the timeline combines them.
+//! The events of the ring as rows for queries: one row for each event, also if the timeline
+//! combines them.
 
 use super::super::timeline::ObservedTimeline;
 use serde_json::{Value, json};
 
 impl ObservedTimeline {
-    /// The events that are kept, oldest first, as objects with `timestamp` in milliseconds since 1970 UTC, `kind`, `topic`, `partition`, `broker`,
-    /// `consumer_group` and `text`.
+    /// The events that are kept, oldest first, as objects with `timestamp` in milliseconds since
+    /// 1970 UTC, `kind`, `topic`, `partition`, `broker`, `consumer_group` and `text`.
     pub(crate) fn event_log_json(&self) -> Vec<Value> {
         let mut events: Vec<_> = self.events().single_events().collect();
         // Events of the host arrive at once, and those of brokers a little later.

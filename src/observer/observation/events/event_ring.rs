@@ -1,9 +1,9 @@
 //! The ring buffer of events, with their causes and durations.
 //!
-//! Invariants: at most [`EVENTS_MAX`] events and [`LINKS_MAX`] links to causes are kept; the oldest are dropped first.
-//! Similar events with the same cause and time are one event with a count, so the death of a broker with a thousand
-//! partitions is a handful of events. All decisions of one step of the controller have one cause, in any order. The id
-//! of an event does not change.
+//! Invariants: at most [`EVENTS_MAX`] events and [`LINKS_MAX`] links to causes are kept; the oldest
+//! are dropped first. Similar events with the same cause and time are one event with a count, so
+//! the death of a broker with a thousand partitions is a handful of events. All decisions of one
+//! step of the controller have one cause, in any order. The id of an event does not change.
 //!
 //! Not here: the meaning of the engine's events (`describe`), and explanations (`explain`).
 
@@ -59,7 +59,8 @@ pub(crate) struct ClusterEvent {
     internal_count: u32,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) detail: Option<EventDetail>,
-    /// The events that it combines, if they are still kept. A recording has neither them nor the following fields.
+    /// The events that it combines, if they are still kept. A recording has neither them nor the
+    /// following fields.
     #[serde(skip)]
     combined: Vec<ClusterEvent>,
     /// Its position among all single events.
@@ -214,8 +215,9 @@ enum EventCauseLink {
     Cause(Option<CausalEventId>),
 }
 
-/// A bounded buffer of cluster events with their causes and durations. Similar events are merged. Clones share the
-/// entries and links until one of them changes: each checkpoint of a simulated cluster has a clone.
+/// A bounded buffer of cluster events with their causes and durations. Similar events are merged.
+/// Clones share the entries and links until one of them changes: each checkpoint of a simulated
+/// cluster has a clone.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct EventRing {
     ring: Arc<RecentEventBuffer<ClusterEvent, EVENTS_MAX>>,
@@ -271,7 +273,8 @@ impl EventRing {
         self.ring.by_number(id)
     }
 
-    /// Adds an event of the host or the observer, and returns the id of the entry that it is or is combined with.
+    /// Adds an event of the host or the observer, and returns the id of the entry that it is or is
+    /// combined with.
     pub(crate) fn add_or_merge(&mut self, new: NewClusterEvent) -> u64 {
         self.add_with_source(new, None)
     }
@@ -414,8 +417,8 @@ impl EventRing {
         self.last_id
     }
 
-    /// A broker names its previous event as the cause of the next one in a step. For decisions about several partitions that is not the
-    /// cause: it is what made the controller decide.
+    /// A broker names its previous event as the cause of the next one in a step. For decisions
+    /// about several partitions that is not the cause: it is what made the controller decide.
     fn controller_decision_cause(&self, new: &NewClusterEvent) -> Option<CausalEventId> {
         let event = new
             .cause
@@ -478,13 +481,15 @@ impl EventRing {
         }
     }
 
-    /// The entry of an event, or else that of its nearest cause that has one. `Err`: it is no longer kept.
+    /// The entry of an event, or else that of its nearest cause that has one. `Err`: it is no
+    /// longer kept.
     pub(crate) fn entry_or_nearest_cause(
         &self,
         event: CausalEventId,
     ) -> Result<Option<&ClusterEvent>, ()> {
         let mut event = event;
-        // A chain is never longer than the links that are kept. A loop would be a bug elsewhere, and must not block the console.
+        // A chain is never longer than the links that are kept. A loop would be a bug elsewhere,
+        // and must not block the console.
         for _ in 0..LINKS_MAX {
             match self.links.get(&event).ok_or(())? {
                 EventCauseLink::Entry(id) => return self.get(*id).map(Some).ok_or(()),
@@ -561,8 +566,9 @@ impl EventRing {
         self.last_id
     }
 
-    /// The entries after the one with this id, the newest id, and whether some in between are no longer kept. After a rewind the newest id can be lower
-    /// than `after`: then no entry is returned, and some are reported as missing.
+    /// The entries after the one with this id, the newest id, and whether some in between are no
+    /// longer kept. After a rewind the newest id can be lower than `after`: then no entry is
+    /// returned, and some are reported as missing.
     pub(crate) fn events_after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
         let has_gap = after > self.last_id || self.ring.missed_count_after(after) > 0;
         (

@@ -12,7 +12,8 @@ use kafkarium_engine::controller::record::{ConfigResource, MetadataRecord, Parti
 use kafkarium_engine::quorum::MetadataLogEntry;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
 
-/// The sources of topic names: metadata that may be older or newer than the record, and the records beside it.
+/// The sources of topic names: metadata that may be older or newer than the record, and the records
+/// beside it.
 #[derive(Clone, Copy)]
 pub(crate) struct MetadataRecordTopicNames<'a> {
     pub(crate) images: [&'a MetadataImage; 2],

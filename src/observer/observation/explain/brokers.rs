@@ -1,4 +1,5 @@
-//! Explains the state of a broker or a dedicated controller, and the course of an outage that is over.
+//! Explains the state of a broker or a dedicated controller, and the course of an outage that is
+//! over.
 
 use super::super::broker::{BrokerOutage, ObservedBroker};
 use super::{Explainer, RECENT_MS, expected_step, observed_step};
@@ -72,7 +73,8 @@ impl Explainer<'_> {
             && !self.diagnoser.cluster_diagnoses().iter().any(suspects_it)
     }
 
-    /// Adds the start of a broker's present outage, and its effects. `state_event` is the last change of its process.
+    /// Adds the start of a broker's present outage, and its effects. `state_event` is the last
+    /// change of its process.
     fn add_outage_steps(
         &self,
         explanation: &mut CausalExplanation,
@@ -145,7 +147,8 @@ impl Explainer<'_> {
         Some(explanation)
     }
 
-    /// Adds why no acknowledged record was lost with a broker, if none was, after the last election.
+    /// Adds why no acknowledged record was lost with a broker, if none was, after the last
+    /// election.
     fn insert_no_loss_step(&self, explanation: &mut CausalExplanation, outage: &BrokerOutage) {
         let is_lossless = outage.elected > 0
             && !outage.was_unclean

@@ -1,4 +1,5 @@
-//! Adds diagnoses to explanations: the causes that no event reports, such as a slow disk or a silent link.
+//! Adds diagnoses to explanations: the causes that no event reports, such as a slow disk or a
+//! silent link.
 
 use super::{Explainer, explanation_of, observed_step};
 use kafkarium_view::{
@@ -6,8 +7,9 @@ use kafkarium_view::{
     TimelineEventKind,
 };
 
-/// A stall that began at most this long before a cause was measured counts as its effect, in milliseconds. The cause then takes
-/// the time of the stall, so this is also the error of that time.
+/// A stall that began at most this long before a cause was measured counts as its effect, in
+/// milliseconds. The cause then takes the time of the stall, so this is also the error of that
+/// time.
 const MEASUREMENT_DELAY_MS: u64 = 250;
 
 /// The kind of event whose symbol stands for a cause.
@@ -57,7 +59,8 @@ fn insert_cause(explanation: &mut CausalExplanation, mut cause: CausalExplanatio
         |step: &&CausalExplanationStep| !step.expected && step.at_ms + delay_ms(step) < cause.at_ms;
     let mut index = explanation.steps.iter().take_while(is_earlier).count();
 
-    // A chain of events can reach back into an earlier problem. If that had ended, it explains nothing.
+    // A chain of events can reach back into an earlier problem. If that had ended, it explains
+    // nothing.
     let is_recovery = |step: &CausalExplanationStep| {
         matches!(step.kind, BrokerUp | Healed | IsrExpanded | Resumed)
     };
@@ -91,7 +94,8 @@ impl Explainer<'_> {
         found
     }
 
-    /// Puts the relevant causes before the events that follow from them. Returns whether there are any.
+    /// Puts the relevant causes before the events that follow from them. Returns whether there are
+    /// any.
     pub(super) fn insert_diagnoses(
         &self,
         explanation: &mut CausalExplanation,

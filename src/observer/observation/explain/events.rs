@@ -164,7 +164,8 @@ impl Explainer<'_> {
     }
 }
 
-/// Reverses a chain from effect to cause. A step that is detected late and dated back (a stalled high watermark) never comes before its cause.
+/// Reverses a chain from effect to cause. A step that is detected late and dated back (a stalled
+/// high watermark) never comes before its cause.
 fn order_cause_first(steps: &mut [CausalExplanationStep]) {
     steps.reverse();
 

@@ -1,6 +1,7 @@
 //! Explains the state of a group, its lag, and open transactions.
 //!
-//! Invariants: as in `explain`. Why the code of a consumer is slow is unknown; the known facts about it are shown instead.
+//! Invariants: as in `explain`. Why the code of a consumer is slow is unknown; the known facts
+//! about it are shown instead.
 
 use super::super::partition::ObservedPartition;
 use super::pipelines::PAUSE_MS;
@@ -13,7 +14,8 @@ use kafkarium_view::{
 };
 use std::collections::BTreeMap;
 
-/// An application that waits for records for less than this part of its time is busy, in millionths.
+/// An application that waits for records for less than this part of its time is busy, in
+/// millionths.
 const IDLE_RATIO_MIN: u64 = 100_000;
 const MILLIONTHS_PER_PERCENT: u64 = 10_000;
 /// The maximum number of steps about reads from followers.
@@ -111,7 +113,8 @@ impl Explainer<'_> {
         Some(self.present_step(TimelineEventKind::Throttled, text))
     }
 
-    /// A member whose application takes long to process its records while others wait, as its client reports.
+    /// A member whose application takes long to process its records while others wait, as its
+    /// client reports.
     fn slow_poll_step(&self, group: &GroupDetail) -> Option<CausalExplanationStep> {
         if !group.partitions.iter().any(|partition| partition.lag().value() > Some(0)) {
             return None;

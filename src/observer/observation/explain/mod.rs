@@ -1,9 +1,11 @@
 //! Explains the state of a partition, a broker or the headline by its chain of causes.
 //!
-//! Invariants: every past step is an event, linked by the ids of causes, or a diagnosis. An expected step is marked as
-//! such, and names the setting that determines it. If the first cause is no longer stored, the explanation has a note.
+//! Invariants: every past step is an event, linked by the ids of causes, or a diagnosis. An
+//! expected step is marked as such, and names the setting that determines it. If the first cause is
+//! no longer stored, the explanation has a note.
 //!
-//! Not here: the events themselves, and the list of all problems that `w` shows above an explanation (`view/assessment`).
+//! Not here: the events themselves, and the list of all problems that `w` shows above an
+//! explanation (`view/assessment`).
 
 mod brokers;
 mod diagnosis;
@@ -45,7 +47,8 @@ use kafkarium_view::{
 };
 use kafkarium_view::{ClusterTime, Measured};
 
-/// How long a loss that is over is still explained while there is no other problem, in milliseconds.
+/// How long a loss that is over is still explained while there is no other problem, in
+/// milliseconds.
 const RECENT_MS: u64 = 120_000;
 /// The maximum length of a chain.
 const STEPS_MAX: usize = 12;
@@ -227,7 +230,8 @@ impl<'a> Explainer<'a> {
         Some(self.event_step(newest))
     }
 
-    /// The history of the worst finding that has one; without any, the active faults or the last outage.
+    /// The history of the worst finding that has one; without any, the active faults or the last
+    /// outage.
     fn explain_worst_problem(&self) -> Option<CausalExplanation> {
         self.explain_present_problem()
             .or_else(|| self.explain_faults())
@@ -235,7 +239,8 @@ impl<'a> Explainer<'a> {
             .or_else(|| self.explain_past_outage(self.last_lost_broker()?))
     }
 
-    /// The history of the worst finding that has one. A pause is left out, because users pause to look at something else.
+    /// The history of the worst finding that has one. A pause is left out, because users pause to
+    /// look at something else.
     fn explain_present_problem(&self) -> Option<CausalExplanation> {
         let pause = ExplanationSubject::Diagnosis(DiagnosisCause::Paused);
         let findings = self.health.findings();
@@ -328,7 +333,8 @@ impl<'a> Explainer<'a> {
     }
 }
 
-/// Whether a finding says something about a subject that its events do not: how many partitions are affected, or what ends the problem.
+/// Whether a finding says something about a subject that its events do not: how many partitions are
+/// affected, or what ends the problem.
 fn adds_to_events(finding: &Finding, about: &ExplanationSubject) -> bool {
     match (&finding.problem, about) {
         (Problem::NoLeader { .. }, _) if finding.remedy == Remedy::Wait => false,

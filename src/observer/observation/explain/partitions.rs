@@ -1,4 +1,5 @@
-//! Explains the state of a partition: why it has no leader, stalls or lacks a replica, and what happens next.
+//! Explains the state of a partition: why it has no leader, stalls or lacks a replica, and what
+//! happens next.
 
 use super::super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use super::{Explainer, expected_step, observed_step};
@@ -111,7 +112,8 @@ impl Explainer<'_> {
         explanation
     }
 
-    /// Adds the cause of a broker's silence as the first step: the leader that shrinks the ISR does not know it.
+    /// Adds the cause of a broker's silence as the first step: the leader that shrinks the ISR does
+    /// not know it.
     fn prepend_silence_cause_step(&self, explanation: &mut CausalExplanation, missing: BrokerId) {
         let Some(entry) = self.events.ongoing_outage_of(missing) else { return };
         let step = self.event_step(entry);

@@ -1,7 +1,7 @@
 //! Explains why an application falls behind its input.
 //!
-//! Invariants: as in `explain`. The application's own work is invisible here, so it is named as the cause only if nothing
-//! else explains the lag.
+//! Invariants: as in `explain`. The application's own work is invisible here, so it is named as the
+//! cause only if nothing else explains the lag.
 
 use super::{Explainer, explanation_of};
 use kafkarium_base::format::{format_duration, format_thousands};

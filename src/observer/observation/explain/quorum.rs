@@ -1,5 +1,5 @@
-//! Explains the state of the metadata quorum: why there is no controller, the candidates, the refused votes, and what
-//! happens next.
+//! Explains the state of the metadata quorum: why there is no controller, the candidates, the
+//! refused votes, and what happens next.
 //!
 //! Invariants: as in `explain`. A step is marked as observed or expected.
 
@@ -40,7 +40,8 @@ impl Explainer<'_> {
         explanation
     }
 
-    /// The measured faults of disks and links, if the controller cannot commit. The finding adds the effect.
+    /// The measured faults of disks and links, if the controller cannot commit. The finding adds
+    /// the effect.
     fn explain_commit_stall(&self) -> Option<CausalExplanation> {
         let stall = self.controller.commit_stall(self.is_attached)?;
         let mut explanation = explanation_of(

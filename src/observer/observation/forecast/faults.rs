@@ -1,8 +1,8 @@
 //! Predicts what a fault does to the controller and to partitions.
 //!
-//! Invariants: the loss of the controller comes first, because nothing fails over without one. That something stops follows from the
-//! metadata alone. That the controller repairs something is predicted only in a cluster where nothing hinders it; elsewhere the effect
-//! states the present.
+//! Invariants: the loss of the controller comes first, because nothing fails over without one. That
+//! something stops follows from the metadata alone. That the controller repairs something is
+//! predicted only in a cluster where nothing hinders it; elsewhere the effect states the present.
 
 use super::{Forecaster, predicted_effect, rejection_effect};
 use crate::observation::broker::ObservedBroker;
@@ -52,7 +52,8 @@ enum Separation {
     BothDirections,
 }
 
-/// The partitions of a prediction, by what happens to them. Each one is in at most one of the lists of harm.
+/// The partitions of a prediction, by what happens to them. Each one is in at most one of the lists
+/// of harm.
 #[derive(Debug, Default)]
 struct AffectedPartitions {
     no_leader: Vec<PartitionName>,
@@ -138,7 +139,8 @@ impl Forecaster<'_> {
         }
     }
 
-    /// Whether there is a controller, and nothing is known that keeps it or a successor from repairing a fault.
+    /// Whether there is a controller, and nothing is known that keeps it or a successor from
+    /// repairing a fault.
     pub(super) fn is_controller_unhindered(&self) -> bool {
         let is_settled = |node: &ObservedBroker| {
             node.state.is_dead()
@@ -162,7 +164,8 @@ impl Forecaster<'_> {
         wanted.map(|partition| partition.name.clone()).collect()
     }
 
-    /// Sorts the partitions by what the loss of brokers does to them, with or without a controller that reacts.
+    /// Sorts the partitions by what the loss of brokers does to them, with or without a controller
+    /// that reacts.
     fn affected_partitions(&self, down: &[BrokerId], has_quorum: bool) -> AffectedPartitions {
         // A fenced broker may return to its ISRs under the next controller.
         let stays = |id: &&BrokerId| !down.contains(id) && self.may_run(**id);
@@ -172,7 +175,8 @@ impl Forecaster<'_> {
             let state = &partition.state;
             let Some(leader) = partition.reachable_leader(self.liveness) else { continue };
 
-            // While a controller can complete a reassignment, the replicas and the minimum ISR may still change.
+            // While a controller can complete a reassignment, the replicas and the minimum ISR may
+            // still change.
             if !state.isr.iter().any(|id| down.contains(id))
                 || (has_quorum && state.is_reassigning())
             {
@@ -193,7 +197,8 @@ impl Forecaster<'_> {
                 }
             }
 
-            // Without a controller the ISR keeps the lost broker, and waits for it. With one, any replica that runs can join it.
+            // Without a controller the ISR keeps the lost broker, and waits for it. With one, any
+            // replica that runs can join it.
             let min_isr = partition.min_isr as usize;
             let accepts_writes = state.isr.iter().filter(|id| self.is_up(**id)).count() >= min_isr;
             if accepts_writes
@@ -416,7 +421,8 @@ impl Forecaster<'_> {
         }
     }
 
-    /// What follows if a cut separates the controller from other nodes, while the quorum keeps a majority.
+    /// What follows if a cut separates the controller from other nodes, while the quorum keeps a
+    /// majority.
     fn predict_controller_isolation(&self, change: Change<'_>) -> Option<PredictedOutcome> {
         if !self.is_controller_unhindered() {
             return None;

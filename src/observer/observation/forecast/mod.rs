@@ -1,7 +1,7 @@
 //! Predicts the effect of a command on the present cluster.
 //!
-//! Invariants: a prediction has only what the observed state shows. The worst effect comes first, and there are at most
-//! two sentences.
+//! Invariants: a prediction has only what the observed state shows. The worst effect comes first,
+//! and there are at most two sentences.
 //!
 //! Not here: the general description of a command (the catalogue of the language).
 
@@ -63,7 +63,8 @@ fn format_replica_count(count: usize) -> String {
     format!("{count} replica{}", if count == 1 { "" } else { "s" })
 }
 
-/// The size of a partition's log in bytes, if it is known. A size of 0 for a log with records means that it is not.
+/// The size of a partition's log in bytes, if it is known. A size of 0 for a log with records means
+/// that it is not.
 fn known_log_bytes(partition: &ObservedPartition) -> Option<u64> {
     let log_size = partition.replica_reports.iter().map(|replica| replica.size_bytes).max();
     log_size.filter(|log_size| {

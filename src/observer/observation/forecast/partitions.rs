@@ -116,7 +116,8 @@ impl Forecaster<'_> {
                 continue;
             }
 
-            // The replica that the controller elects, which may not have the most records: the last leader, else the first replica that is up.
+            // The replica that the controller elects, which may not have the most records: the last
+            // leader, else the first replica that is up.
             let state = &partition.state;
             let has_running_replica = state.replicas.iter().any(|broker| self.is_up(*broker));
             let last_known = state

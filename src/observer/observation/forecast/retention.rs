@@ -1,6 +1,7 @@
 //! Predicts whether a change of settings deletes records.
 //!
-//! Invariant: a change is harmless only if it is so on every broker, because each can have defaults of its own.
+//! Invariant: a change is harmless only if it is so on every broker, because each can have defaults
+//! of its own.
 
 use super::{Forecaster, predicted_effect};
 use kafkarium_command::retention::Retention;
@@ -55,7 +56,8 @@ impl Forecaster<'_> {
         let mut changed = MetadataImage::clone(self.image);
         changed.configs.insert(resource.clone(), values);
 
-        // A default reaches topics that inherit their policy, and topics that have chosen to delete.
+        // A default reaches topics that inherit their policy, and topics that have chosen to
+        // delete.
         let overrides = |image: &MetadataImage| match resource {
             ConfigResource::Topic(_) => {
                 vec![image.configs.get(&resource).cloned().unwrap_or_default()]

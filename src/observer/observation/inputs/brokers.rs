@@ -1,4 +1,5 @@
-//! Applies the host's changes of brokers, and derives the states of brokers, controller and partitions from them.
+//! Applies the host's changes of brokers, and derives the states of brokers, controller and
+//! partitions from them.
 
 use super::super::describe::describe_process_state;
 use super::super::event_ring::{EventDetail, NewClusterEvent};
@@ -37,8 +38,8 @@ impl Observer {
         self.record_fault_event(FaultCategory::DiskFault, text, &[broker], Vec::new())
     }
 
-    /// The host changed the state of a broker's process, or the process ended by itself. The returned id is the cause in the broker's
-    /// steps and messages that follow.
+    /// The host changed the state of a broker's process, or the process ended by itself. The
+    /// returned id is the cause in the broker's steps and messages that follow.
     pub fn set_broker_state(
         &mut self,
         id: BrokerId,
@@ -53,7 +54,8 @@ impl Observer {
             .get(id)
             .filter(|broker| broker.host_state != state || broker.state_event.is_none())
         else {
-            // It is not new, or the broker is not known. Other events can still name this one as their cause.
+            // It is not new, or the broker is not known. Other events can still name this one as
+            // their cause.
             events.link_cause(event, cause);
             return event;
         };

@@ -35,7 +35,8 @@ impl Observer {
         for (id, topic) in &delta.removed_topics {
             self.remove_topic(*id, topic, newest);
         }
-        // Not only the removed topics: one that was created and deleted between two snapshots is in no image.
+        // Not only the removed topics: one that was created and deleted between two snapshots is in
+        // no image.
         self.rules.forget_deleted_topics(newest);
         self.clients.traffic_mut().forget_deleted_topics(newest);
 
@@ -104,7 +105,8 @@ impl Observer {
         self.record_leader_change(id, deposed.flatten(), at_ms);
     }
 
-    /// Updates all partitions after a change of settings, because a default of the cluster applies to every topic.
+    /// Updates all partitions after a change of settings, because a default of the cluster applies
+    /// to every topic.
     pub(in crate::observation) fn refresh_min_isr(&mut self, image: &MetadataImage) {
         for topic in image.topics.values() {
             let configured =

@@ -1,7 +1,9 @@
-//! Passes what a host reports to the parts of the [`Observer`], in the order that they depend on each other. This file has the inputs that
-//! concern one or two parts: time, addresses, faults, clients and the ledger.
+//! Passes what a host reports to the parts of the [`Observer`], in the order that they depend on
+//! each other. This file has the inputs that concern one or two parts: time, addresses, faults,
+//! clients and the ledger.
 //!
-//! Not here: the events of brokers (`events/describe`), and the inputs that only an attached cluster has (`attached`).
+//! Not here: the events of brokers (`events/describe`), and the inputs that only an attached
+//! cluster has (`attached`).
 
 mod brokers;
 mod metadata;
@@ -22,7 +24,8 @@ use std::mem::discriminant;
 use std::path::Path;
 
 impl Observer {
-    /// Sets the time of all data that is passed in from now on. Called before each round of snapshots.
+    /// Sets the time of all data that is passed in from now on. Called before each round of
+    /// snapshots.
     pub fn set_time(&mut self, moment: ClusterTime) {
         if discriminant(&moment.clock) != discriminant(&self.timeline.time().clock) {
             self.changes.record_state_change();
@@ -85,7 +88,8 @@ impl Observer {
         self.rules.record_event_gap(&mut self.timeline);
     }
 
-    /// Stores the result of a rule. Only the first violation counts: most of the others follow from it.
+    /// Stores the result of a rule. Only the first violation counts: most of the others follow from
+    /// it.
     pub fn record_invariant_result(&mut self, result: Result<(), InvariantViolation>) {
         self.rules.record_result(result, &mut self.timeline);
     }
@@ -98,7 +102,8 @@ impl Observer {
         }
     }
 
-    /// Records the start of faults. The event lasts as long as one of them; without faults it has no duration.
+    /// Records the start of faults. The event lasts as long as one of them; without faults it has
+    /// no duration.
     pub fn record_fault_event(
         &mut self,
         category: FaultCategory,
@@ -114,7 +119,8 @@ impl Observer {
         self.faults.set_links(reports, self.timeline.now_ms());
     }
 
-    /// Applies the brokers' counts of their clients since the last call. `process_of` finds the process of a connection.
+    /// Applies the brokers' counts of their clients since the last call. `process_of` finds the
+    /// process of a connection.
     pub fn apply_client_counts(
         &mut self,
         connections: &[ConnectionTrafficReport],

@@ -10,15 +10,16 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{PartitionSeverity, TimelineEventKind};
 use std::collections::BTreeSet;
 
-/// How far an event can be ahead of the metadata, in milliseconds. A decision that is not committed by then came from a controller
-/// that had already been replaced.
+/// How far an event can be ahead of the metadata, in milliseconds. A decision that is not committed
+/// by then came from a controller that had already been replaced.
 pub(in crate::observation) const UNCOMMITTED_MAX_MS: u64 = 1_000;
 
 impl Observer {
     /// Applies the offsets of a dead broker's logs, as read from its store.
     pub fn apply_stored_log_offsets(&mut self, broker: BrokerId, logs: &[StoreLogSummary]) {
         for log in logs {
-            // This is called repeatedly while it is down. Known values change nothing, so that recorded states continue to share the partition.
+            // This is called repeatedly while it is down. Known values change nothing, so that
+            // recorded states continue to share the partition.
             let Some(partition) = self.partitions.get(log.partition) else { continue };
             let is_known = |report: &ObservedReplica| {
                 (report.log_start, report.log_end) == (log.start_offset, log.end_offset)
@@ -118,7 +119,8 @@ impl Observer {
         events.add_or_merge(stall);
     }
 
-    /// Counts a partition of a user's topic for the outage of the broker that has led it, if another one has taken over.
+    /// Counts a partition of a user's topic for the outage of the broker that has led it, if
+    /// another one has taken over.
     pub(in crate::observation) fn record_leader_change(
         &mut self,
         id: PartitionId,

@@ -1,6 +1,7 @@
 //! Requests the snapshots of brokers, and passes their contents to the parts of the observer.
 //!
-//! Not here: events ([`Observer::apply_event`]), and the resulting state of the cluster (`Observer::refresh_brokers`).
+//! Not here: events ([`Observer::apply_event`]), and the resulting state of the cluster
+//! (`Observer::refresh_brokers`).
 
 use super::super::Observer;
 use super::super::diagnosis::Diagnoser;
@@ -11,8 +12,8 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::PartitionDetailRequest;
 
 impl Observer {
-    /// What the next snapshot of a broker should contain: everything if that is little; else the partitions in view, those that need
-    /// attention, and some of the others in turn.
+    /// What the next snapshot of a broker should contain: everything if that is little; else the
+    /// partitions in view, those that need attention, and some of the others in turn.
     pub fn next_snapshot_scope(&mut self, broker: BrokerId) -> BrokerSnapshotScope {
         let log_range = self.refresh_detail_range();
         let lookups = self.coordinators.group_lookups(
@@ -32,21 +33,23 @@ impl Observer {
         self.planner.select_partition(request);
     }
 
-    /// The same for a copy of the observer, which must not show what brokers have reported for a console's earlier range.
+    /// The same for a copy of the observer, which must not show what brokers have reported for a
+    /// console's earlier range.
     pub fn select_partition_for_report(&mut self, request: &PartitionDetailRequest) {
         self.log_details.clear_reports();
         self.select_partition(Some(request));
     }
 
-    /// The range of a log that brokers report in detail. Details of other partitions are ignored from now on.
+    /// The range of a log that brokers report in detail. Details of other partitions are ignored
+    /// from now on.
     pub fn refresh_detail_range(&mut self) -> Option<PartitionOffsetRange> {
         let range = self.planner.detail_range(&self.partitions);
         self.log_details.select(range.map(|range| range.partition));
         range
     }
 
-    /// Reads the selected range of a log from the store of a broker that does not answer. Without a selection it costs nothing, and each
-    /// range is read once.
+    /// Reads the selected range of a log from the store of a broker that does not answer. Without a
+    /// selection it costs nothing, and each range is read once.
     pub fn read_selected_from_store(&mut self, broker: BrokerId, store: &dyn LogReader) {
         if let Some(range) = self.refresh_detail_range() {
             self.log_details.read_from_store(broker, range, store);
@@ -58,7 +61,8 @@ impl Observer {
         self.apply_snapshots(std::slice::from_ref(snapshot));
     }
 
-    /// Applies the snapshots of several brokers of the same time, and then updates the state of partitions once.
+    /// Applies the snapshots of several brokers of the same time, and then updates the state of
+    /// partitions once.
     pub fn apply_snapshots(&mut self, snapshots: &[BrokerSnapshot]) {
         let mut applied = Vec::new();
         for snapshot in snapshots {

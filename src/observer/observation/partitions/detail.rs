@@ -1,7 +1,8 @@
-//! The details that brokers report of the selected partition's logs, and the last truncation of every partition.
+//! The details that brokers report of the selected partition's logs, and the last truncation of
+//! every partition.
 //!
-//! Invariants: brokers return the details of a log only for the partition that a screen shows. Truncations come from
-//! events, so they are known later too.
+//! Invariants: brokers return the details of a log only for the partition that a screen shows.
+//! Truncations come from events, so they are known later too.
 //!
 //! Not here: the views of them (`detail_view`).
 
@@ -43,7 +44,8 @@ pub(super) struct PastTruncation {
     pub(super) at_ms: u64,
 }
 
-/// The log details that brokers report of the selected partition, and the last truncation of each partition.
+/// The log details that brokers report of the selected partition, and the last truncation of each
+/// partition.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct PartitionDetailTracker {
     #[serde(rename = "looked_into")]
@@ -57,8 +59,8 @@ pub(crate) struct PartitionDetailTracker {
 }
 
 impl PartitionDetailTracker {
-    /// Selects the partition that brokers report in detail. The details of the last one are kept until another is selected: a broker that has
-    /// ended since cannot report them again.
+    /// Selects the partition that brokers report in detail. The details of the last one are kept
+    /// until another is selected: a broker that has ended since cannot report them again.
     pub(crate) fn select(&mut self, partition: Option<PartitionId>) {
         self.selected = partition;
         let is_of_another = |report: &Arc<ReportedReplicaLogDetail>| {
@@ -157,7 +159,8 @@ impl PartitionDetailTracker {
         self.read.clear();
     }
 
-    /// Reads a range of a log from the store of a broker that does not answer. Each range is read once.
+    /// Reads a range of a log from the store of a broker that does not answer. Each range is read
+    /// once.
     pub(crate) fn read_from_store(
         &mut self,
         broker: BrokerId,
@@ -190,7 +193,8 @@ impl PartitionDetailTracker {
             return;
         }
 
-        // A store has no list of producers and open transactions: the broker's last report of them remains.
+        // A store has no list of producers and open transactions: the broker's last report of them
+        // remains.
         let known = self.reports.get(&broker).map(|report| &report.detail);
         let detail = ReplicaLogOutline {
             partition: range.partition,

@@ -1,6 +1,7 @@
 //! The replicas of a partition in detail, for the Partition screen and the scene.
 //!
-//! Not here: the rows of the Cluster screen (`partition`), where logs diverge (`replica`), and texts.
+//! Not here: the rows of the Cluster screen (`partition`), where logs diverge (`replica`), and
+//! texts.
 
 use super::super::Observer;
 use super::detail::{PastTruncation, ReportedReplicaLogDetail, UNKNOWN_OFFSET};

@@ -1,4 +1,5 @@
-//! The elections of partition leaders: those that the metadata has not confirmed yet, the unclean ones, and their counts.
+//! The elections of partition leaders: those that the metadata has not confirmed yet, the unclean
+//! ones, and their counts.
 //!
 //! Not here: the leader of a partition (`partition`).
 
@@ -57,7 +58,8 @@ impl ObservedElections {
         }
     }
 
-    /// The partitions with an event that is newer than the metadata, each with the time of its arrival.
+    /// The partitions with an event that is newer than the metadata, each with the time of its
+    /// arrival.
     pub(crate) fn uncommitted(&self) -> &BTreeMap<PartitionId, u64> {
         &self.uncommitted
     }
@@ -130,7 +132,8 @@ impl ObservedElections {
         }
     }
 
-    /// The recent unclean election that matters most: one with a loss first, then one in a user's topic, then the newest.
+    /// The recent unclean election that matters most: one with a loss first, then one in a user's
+    /// topic, then the newest.
     pub(crate) fn worst_unclean(
         &self,
         partitions: &ObservedPartitions,

@@ -4,8 +4,8 @@ use kafkarium_engine::observe::PartitionElectionReason;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::FailoverCounts;
 
-/// Counts a change of an ISR. One that replaces a replica is both a shrink and an expansion. `before` is unknown for a partition
-/// that no metadata has shown yet.
+/// Counts a change of an ISR. One that replaces a replica is both a shrink and an expansion.
+/// `before` is unknown for a partition that no metadata has shown yet.
 pub(crate) fn count_isr_change(
     counts: &mut FailoverCounts,
     before: Option<&[BrokerId]>,
@@ -19,7 +19,8 @@ pub(crate) fn count_isr_change(
     counts.isr_expansions += u64::from(has_gained);
 }
 
-/// Counts the election of a leader. As in Kafka, it is unclean unless the leader was in sync or eligible.
+/// Counts the election of a leader. As in Kafka, it is unclean unless the leader was in sync or
+/// eligible.
 pub(crate) fn count_election(counts: &mut FailoverCounts, reason: PartitionElectionReason) {
     match reason {
         PartitionElectionReason::Created | PartitionElectionReason::NoneEligible => {}

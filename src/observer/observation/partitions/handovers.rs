@@ -1,6 +1,7 @@
 //! The last changes of a partition's leader, which explain why acknowledged records were lost.
 //!
-//! Invariant: the cause of a change is fixed when it happens, so later faults do not alter the explanation of a loss.
+//! Invariant: the cause of a change is fixed when it happens, so later faults do not alter the
+//! explanation of a loss.
 
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -56,7 +57,8 @@ impl Handovers {
         }
     }
 
-    /// The cause of the change that has lost the record at an offset: the first of those that have begun nearest below it.
+    /// The cause of the change that has lost the record at an offset: the first of those that have
+    /// begun nearest below it.
     pub(crate) fn cause_of_loss(&self, offset: i64) -> Option<HandoverCause> {
         let known = self.0.as_deref()?.iter();
         let below = known.filter_map(|handover| {
@@ -65,7 +67,8 @@ impl Handovers {
         below.min_by_key(|(start, _)| offset - start).map(|(_, cause)| cause)
     }
 
-    /// The same for a record of a known leader epoch. Unless an unclean election has dropped it, what counts is how its own leader has ended.
+    /// The same for a record of a known leader epoch. Unless an unclean election has dropped it,
+    /// what counts is how its own leader has ended.
     pub(crate) fn cause_of_loss_in_epoch(
         &self,
         offset: i64,

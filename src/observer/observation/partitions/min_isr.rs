@@ -15,7 +15,8 @@ pub(super) struct BelowMinIsrCounts {
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 struct Sums {
     partitions: u32,
-    /// Those of them with records that wait above the high watermark, and the number of these records.
+    /// Those of them with records that wait above the high watermark, and the number of these
+    /// records.
     stalled: u32,
     records: u64,
 }

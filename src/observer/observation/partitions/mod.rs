@@ -1,8 +1,10 @@
-//! All partitions, with the totals and rankings of the console, updated with each change of a partition.
+//! All partitions, with the totals and rankings of the console, updated with each change of a
+//! partition.
 //!
-//! Invariants: totals, the brokers' shares and both rankings are exact: a partition remembers what it has added, and
-//! subtracts it before it adds the new values. A change costs O(log n), and a view costs its visible rows and a pass over
-//! the topics and the internal partitions. Only another order or filter needs a pass over all partitions.
+//! Invariants: totals, the brokers' shares and both rankings are exact: a partition remembers what
+//! it has added, and subtracts it before it adds the new values. A change costs O(log n), and a
+//! view costs its visible rows and a pass over the topics and the internal partitions. Only another
+//! order or filter needs a pass over all partitions.
 //!
 //! Not here: events and their causes (`events`).
 
@@ -45,7 +47,8 @@ const SEARCHED_MAX: usize = 200;
 /// The approximate size of a name in a sorted set.
 const NAME_BYTES: usize = 48;
 
-/// The order of the rows: by group, with internal topics last in each, then by the user's sort order, then by name.
+/// The order of the rows: by group, with internal topics last in each, then by the user's sort
+/// order, then by name.
 type PartitionRowKey = (u8, bool, Reverse<u64>, PartitionName);
 
 /// The counts of one broker's partitions.
@@ -201,7 +204,8 @@ impl SortedPartitionRows {
         )
     }
 
-    /// Sorted by severity, each is a group, and sorted by topic all are one. Otherwise there are two: partitions that need attention, and the others.
+    /// Sorted by severity, each is a group, and sorted by topic all are one. Otherwise there are
+    /// two: partitions that need attention, and the others.
     fn severity_rank(&self, severity: PartitionSeverity) -> u8 {
         let is_one_of_two =
             self.sort != PartitionRowOrder::WorstFirst && severity != PartitionSeverity::Healthy;
@@ -312,7 +316,8 @@ pub(crate) struct ObservedPartitions {
     /// Whether `min.insync.replicas` also counts where it exceeds the number of replicas.
     #[serde(skip)]
     pub(super) has_unlimited_min_isr: bool,
-    /// How many rows were built or compared for views. A test compares it with the size of the window.
+    /// How many rows were built or compared for views. A test compares it with the size of the
+    /// window.
     #[serde(skip)]
     pub(super) rows_touched: usize,
 }
@@ -345,7 +350,8 @@ impl ObservedPartitions {
         self.map.len()
     }
 
-    /// How often an attached cluster is asked for offsets, in milliseconds; 0 if every report has new ones.
+    /// How often an attached cluster is asked for offsets, in milliseconds; 0 if every report has
+    /// new ones.
     pub(super) fn poll_period_ms(&self) -> u64 {
         self.poll_period_ms
     }
@@ -480,7 +486,8 @@ impl ObservedPartitions {
         ObservedPartitions { map, names, tally, ..ObservedPartitions::default() }
     }
 
-    /// Changes a partition, and updates all counts and orders. `None`: there is no such partition, or nothing changes.
+    /// Changes a partition, and updates all counts and orders. `None`: there is no such partition,
+    /// or nothing changes.
     pub(super) fn update<T>(
         &mut self,
         id: PartitionId,
@@ -628,12 +635,14 @@ impl ObservedPartitions {
         self.tally.listing = listing;
     }
 
-    /// Partitions without a leader that differ in their eligible replicas, then one that stalls and one that is under-replicated.
+    /// Partitions without a leader that differ in their eligible replicas, then one that stalls and
+    /// one that is under-replicated.
     pub(super) fn worst_per_severity(
         &self,
         liveness: &LivenessByBroker,
     ) -> Vec<UnhealthyPartition> {
-        /// How many partitions without a leader are compared, of users' topics and of internal ones, and how many are returned.
+        /// How many partitions without a leader are compared, of users' topics and of internal
+        /// ones, and how many are returned.
         const COMPARED_MAX: usize = 50;
         const LEADERLESS_MAX: usize = 8;
 
@@ -750,7 +759,8 @@ impl ObservedPartitions {
                 return false;
             };
 
-            // A leader may not have learned of its election yet. An attached cluster does not report roles.
+            // A leader may not have learned of its election yet. An attached cluster does not
+            // report roles.
             (is_attached || partition.has_taken_over(leader)) && !io.is_link_silent(leader, broker)
         })
     }

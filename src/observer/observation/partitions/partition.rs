@@ -1,8 +1,8 @@
-//! The state of one partition: the controller's decision, each broker's latest report about its replica, and what
-//! follows from both.
+//! The state of one partition: the controller's decision, each broker's latest report about its
+//! replica, and what follows from both.
 //!
-//! Invariants: the state never returns to an earlier leader epoch. An unknown number is `None`. The last report of a
-//! dead broker stays, and is marked as such.
+//! Invariants: the state never returns to an earlier leader epoch. An unknown number is `None`. The
+//! last report of a dead broker stays, and is marked as such.
 //!
 //! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
 
@@ -23,7 +23,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A high watermark that does not move for less than this, in milliseconds, only waits for the next fetch.
+/// A high watermark that does not move for less than this, in milliseconds, only waits for the next
+/// fetch.
 pub(crate) const STALL_MS: u64 = 300;
 
 /// The state of a broker, as far as its replicas depend on it.
@@ -51,7 +52,8 @@ fn is_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
     matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. })
 }
 
-/// The measurements behind a partition's rates. They are not part of it, so that measuring alone changes no recorded data.
+/// The measurements behind a partition's rates. They are not part of it, so that measuring alone
+/// changes no recorded data.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct PartitionRateMeters {
     watermark: RateMeter,
@@ -127,12 +129,14 @@ pub(crate) struct PartitionTotalsContribution {
     pub(crate) bytes: u64,
     /// During a reassignment: the bytes that its new replicas have, and that they will have.
     pub(crate) moving: Option<(u64, u64)>,
-    /// While its leader has fewer in-sync replicas than `min.insync.replicas`: the offsets above the high watermark.
+    /// While its leader has fewer in-sync replicas than `min.insync.replicas`: the offsets above
+    /// the high watermark.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) below_min_isr: Option<u64>,
 }
 
-/// The observed state of one partition: the controller's decision and the latest report of each replica.
+/// The observed state of one partition: the controller's decision and the latest report of each
+/// replica.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct ObservedPartition {
     pub(crate) id: PartitionId,
@@ -154,7 +158,8 @@ pub(crate) struct ObservedPartition {
     /// The ISR in the last event, which the text of the next one compares with.
     #[serde(rename = "isr_told")]
     pub(crate) last_event_isr: Vec<BrokerId>,
-    /// The newest leader epoch and its first offset: what an older leader wrote beyond will be truncated.
+    /// The newest leader epoch and its first offset: what an older leader wrote beyond will be
+    /// truncated.
     epoch_start: Option<(i32, i64)>,
     #[serde(default, skip_serializing_if = "Handovers::is_empty")]
     pub(crate) handovers: Handovers,
@@ -215,7 +220,8 @@ impl ObservedPartition {
             + self.counted.replicas.capacity() * size_of::<CountedReplica>()
     }
 
-    /// Adopts a decision of the controller. Returns the former leader if another broker has taken over.
+    /// Adopts a decision of the controller. Returns the former leader if another broker has taken
+    /// over.
     pub(crate) fn apply_state(&mut self, at_ms: u64, state: PartitionState) -> Option<BrokerId> {
         let state = if state.leader_epoch < self.state.leader_epoch {
             // An event was newer than the metadata.
@@ -261,7 +267,8 @@ impl ObservedPartition {
         Some(deposed)
     }
 
-    /// Notes an election, which may have found no leader. `has_former_died`: the process of the last leader has ended abruptly.
+    /// Notes an election, which may have found no leader. `has_former_died`: the process of the
+    /// last leader has ended abruptly.
     pub(crate) fn record_election(
         &mut self,
         event: EventIdAndTime,
@@ -292,7 +299,8 @@ impl ObservedPartition {
         }
     }
 
-    /// The cause of the change of the leader that has lost the record at an offset, which was written in `leader_epoch` if that is known.
+    /// The cause of the change of the leader that has lost the record at an offset, which was
+    /// written in `leader_epoch` if that is known.
     pub(crate) fn cause_of_loss(
         &self,
         offset: i64,
@@ -313,7 +321,8 @@ impl ObservedPartition {
         })
     }
 
-    /// Returns to the committed metadata, because the decision in a newer event was never committed.
+    /// Returns to the committed metadata, because the decision in a newer event was never
+    /// committed.
     pub(crate) fn revert_to_committed(&mut self, state: PartitionState) {
         self.last_leader = state.leader.or(self.last_leader);
         self.last_event_isr.clone_from(&state.isr);
@@ -344,7 +353,8 @@ impl ObservedPartition {
             return (!is_same).then_some(ObservedReplicaUpdate { report, of_leader: None });
         }
 
-        // The same offsets are still news while a rate falls, or while a stall may become long enough to count.
+        // The same offsets are still news while a rate falls, or while a stall may become long
+        // enough to count.
         let unsigned = |offset: i64| u64::try_from(offset).unwrap_or(0);
         let watermark = unsigned(replica.high_watermark);
         let end = unsigned(replica.log_end);
@@ -407,8 +417,9 @@ impl ObservedPartition {
 
         self.replica_reports[index].undo_unpersisted_truncation(log_end);
 
-        // A follower whose log has grown since its last report has fetched, so its log is a prefix of that leader's.
-        // A former leader can also have written records of its own, unless it has handed over within the ISR.
+        // A follower whose log has grown since its last report has fetched, so its log is a prefix
+        // of that leader's. A former leader can also have written records of its own, unless it has
+        // handed over within the ISR.
         let report = &self.replica_reports[index];
         let has_only_fetched = !report.may_have_own_records()
             || report.role != observe::ReplicaRole::Leader && self.state.isr.contains(&broker);
@@ -427,7 +438,8 @@ impl ObservedPartition {
         report.assume_first_epoch();
     }
 
-    /// Notes that a broker starts again, and so has no role yet. `None` if it had reported no replica.
+    /// Notes that a broker starts again, and so has no role yet. `None` if it had reported no
+    /// replica.
     pub(crate) fn reset_role(&mut self, broker: BrokerId) -> Option<()> {
         self.replica_report_mut(broker).map(ObservedReplica::reset_role)
     }
@@ -472,7 +484,8 @@ impl ObservedPartition {
         self.state.reachable_leader(|broker| is_up(liveness, broker))
     }
 
-    /// Whether a broker has reported that it acts as the leader of the newest epoch. It learns of its election after the controller.
+    /// Whether a broker has reported that it acts as the leader of the newest epoch. It learns of
+    /// its election after the controller.
     pub(crate) fn has_taken_over(&self, leader: BrokerId) -> bool {
         let report = self.replica_report(leader);
         report.is_some_and(|report| {
@@ -534,7 +547,8 @@ impl ObservedPartition {
         }
     }
 
-    /// The members of the ISR that have not persisted the record at the high watermark, the leader first.
+    /// The members of the ISR that have not persisted the record at the high watermark, the leader
+    /// first.
     pub(crate) fn isr_members_behind(&self) -> Vec<BrokerId> {
         let is_behind = |broker: &BrokerId| {
             let report = self.replica_report(*broker);
@@ -668,7 +682,8 @@ impl ObservedPartition {
         u64::try_from(end - common_end).unwrap_or(0)
     }
 
-    /// The offset to which a replica will truncate its log. Nothing is predicted while the leader is down: the next one may have these records.
+    /// The offset to which a replica will truncate its log. Nothing is predicted while the leader
+    /// is down: the next one may have these records.
     pub(crate) fn predicted_truncation(&self, broker: BrokerId) -> Option<i64> {
         self.counted.leader.and_then(|_| self.divergence_offset(broker))
     }
@@ -679,8 +694,8 @@ impl ObservedPartition {
         truncation.map_or(0, |(report, offset)| report.log_end.abs_diff(offset))
     }
 
-    /// The offset from which on a replica's records differ from the leader's. `None` if they do not, or if that is unknown, as it is until
-    /// the leader of the newest epoch has taken over.
+    /// The offset from which on a replica's records differ from the leader's. `None` if they do
+    /// not, or if that is unknown, as it is until the leader of the newest epoch has taken over.
     fn divergence_offset(&self, broker: BrokerId) -> Option<i64> {
         let own = self.replica_report(broker)?;
         let leader = self.replica_report(self.state.leader.filter(|leader| *leader != broker)?)?;
@@ -690,7 +705,8 @@ impl ObservedPartition {
             return None;
         }
 
-        // Without the epochs of the logs, it is only known what a former leader has written beyond the start of the newest epoch.
+        // Without the epochs of the logs, it is only known what a former leader has written beyond
+        // the start of the newest epoch.
         let of_former_leader = || {
             let (epoch, start) = self.epoch_start?;
             (own.role == observe::ReplicaRole::Leader && own.leader_epoch < epoch).then_some(start)
@@ -700,7 +716,8 @@ impl ObservedPartition {
             .filter(|common_end| *common_end < own.log_end)
     }
 
-    /// The offset up to which a replica has the records of the last leader. What it has beyond is from an older leader.
+    /// The offset up to which a replica has the records of the last leader. What it has beyond is
+    /// from an older leader.
     pub(crate) fn end_shared_with_last_leader(&self, replica: &ObservedReplica) -> i64 {
         let last_leader = self.last_leader.and_then(|leader| self.replica_report(leader));
         last_leader.and_then(|leader| replica.common_end_with(leader)).unwrap_or(replica.log_end)
@@ -765,7 +782,8 @@ impl ObservedPartition {
         let log_start =
             leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_start);
 
-        // Beside a leader, the last high watermark of its predecessor would pass for the present one.
+        // Beside a leader, the last high watermark of its predecessor would pass for the present
+        // one.
         let high_watermark =
             self.high_watermark.filter(|_| leader.is_none_or(|leader| self.has_taken_over(leader)));
 

@@ -1,9 +1,9 @@
-//! A sorted set that knows the rank of its members, so that “rows 400 to 440, the worst first” is cheap with 10,000
-//! partitions.
+//! A sorted set that knows the rank of its members, so that “rows 400 to 440, the worst first” is
+//! cheap with 10,000 partitions.
 //!
-//! Invariants: members are in strictly ascending order across the chunks. No chunk is empty or longer than
-//! [`CHUNK_MAX`]. An insertion, a removal, a rank or the start of a window costs two binary searches and one pass over
-//! the chunks (n / 256), never a pass over the members.
+//! Invariants: members are in strictly ascending order across the chunks. No chunk is empty or
+//! longer than [`CHUNK_MAX`]. An insertion, a removal, a rank or the start of a window costs two
+//! binary searches and one pass over the chunks (n / 256), never a pass over the members.
 //!
 //! Not here: the meaning and the order of the members.
 

@@ -1,7 +1,8 @@
 //! A broker's last report of its replica, and where two such logs diverge.
 //!
-//! Invariant: the leader epochs and the end of a log are from the same moment. Whether two logs diverge follows from their epochs,
-//! as in the brokers (KIP-101, KIP-279), and not from their ends, because two brokers never report at the same moment.
+//! Invariant: the leader epochs and the end of a log are from the same moment. Whether two logs
+//! diverge follows from their epochs, as in the brokers (KIP-101, KIP-279), and not from their
+//! ends, because two brokers never report at the same moment.
 
 use kafkarium_engine::observe::{ReplicaRole, ReplicaStateReport};
 use kafkarium_protocol::ids::BrokerId;
@@ -9,7 +10,8 @@ use kafkarium_view::epoch_at;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// A follower catches up for this long after its log has last grown, in milliseconds, or for two polls if that is longer.
+/// A follower catches up for this long after its log has last grown, in milliseconds, or for two
+/// polls if that is longer.
 const CATCHING_UP_MS: u64 = 1_500;
 
 /// Leader epochs with their first offsets, the oldest first. Recorded states share them.
@@ -105,7 +107,8 @@ impl ObservedReplica {
         }
     }
 
-    /// Decides whether a replica outside the ISR catches up. Only a log that grows proves that it reaches its leader.
+    /// Decides whether a replica outside the ISR catches up. Only a log that grows proves that it
+    /// reaches its leader.
     pub(super) fn measure_progress(
         &mut self,
         before: &ObservedReplica,
@@ -128,7 +131,8 @@ impl ObservedReplica {
         }
     }
 
-    /// Notes a change of the role. The broker may end before its next report, and its role then explains what its store has.
+    /// Notes a change of the role. The broker may end before its next report, and its role then
+    /// explains what its store has.
     pub(super) fn set_role(&mut self, role: ReplicaRole, leader_epoch: i32) {
         if leader_epoch > self.leader_epoch {
             self.has_led_since |= self.role == ReplicaRole::Leader;
@@ -144,7 +148,8 @@ impl ObservedReplica {
         self.is_catching_up = false;
     }
 
-    /// Sets the epochs of a log that has none reported, if all its records must be from the partition's first leader.
+    /// Sets the epochs of a log that has none reported, if all its records must be from the
+    /// partition's first leader.
     pub(super) fn assume_first_epoch(&mut self) {
         if self.epochs.is_none() && self.leader_epoch == 0 && self.log_end > 0 {
             self.epochs = Some(Arc::new(vec![(0, 0)]));
@@ -172,7 +177,8 @@ impl ObservedReplica {
         self.persisted_end = self.persisted_end.min(log_end);
     }
 
-    /// Takes back the last truncation if the store of the dead broker still ends where the log did before it.
+    /// Takes back the last truncation if the store of the dead broker still ends where the log did
+    /// before it.
     pub(super) fn undo_unpersisted_truncation(&mut self, stored_end: i64) {
         if let Some(truncation) =
             self.unpersisted_truncation.take_if(|truncation| truncation.former_end == stored_end)
@@ -205,13 +211,15 @@ impl ObservedReplica {
         Some(Arc::new(epochs[..=last].to_vec()))
     }
 
-    /// The offset up to which its log is the same as the leader's; `None` if the epochs of one are unknown.
+    /// The offset up to which its log is the same as the leader's; `None` if the epochs of one are
+    /// unknown.
     pub(super) fn common_end_with(&self, leader: &ObservedReplica) -> Option<i64> {
         let own = self.epochs.as_ref()?;
         let common_end =
             common_prefix_end(own, self.log_end, leader.epochs.as_ref()?, leader.log_end);
 
-        // Records of the leader's own epoch only seem to be beyond its end, because this report is the newer one.
+        // Records of the leader's own epoch only seem to be beyond its end, because this report is
+        // the newer one.
         let is_ahead_only =
             common_end == leader.log_end && epoch_at(own, common_end) >= Some(leader.leader_epoch);
         Some(if is_ahead_only { self.log_end } else { common_end })
@@ -225,7 +233,8 @@ fn common_prefix_end(
     leader: &[(i32, i64)],
     leader_end: i64,
 ) -> i64 {
-    // Two logs are equal as far as both have their newest common epoch. Older epochs can begin at different offsets after a compaction.
+    // Two logs are equal as far as both have their newest common epoch. Older epochs can begin at
+    // different offsets after a compaction.
     let end_of = |epochs: &[(i32, i64)], log_end: i64, epoch: i32| {
         let index = epochs.iter().position(|(known, _)| *known == epoch)?;
         Some(epochs.get(index + 1).map_or(log_end, |(_, next_start)| log_end.min(*next_start)))

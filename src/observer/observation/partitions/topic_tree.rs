@@ -1,6 +1,7 @@
 //! The rows of partitions grouped under their topics, with the sums for the row of each topic.
 //!
-//! Invariants: the sums are updated with each change of a partition. A view costs a pass over the topics, never over partitions.
+//! Invariants: the sums are updated with each change of a partition. A view costs a pass over the
+//! topics, never over partitions.
 
 use super::super::shared_map::CowMap;
 use super::partition::{CountedReplica, ObservedPartition};
@@ -41,7 +42,8 @@ struct MissingReplicas {
     replicas: usize,
 }
 
-/// The sums over a topic's partitions. A maximum needs the count of each value, because partitions are removed too.
+/// The sums over a topic's partitions. A maximum needs the count of each value, because partitions
+/// are removed too.
 #[derive(Debug, Clone, Default)]
 pub(super) struct TopicSums {
     partitions: CollapsedPartitions,
@@ -102,7 +104,8 @@ impl TopicSums {
     }
 
     pub(super) fn row(&self, topic: &Arc<str>, is_expanded: bool) -> PartitionRow {
-        // The row shows the partition with the most replicas out of sync, and the largest lag of each broker.
+        // The row shows the partition with the most replicas out of sync, and the largest lag of
+        // each broker.
         let MissingReplicas { not_running_in_sync, out_of_sync, replicas } =
             self.replication.keys().next_back().copied().unwrap_or_default();
         let brokers = self.brokers.iter().filter(|(_, counts)| counts.replicas > 0).map(
@@ -167,8 +170,8 @@ impl TopicTree {
         }
     }
 
-    /// The rows of a request. `selected_rank` is the rank of the selected partition, if it is listed. In a collapsed topic its index is
-    /// that of the topic's row.
+    /// The rows of a request. `selected_rank` is the rank of the selected partition, if it is
+    /// listed. In a collapsed topic its index is that of the topic's row.
     pub(super) fn window(
         &self,
         request: &ViewRequest,
@@ -194,7 +197,8 @@ impl TopicTree {
             usize::from(request.hides_internal && !is_wanted && self.can_hide_internal());
         let topic_rows = self.topics.len() - hidden_rows;
 
-        // The opened topics get their rows first. Other topics of users expand by themselves as far as the table has space.
+        // The opened topics get their rows first. Other topics of users expand by themselves as far
+        // as the table has space.
         let opened_rows: usize =
             self.topics.iter().filter(|(key, _)| is_opened(key)).map(|(_, sums)| sums.len()).sum();
         let spare_rows = request.table_rows.saturating_sub(topic_rows + opened_rows);
@@ -231,7 +235,8 @@ impl TopicTree {
         window
     }
 
-    /// Whether there are internal topics, which come last, and a user's topic is in a state that is at least as bad.
+    /// Whether there are internal topics, which come last, and a user's topic is in a state that is
+    /// at least as bad.
     fn can_hide_internal(&self) -> bool {
         let Some(internal) = self.topics.get(&TopicKey::Internal) else { return false };
         self.topics

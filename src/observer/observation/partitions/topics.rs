@@ -1,7 +1,8 @@
 //! Topics with the sums of their partitions, updated with each change of a partition.
 //!
-//! Invariants: the counts of a topic are exact. A change costs O(log n), and a view costs its visible rows; only a new
-//! filter needs a pass over all topics. Rates are sampled once a second, for topics that are or were written to.
+//! Invariants: the counts of a topic are exact. A change costs O(log n), and a view costs its
+//! visible rows; only a new filter needs a pass over all topics. Rates are sampled once a second,
+//! for topics that are or were written to.
 //!
 //! Not here: single partitions (`partitions`) and settings (`engine::controller`).
 
@@ -78,7 +79,8 @@ impl TopicPartitionTotals {
     }
 }
 
-/// The order of the rows: by a number if requested, then the worst first, internal topics last, then by name.
+/// The order of the rows: by a number if requested, then the worst first, internal topics last,
+/// then by name.
 type TopicRowKey = (u64, PartitionSeverity, bool, Arc<str>);
 
 /// The rows that match a filter, in order.
@@ -133,7 +135,8 @@ pub(crate) struct ObservedTopics {
     #[serde(skip, default = "SortedTopicRows::new_unsorted")]
     listing: SortedTopicRows,
     sampled_at: Option<u64>,
-    /// How many rows were built or compared for views. A test compares it with the size of the window.
+    /// How many rows were built or compared for views. A test compares it with the size of the
+    /// window.
     #[serde(skip)]
     pub(crate) rows_touched: usize,
 }
@@ -367,7 +370,8 @@ fn topic_settings(
     settings
 }
 
-/// The planned replicas of new partitions: an example, because the controller chooses the first broker at random.
+/// The planned replicas of new partitions: an example, because the controller chooses the first
+/// broker at random.
 pub(crate) fn preview_placement(
     request: &PlacementPreviewRequest,
     image: &MetadataImage,

@@ -6,13 +6,14 @@
 //! zstd, with a checksum  MessagePack: a head, every state from the oldest on, and the present with all events
 //! ```
 //!
-//! Structures are maps with the names of their fields, variants have their names. So a later version can read the file
-//! if a new field has a default (`#[serde(default)]`) and a renamed one has an alias (`#[serde(alias)]`):
-//! `tests/formats` has a file of each version. `stored_state` has the fields of a state, and every type in them is part of
-//! the format.
+//! Structures are maps with the names of their fields, variants have their names. So a later
+//! version can read the file if a new field has a default (`#[serde(default)]`) and a renamed one
+//! has an alias (`#[serde(alias)]`): `tests/formats` has a file of each version. `stored_state` has
+//! the fields of a state, and every type in them is part of the format.
 //!
-//! Invariants: a file has at most [`SIZE_MAX`] bytes, and decompressed [`CONTENT_MAX`]; if necessary the oldest states
-//! are left out. It contains no records, messages or secrets. A damaged or incomplete file is refused with the reason.
+//! Invariants: a file has at most [`SIZE_MAX`] bytes, and decompressed [`CONTENT_MAX`]; if
+//! necessary the oldest states are left out. It contains no records, messages or secrets. A damaged
+//! or incomplete file is refused with the reason.
 //!
 //! Not here: when a state is recorded (`recorder`), and what it contains (`past`).
 
@@ -73,7 +74,8 @@ pub enum RecordingFileError {
 }
 
 impl ClusterStateRecording {
-    /// Its content as a file. The time grows with its size: milliseconds for a test of some seconds.
+    /// Its content as a file. The time grows with its size: milliseconds for a test of some
+    /// seconds.
     ///
     /// # Errors
     /// If the present state alone is too large.
@@ -88,7 +90,8 @@ impl ClusterStateRecording {
                 Ok(_) if frames.is_empty() => {
                     return Err("the cluster is too large for a recording".to_owned());
                 }
-                // Only the newer half. It has much in common with the other, so that it may take two or three attempts.
+                // Only the newer half. It has much in common with the other, so that it may take
+                // two or three attempts.
                 _ => frames = &frames[frames.len().div_ceil(2)..],
             }
         }
@@ -117,7 +120,8 @@ impl ClusterStateRecording {
     /// # Errors
     /// Why the file cannot be shown.
     pub fn from_reader(mut file: impl Read) -> Result<ClusterStateRecording, RecordingFileError> {
-        // The mark and the version come first, so that a large file of another kind is reported as that.
+        // The mark and the version come first, so that a large file of another kind is reported as
+        // that.
         let mut bytes = Vec::new();
         file.by_ref().take(MAGIC.len() as u64 + 1).read_to_end(&mut bytes)?;
         let Some((mark, rest)) = bytes.split_at_checked(MAGIC.len()) else {

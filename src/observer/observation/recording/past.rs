@@ -1,8 +1,9 @@
 //! A recorded state of an observer: its content, its size, and a view of it.
 //!
-//! Invariants: consecutive states share everything that has not changed. Events and sparklines are not copied, but
-//! taken from the present up to the viewed time. A view of the past has everything that a view of the present has,
-//! except what brokers return on demand (the details of a log): that is known only for the partition that was selected.
+//! Invariants: consecutive states share everything that has not changed. Events and sparklines are
+//! not copied, but taken from the present up to the viewed time. A view of the past has everything
+//! that a view of the present has, except what brokers return on demand (the details of a log):
+//! that is known only for the partition that was selected.
 //!
 //! Not here: which states are kept, and for how long (`recorder`).
 
@@ -21,7 +22,8 @@ const STATE_BYTES: usize = 240;
 const MAP_CAPACITY_MIN: usize = 11;
 
 impl Observer {
-    /// A copy without what the present lends (`Observer::view_past`), and without what only later reports need.
+    /// A copy without what the present lends (`Observer::view_past`), and without what only later
+    /// reports need.
     pub fn clone_for_recording(&self) -> Observer {
         Observer {
             host: self.host.clone(),
@@ -64,7 +66,8 @@ impl Observer {
         view
     }
 
-    /// Its approximate size in memory, without the data that it shares with another. The sizes of strings and small maps are estimates.
+    /// Its approximate size in memory, without the data that it shares with another. The sizes of
+    /// strings and small maps are estimates.
     pub(crate) fn unshared_bytes(&self, other: &Observer) -> usize {
         let broker_count = self.brokers.by_id().len();
         let brokers: usize = self

@@ -1,9 +1,10 @@
-//! Records the state of a live cluster four times a second and at every event; after a minute it keeps one state per
-//! second and one per event.
+//! Records the state of a live cluster four times a second and at every event; after a minute it
+//! keeps one state per second and one per event.
 //!
-//! Invariants: times rise strictly. The limits for time, number and bytes are [`LIMITS`]. To stay within them, every
-//! second old state is dropped before any recent one, and states with an event last. Recording a state costs only what
-//! has changed since the last one. Viewing a state costs as much as a view of the present, and delays no other reader.
+//! Invariants: times rise strictly. The limits for time, number and bytes are [`LIMITS`]. To stay
+//! within them, every second old state is dropped before any recent one, and states with an event
+//! last. Recording a state costs only what has changed since the last one. Viewing a state costs as
+//! much as a view of the present, and delays no other reader.
 //!
 //! Not here: the content of a state (`past`), and events, which the present has (`events`).
 
@@ -54,7 +55,8 @@ pub struct ClusterStateRecording {
     pub(crate) present: Observer,
 }
 
-/// Records the observed state of a live cluster several times a second, within limits of time and memory.
+/// Records the observed state of a live cluster several times a second, within limits of time and
+/// memory.
 #[derive(Debug)]
 pub struct ClusterStateRecorder {
     limits: RecordingLimits,
@@ -158,7 +160,8 @@ impl ClusterStateRecorder {
             observer,
         });
 
-        // Frames leave by age first, then old ones are thinned, and only then do the limits drop more.
+        // Frames leave by age first, then old ones are thinned, and only then do the limits drop
+        // more.
         while self.frames.front().is_some_and(|oldest| oldest.at_ms + self.limits.span_ms < at_ms) {
             self.remove_frame(0);
             self.thinned = self.thinned.saturating_sub(1);
@@ -208,7 +211,8 @@ impl ClusterStateRecorder {
         next.is_first_after_event |= removed.is_first_after_event;
     }
 
-    /// Removes one state: every other one of the older half, in turn. If none can be spared, it removes the oldest.
+    /// Removes one state: every other one of the older half, in turn. If none can be spared, it
+    /// removes the oldest.
     fn drop_one_frame(&mut self) {
         if self.frames.len() <= 1 {
             // A single state is too large: nothing is recorded then.
@@ -219,14 +223,16 @@ impl ClusterStateRecorder {
         let old = self.frames.len() / 2;
         let spare =
             |from: usize| (from..old).find(|index| !self.frames[*index].is_first_after_event);
-        // The states before this index are thinned already. After the end of the older half it restarts.
+        // The states before this index are thinned already. After the end of the older half it
+        // restarts.
         let index = spare(self.thinned.max(1)).or_else(|| spare(1));
         self.remove_frame(index.unwrap_or(0));
         // Keeps the next state.
         self.thinned = index.map_or(0, |index| index + 1);
     }
 
-    /// A view of the cluster at a time: the last state recorded by then, or the first if that is later. `None` without states.
+    /// A view of the cluster at a time: the last state recorded by then, or the first if that is
+    /// later. `None` without states.
     pub fn view_at(
         &mut self,
         live: &mut Observer,

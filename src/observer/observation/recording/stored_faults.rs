@@ -1,7 +1,7 @@
 //! Faults in the file of a recording, for `#[serde(with)]`.
 //!
-//! Files of earlier versions have only the glyph and the text of a fault, and only the text of an event. Their
-//! migration is the one place that reads such texts, which can no longer change.
+//! Files of earlier versions have only the glyph and the text of a fault, and only the text of an
+//! event. Their migration is the one place that reads such texts, which can no longer change.
 
 use super::super::active_faults::fault_badges;
 use super::super::event_ring::EventDetail;

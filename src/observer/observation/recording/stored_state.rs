@@ -1,7 +1,8 @@
-//! The fields of one state in the file of a recording, and their conversion from and to the parts of an [`Observer`].
+//! The fields of one state in the file of a recording, and their conversion from and to the parts
+//! of an [`Observer`].
 //!
-//! Invariants: the names of these fields never change, whichever part has their values. Writing borrows the values, and an `Arc` keeps its address,
-//! by which `crate::once` recognises it.
+//! Invariants: the names of these fields never change, whichever part has their values. Writing
+//! borrows the values, and an `Arc` keeps its address, by which `crate::once` recognises it.
 
 use super::super::active_faults::{ObservedFaults, ObservedLink};
 use super::super::broker::ObservedBroker;

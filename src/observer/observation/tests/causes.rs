@@ -1,4 +1,5 @@
-//! Tests the explanation of each kind of headline, from the first cause to the expected recovery, also for the past.
+//! Tests the explanation of each kind of headline, from the first cause to the expected recovery,
+//! also for the past.
 
 use super::*;
 use crate::observation::recorder::{ClusterStateRecorder, LIMITS};

@@ -68,7 +68,8 @@ fn named(name: &str) -> PartitionArg {
 }
 
 impl FakeHost {
-    /// Three running brokers, and `orders` with this many partitions of three replicas, led in turn.
+    /// Three running brokers, and `orders` with this many partitions of three replicas, led in
+    /// turn.
     fn new(partitions: i32) -> FakeHost {
         let ids = [broker_id(1), broker_id(2), broker_id(3)];
         let cluster = ClusterConfig::for_timing(Timing::Lab, "test", 3);
@@ -279,7 +280,8 @@ impl FakeHost {
             .partitions()
             .map(|(id, _, state)| (id, state.leader == Some(broker_id(2))))
             .collect();
-        // One step of the controller, partition by partition: each event names the previous one as its cause, as brokers do.
+        // One step of the controller, partition by partition: each event names the previous one as
+        // its cause, as brokers do.
         let mut cause = fenced;
         for (id, was_led) in all {
             if was_led {
@@ -932,7 +934,8 @@ fn a_view_touches_only_the_rows_in_its_window() {
     assert_ne!(scope, after, "the others get their turn");
 }
 
-/// A controller that does not know yet that it was replaced continues to elect leaders. They are never committed, and their epochs may be used again.
+/// A controller that does not know yet that it was replaced continues to elect leaders. They are
+/// never committed, and their epochs may be used again.
 #[test]
 fn elections_that_are_never_committed_are_forgotten() {
     let mut host = FakeHost::new(3);

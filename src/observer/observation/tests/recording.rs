@@ -22,7 +22,8 @@ impl RecordedHost {
         }
     }
 
-    /// Lets time pass with writes to the first `busy` partitions. Then every broker reports, and the state is recorded.
+    /// Lets time pass with writes to the first `busy` partitions. Then every broker reports, and
+    /// the state is recorded.
     fn advance(&mut self, ms: u64, busy: i32) {
         self.host.advance(ms);
         for id in
@@ -44,7 +45,8 @@ impl RecordedHost {
     }
 }
 
-/// A view without what depends on the present time. The last column of a strip changes until its end.
+/// A view without what depends on the present time. The last column of a strip changes until its
+/// end.
 fn without_times(mut view: ClusterView) -> ClusterView {
     view.timeline.stalls.pop();
     view.timeline.bytes_in.pop();

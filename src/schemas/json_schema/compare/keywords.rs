@@ -295,7 +295,8 @@ impl<'a> JsonCompatChecker<'a> {
         }
         let removed = only_in(old, new);
         let added = only_in(new, old);
-        // A new pattern can replace an old one. Which names both match is not known, and Confluent accepts the change.
+        // A new pattern can replace an old one. Which names both match is not known, and Confluent
+        // accepts the change.
         if !removed.is_empty() && !added.is_empty() && !self.mode.is_exact {
             return;
         }

@@ -1,10 +1,11 @@
-//! Checks whether every value of one JSON schema is valid for another. The rules and the names of incompatibilities are
-//! those of Confluent's registry: a new field is incompatible if the old schema allowed any other field, because old
-//! records can have it with another meaning.
+//! Checks whether every value of one JSON schema is valid for another. The rules and the names of
+//! incompatibilities are those of Confluent's registry: a new field is incompatible if the old
+//! schema allowed any other field, because old records can have it with another meaning.
 //!
 //! This file compares combinations of schemas, and `keywords` the plain schemas in them.
 //!
-//! Invariant: each pair of subschemas is compared once, unless an assumption about a recursive pair proves wrong.
+//! Invariant: each pair of subschemas is compared once, unless an assumption about a recursive pair
+//! proves wrong.
 
 mod keywords;
 mod shape;
@@ -22,7 +23,8 @@ const REPORTED_MAX: usize = 100;
 /// The work for a pair of schemas, without their keywords.
 const STEPS_PER_PAIR: usize = 10;
 
-/// Incompatibilities only for records with fields that no schema names: ignored with `compatibilityPolicy=LENIENT`.
+/// Incompatibilities only for records with fields that no schema names: ignored with
+/// `compatibilityPolicy=LENIENT`.
 const IGNORED_IF_LENIENT: [&str; 4] = [
     "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL",
     "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL",
@@ -35,7 +37,8 @@ type PairKey = ((*const Subschema, Part), (*const Subschema, Part), bool);
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Verdict {
-    /// The comparison runs. A recursive reference assumes that the pair is compatible, and sets the flag.
+    /// The comparison runs. A recursive reference assumes that the pair is compatible, and sets the
+    /// flag.
     Pending {
         is_assumed: bool,
     },
@@ -50,8 +53,9 @@ enum Verdict {
 struct Mode {
     /// Only the verdict counts, as for an alternative of `oneOf`.
     is_silent: bool,
-    /// Confluent's exceptions do not apply: defaults, the lenient policy, and required names without a property.
-    /// Inside `not` or a condition they would accept changes that refuse old records.
+    /// Confluent's exceptions do not apply: defaults, the lenient policy, and required names
+    /// without a property. Inside `not` or a condition they would accept changes that refuse old
+    /// records.
     is_exact: bool,
 }
 
@@ -153,7 +157,8 @@ impl<'a> JsonCompatChecker<'a> {
         self.try_in(Mode { is_silent: true, ..self.mode }, old, new)
     }
 
-    /// Whether each value of one schema is valid for another one, without exceptions and without a report.
+    /// Whether each value of one schema is valid for another one, without exceptions and without a
+    /// report.
     fn is_subset(&mut self, narrow: SchemaView<'a>, wide: SchemaView<'a>) -> bool {
         self.try_in(Mode { is_silent: true, is_exact: true }, narrow, wide)
     }
@@ -358,7 +363,8 @@ impl<'a> Matching<'a, '_> {
         false
     }
 
-    /// Matches a schema with one whose holder finds another match. The steps limit the depth of the recursion.
+    /// Matches a schema with one whose holder finds another match. The steps limit the depth of the
+    /// recursion.
     fn take_held(
         &mut self,
         checker: &mut JsonCompatChecker<'a>,

@@ -1,4 +1,5 @@
-//! Splits a subschema into the parts that Confluent's registry compares: combinations, negations and plain schemas.
+//! Splits a subschema into the parts that Confluent's registry compares: combinations, negations
+//! and plain schemas.
 
 use super::super::graph::{ANY, NodeId, SchemaGraph, Subschema};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -129,8 +130,8 @@ impl<'a> SchemaView<'a> {
         }
     }
 
-    /// A hash that two versions of an alternative probably share: of its types, its values, and the names and values of its
-    /// fields. It adds its work to `steps`.
+    /// A hash that two versions of an alternative probably share: of its types, its values, and the
+    /// names and values of its fields. It adds its work to `steps`.
     pub(crate) fn signature(self, steps: &mut usize) -> u64 {
         let target = self.children("$ref").next().map_or(self, |(_, target)| target);
         let mut hasher = DefaultHasher::new();

@@ -1,4 +1,5 @@
-//! Large schemas and records within the limits work, and those beyond them get an error with the limit's name.
+//! Large schemas and records within the limits work, and those beyond them get an error with the
+//! limit's name.
 
 use super::{error_of, first_incompatibility, schema};
 

@@ -302,7 +302,8 @@ fn dependencies_negations_and_conditions_are_compared() {
     }
 }
 
-/// `b` is compatible only if `a` is, which the comparison assumes while it tries the first alternative.
+/// `b` is compatible only if `a` is, which the comparison assumes while it tries the first
+/// alternative.
 #[test]
 fn a_wrong_assumption_about_a_recursive_schema_hides_nothing() {
     const TEXT: &str = r##"{"properties":{"x":{"anyOf":[{"$ref":"#/$defs/a"},{"type":"object"}]},"y":{"$ref":"#/$defs/b"}},
@@ -356,7 +357,8 @@ fn a_reference_is_relative_to_the_nearest_id() {
     for text in [
         r##"{"$id":"http://shop/a/order","$ref":"../b/","$defs":{"zip":false,
             "folder":{"$id":"/b/","$ref":"address","$defs":{"address":{"$id":"address","$ref":"#/$defs/zip","$defs":{"zip":{"type":"string"}}}}}}}"##,
-        // Generators write these: an `$id` on each schema with pointers from the root, and names that are not URIs.
+        // Generators write these: an `$id` on each schema with pointers from the root, and names
+        // that are not URIs.
         r##"{"allOf":[{"$id":"part one","$ref":"#/definitions/List<Zip Code>"}],"definitions":{"List<Zip Code>":{"type":"string"}}}"##,
         r##"{"$id":"http://shop/order","$ref":"list","$defs":{"own":{"$dynamicAnchor":"item","type":"string"},
             "list":{"$id":"list","$dynamicRef":"#item","$defs":{"default":{"$dynamicAnchor":"item"}}}}}"##,

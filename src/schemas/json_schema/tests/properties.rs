@@ -80,7 +80,8 @@ fn schemas() -> impl Strategy<Value = Value> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// The graph, the flat document and the custom keywords change no verdict of the crate on the original schema.
+    /// The graph, the flat document and the custom keywords change no verdict of the crate on the
+    /// original schema.
     #[test]
     #[ignore = "slow"]
     fn the_validator_agrees_with_the_crate(source in schemas(), values in vec(values(), 10)) {

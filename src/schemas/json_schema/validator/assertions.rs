@@ -1,4 +1,5 @@
-//! Custom keywords for what the crate `jsonschema` rounds or does not limit: numbers, `enum`, `const` and patterns.
+//! Custom keywords for what the crate `jsonschema` rounds or does not limit: numbers, `enum`,
+//! `const` and patterns.
 
 use super::super::graph::{NodeId, SchemaGraph, Subschema};
 use super::super::values::{abbreviated, division_steps, is_multiple_of};

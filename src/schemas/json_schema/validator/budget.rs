@@ -1,7 +1,8 @@
 //! The work and the stack that the check of one record may still use.
 //!
-//! The crate `jsonschema` has no way to cancel a check. But it reads the record through `instance` and calls
-//! `assertions`, which pay here. A payment beyond a limit unwinds to [`within_budget`], without a panic's message.
+//! The crate `jsonschema` has no way to cancel a check. But it reads the record through `instance`
+//! and calls `assertions`, which pay here. A payment beyond a limit unwinds to [`within_budget`],
+//! without a panic's message.
 
 use super::super::graph::NodeId;
 use super::super::limits::{VALIDATION_STACK, VALIDATION_STEPS_PER_BYTE, VALIDATION_WORK};
@@ -11,7 +12,8 @@ use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-/// The most memory for the errors of the alternatives of `anyOf` and `oneOf`, which the validator collects.
+/// The most memory for the errors of the alternatives of `anyOf` and `oneOf`, which the validator
+/// collects.
 const ERRORS_BYTES_MAX: usize = 64 << 20;
 
 thread_local! {
@@ -77,8 +79,9 @@ pub(super) fn spend_error() {
     );
 }
 
-/// Pays for the check of a value against a subschema, and runs it unless its result is known. Without that, the
-/// alternatives of a recursive schema multiply the work at each level of a record.
+/// Pays for the check of a value against a subschema, and runs it unless its result is known.
+/// Without that, the alternatives of a recursive schema multiply the work at each level of a
+/// record.
 pub(super) fn remembered(id: NodeId, value: &Json, is_valid: impl FnOnce() -> bool) -> bool {
     const STEPS_WORTH_KEEPING: usize = 200;
     const RESULTS_MAX: usize = 500_000;

@@ -1,4 +1,5 @@
-//! The custom keyword that replaces `$ref`: it validates a value with the document of another subschema.
+//! The custom keyword that replaces `$ref`: it validates a value with the document of another
+//! subschema.
 
 use super::super::graph::NodeId;
 use super::budget::remembered;
@@ -21,7 +22,8 @@ pub(super) struct Call {
 }
 
 impl<'i> Keyword<'i, Record> for Call {
-    /// The error only names the target, in which the search for the reason goes on: see [`failed_target`].
+    /// The error only names the target, in which the search for the reason goes on: see
+    /// [`failed_target`].
     fn validate(&self, instance: Instance<'i>) -> Result<(), ValidationError<'i>> {
         if self.is_valid(instance) {
             Ok(())

@@ -1,7 +1,9 @@
-//! Writes the subschemas of a graph as documents of draft 2020-12, for the crate `jsonschema` to compile.
+//! Writes the subschemas of a graph as documents of draft 2020-12, for the crate `jsonschema` to
+//! compile.
 //!
-//! No document has a `$ref`: the crate's analysis of references takes time and memory that grow with the square of a
-//! schema, and its recursion has no limit. A custom keyword calls the document of a shared subschema instead.
+//! No document has a `$ref`: the crate's analysis of references takes time and memory that grow
+//! with the square of a schema, and its recursion has no limit. A custom keyword calls the document
+//! of a shared subschema instead.
 
 use super::super::graph::{IN_PLACE, NUMBER_LIMITS, NodeId, ROOT, SchemaGraph, Subschema};
 use super::assertions::AssertionKind;
@@ -26,7 +28,8 @@ pub(super) struct DocumentWriter<'a> {
 #[derive(Clone, Copy, Default)]
 struct Position {
     path_bytes: usize,
-    /// An `unevaluated…` keyword needs to see which fields and items it evaluates, so a call cannot replace it.
+    /// An `unevaluated…` keyword needs to see which fields and items it evaluates, so a call cannot
+    /// replace it.
     is_observed: bool,
 }
 
@@ -118,7 +121,8 @@ impl DocumentWriter<'_> {
     }
 }
 
-/// The keywords without subschemas. Each result pays into the budget, by its `type` or by a custom keyword.
+/// The keywords without subschemas. Each result pays into the budget, by its `type` or by a custom
+/// keyword.
 fn write_assertions(node: &Subschema, id: NodeId) -> Map<String, Value> {
     let mut schema = Map::new();
     let mut put = |keyword: &str, value: Value| schema.insert(keyword.to_owned(), value);
@@ -153,7 +157,8 @@ fn write_assertions(node: &Subschema, id: NodeId) -> Map<String, Value> {
     schema
 }
 
-/// The value of `patternProperties`. [`AssertionKind::Names`] cancels a check that needs an unusable pattern.
+/// The value of `patternProperties`. [`AssertionKind::Names`] cancels a check that needs an
+/// unusable pattern.
 fn by_pattern(node: &Subschema, subschemas: impl Iterator<Item = Value>) -> Value {
     let mut schemas = Map::new();
     for (pattern, subschema) in

@@ -81,7 +81,8 @@ impl<'a> Node<'a, Record> for Instance<'a> {
         }
     }
 
-    /// Only errors need it, because `assertions` compares values. A message finds its value by the error's path.
+    /// Only errors need it, because `assertions` compares values. A message finds its value by the
+    /// error's path.
     fn to_value(&self) -> Cow<'a, Value> {
         spend_error();
         Cow::Owned(Value::Null)

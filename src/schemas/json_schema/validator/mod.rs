@@ -1,7 +1,7 @@
 //! Validates records with the crate `jsonschema`.
 //!
-//! `document` writes what it compiles, and `instance` gives it the record. `assertions` adds exact numbers, `call` follows
-//! references, and `budget` ends a check at its limits.
+//! `document` writes what it compiles, and `instance` gives it the record. `assertions` adds exact
+//! numbers, `call` follows references, and `budget` ends a check at its limits.
 
 mod assertions;
 mod budget;

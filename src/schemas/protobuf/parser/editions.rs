@@ -1,8 +1,9 @@
-//! Converts files with an edition to equivalent files of proto2 or proto3: features become the options of these
-//! versions.
+//! Converts files with an edition to equivalent files of proto2 or proto3: features become the
+//! options of these versions.
 //!
-//! proto3 can express files that mix implicit and explicit presence, proto2 everything else. Features that change no
-//! record and no reader here (`utf8_validation`, `json_format`, those of single languages) are left out.
+//! proto3 can express files that mix implicit and explicit presence, proto2 everything else.
+//! Features that change no record and no reader here (`utf8_validation`, `json_format`, those of
+//! single languages) are left out.
 
 use super::add_synthetic_oneofs;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
@@ -211,8 +212,8 @@ impl ProtoEditionConverter {
         }
     }
 
-    /// Removes the features from the options of `owner`, and applies them to those that it inherits. It can have the `allowed` ones and the
-    /// naming style.
+    /// Removes the features from the options of `owner`, and applies them to those that it
+    /// inherits. It can have the `allowed` ones and the naming style.
     fn apply(
         &mut self,
         mut features: ProtoEditionFeatures,

@@ -1,12 +1,15 @@
-//! Parses a Protobuf source file into its descriptor: proto2, proto3 and the editions 2023 and 2024, by the language's specification
-//! (<https://protobuf.dev/reference/protobuf/>).
+//! Parses a Protobuf source file into its descriptor: proto2, proto3 and the editions 2023 and
+//! 2024, by the language's specification (<https://protobuf.dev/reference/protobuf/>).
 //!
-//! The crate `protox` does not fit, because it has no editions, and refuses files that are stored already.
+//! The crate `protox` does not fit, because it has no editions, and refuses files that are stored
+//! already.
 //!
-//! Names of types and options stay as written; the caller, which knows the imported files, resolves them.
+//! Names of types and options stay as written; the caller, which knows the imported files, resolves
+//! them.
 //!
-//! Invariants: parsing ends for every input, without a stack overflow. An error has its line and column. A file that protoc refuses, but
-//! whose meaning is clear, is parsed with a *violation*: the registry does not accept it, and records with it can be read.
+//! Invariants: parsing ends for every input, without a stack overflow. An error has its line and
+//! column. A file that protoc refuses, but whose meaning is clear, is parsed with a *violation*:
+//! the registry does not accept it, and records with it can be read.
 //!
 //! Not here: comments, which stay in the registered source.
 
@@ -68,7 +71,8 @@ enum ProtoSyntax {
 #[derive(Debug)]
 pub(super) struct ParsedProtoFile {
     pub proto: FileDescriptorProto,
-    /// The file as it was written, if it has an edition. `proto` is then its equivalent in proto2 or proto3.
+    /// The file as it was written, if it has an edition. `proto` is then its equivalent in proto2
+    /// or proto3.
     pub edition_source: Option<FileDescriptorProto>,
     /// The first rule of protoc that it breaks.
     pub violation: Option<String>,
@@ -103,7 +107,8 @@ pub(super) fn parse(name: &str, source: &str) -> Result<ParsedProtoFile, String>
     })
 }
 
-/// The tokens of a file, without comments and white space: equal for files that differ only in these.
+/// The tokens of a file, without comments and white space: equal for files that differ only in
+/// these.
 ///
 /// # Errors
 /// The first invalid token.
@@ -498,7 +503,8 @@ impl<'a> ProtoParser<'a> {
         self.expect_symbol(';')
     }
 
-    /// Ranges as their first and last numbers, from `min` to `highest`. `max` is the value of that keyword.
+    /// Ranges as their first and last numbers, from `min` to `highest`. `max` is the value of that
+    /// keyword.
     fn parse_ranges(&mut self, min: i32, max: i32, highest: i32) -> ParseResult<Vec<(i32, i32)>> {
         let mut ranges = Vec::new();
         loop {

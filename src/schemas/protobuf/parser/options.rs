@@ -128,8 +128,8 @@ impl ProtoParser<'_> {
         }
     }
 
-    /// Options in brackets, if any, and the default value and JSON name among them. `kind` is the type of the field; `None`: they follow
-    /// something else.
+    /// Options in brackets, if any, and the default value and JSON name among them. `kind` is the
+    /// type of the field; `None`: they follow something else.
     pub(super) fn parse_bracket_options(
         &mut self,
         kind: Option<Type>,

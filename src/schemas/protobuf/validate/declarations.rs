@@ -1,5 +1,5 @@
-//! The rules of protoc that need both a declaration as it was written and the resolved types: options, names in JSON, and the features that
-//! depend on a field's type.
+//! The rules of protoc that need both a declaration as it was written and the resolved types:
+//! options, names in JSON, and the features that depend on a field's type.
 
 use super::super::parser::{declared_feature, features};
 use super::super::pool::{ProtoPoolBuilder, default_json_name, qualified_name};
@@ -184,7 +184,8 @@ impl DeclarationValidator<'_> {
     }
 }
 
-/// Checks the names of a message's fields in JSON (`DescriptorBuilder::CheckFieldJsonNameUniqueness`). With `is_legacy`, only two equal
+/// Checks the names of a message's fields in JSON
+/// (`DescriptorBuilder::CheckFieldJsonNameUniqueness`). With `is_legacy`, only two equal
 /// `json_name` options are an error.
 fn check_json_names(
     message: &str,

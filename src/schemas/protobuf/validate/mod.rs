@@ -1,4 +1,5 @@
-//! The rules of protoc's `DescriptorBuilder` that `prost-reflect` does not check. A file that breaks one cannot be registered, but can be used.
+//! The rules of protoc's `DescriptorBuilder` that `prost-reflect` does not check. A file that
+//! breaks one cannot be registered, but can be used.
 //!
 //! Not here: the rules that need the source text (`parser`).
 
@@ -103,7 +104,8 @@ fn check_reserved_names<'a>(
         .map_or(Ok(()), |name| Err(format!("{owner}: the name {name} is reserved")))
 }
 
-/// The name of an enum's value in generated code: in PascalCase, and without the enum's name at its start.
+/// The name of an enum's value in generated code: in PascalCase, and without the enum's name at its
+/// start.
 fn generated_value_name(enum_name: &str, value: &str) -> String {
     let strip = |rest: &'_ str, letter: char| -> Option<usize> {
         let trimmed = rest.trim_start_matches('_');

@@ -1,8 +1,8 @@
-//! Checks the options of a declaration: their `targets`, and values in braces, which are in Protobuf's text format
-//! (<https://protobuf.dev/reference/protobuf/textformat-spec/>).
+//! Checks the options of a declaration: their `targets`, and values in braces, which are in
+//! Protobuf's text format (<https://protobuf.dev/reference/protobuf/textformat-spec/>).
 //!
-//! The text format of `prost-reflect` does not fit. With it the pool refuses stored files whose braces are invalid, and it finds extensions
-//! only by their full names.
+//! The text format of `prost-reflect` does not fit. With it the pool refuses stored files whose
+//! braces are invalid, and it finds extensions only by their full names.
 
 use super::super::builtin::well_known_pool;
 use super::super::parser::{ProtoToken, tokenize};
@@ -130,7 +130,8 @@ impl<'a> OptionValidator<'a> {
         OptionValidator { builder, work: ParsingWork::default(), target: OptionTarget::File }
     }
 
-    /// Checks the options of the declaration with the full name `owner`. The pool has checked their names, and values without braces.
+    /// Checks the options of the declaration with the full name `owner`. The pool has checked their
+    /// names, and values without braces.
     ///
     /// # Errors
     /// The first rule or limit that they break.

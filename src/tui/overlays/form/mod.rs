@@ -1,4 +1,5 @@
-//! The one form of the console: its focus, keys and clicks. A [`FormContent`] gives it a meaning; those are in `forms`.
+//! The one form of the console: its focus, keys and clicks. A [`FormContent`] gives it a meaning;
+//! those are in `forms`.
 //!
 //! ```text
 //! ╭ New topic ─────────────────────────────────────────────────╮
@@ -9,8 +10,8 @@
 //! │                               [ ↵ Create ]  [ Esc Cancel ] │
 //! ╰────────────────────────────────────────────────────────────╯
 //! ```
-//! Invariants: moving the focus changes no value. Typing replaces a default. A form with an invalid field is not sent, and one that is
-//! sent runs the commands that it shows.
+//! Invariants: moving the focus changes no value. Typing replaces a default. A form with an invalid
+//! field is not sent, and one that is sent runs the commands that it shows.
 
 mod field;
 mod view;
@@ -53,7 +54,8 @@ pub(crate) trait FormContent: Debug + Send + Sync {
         Vec::new()
     }
 
-    /// What it needs from the cluster for its present values: by default the effect of its last command, which is the most severe.
+    /// What it needs from the cluster for its present values: by default the effect of its last
+    /// command, which is the most severe.
     fn requests(&self, form: &Form) -> Vec<Cmd> {
         Vec::from_iter(form.command_lines().pop().map(Cmd::RequestForecast))
     }
@@ -247,7 +249,8 @@ impl Form {
         self.set_focus(shown[next]);
     }
 
-    /// The suggestions for the field with the focus: all while its text is selected, else those that contain it.
+    /// The suggestions for the field with the focus: all while its text is selected, else those
+    /// that contain it.
     fn suggestions(&self) -> Vec<String> {
         let field = &self.fields[self.focus];
         let mut suggestions = self.content.suggestions(self, field.label);
@@ -278,8 +281,8 @@ impl Form {
         self.fields[self.focus].is_edited = true;
     }
 
-    /// The field for the number of an option, and that option, if the field with the focus is a choice that has one: the chosen option
-    /// if possible. A digit goes there.
+    /// The field for the number of an option, and that option, if the field with the focus is a
+    /// choice that has one: the chosen option if possible. A digit goes there.
     fn number_field_of_choice(&self) -> Option<(usize, usize)> {
         let choice = &self.fields[self.focus];
         let FieldValue::Choice(options, chosen) = choice.value else { return None };

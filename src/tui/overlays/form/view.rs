@@ -1,7 +1,8 @@
-//! Draws a form: its fields with their marks, the help of one, its commands with their effect, and its buttons.
+//! Draws a form: its fields with their marks, the help of one, its commands with their effect, and
+//! its buttons.
 //!
-//! Invariants: the buttons and the field with the focus are always visible, and rows that do not fit are counted. The fields keep
-//! their place while the rows below them change.
+//! Invariants: the buttons and the field with the focus are always visible, and rows that do not
+//! fit are counted. The fields keep their place while the rows below them change.
 
 use super::field::FieldValue;
 use super::{Form, FormPart, Validation};
@@ -279,7 +280,8 @@ impl Form {
     }
 }
 
-/// Draws all options if they fit, else the chosen one between arrows. Returns the column after them.
+/// Draws all options if they fit, else the chosen one between arrows. Returns the column after
+/// them.
 fn draw_choice(
     pen: &mut Pen<'_>,
     field: usize,

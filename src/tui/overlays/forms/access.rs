@@ -1,6 +1,7 @@
 //! The forms for an ACL, a check of a right, a quota and a password.
 //!
-//! Invariant: a password is never part of a command line. It leaves the form as a separate value, and is never drawn.
+//! Invariant: a password is never part of a command line. It leaves the form as a separate value,
+//! and is never drawn.
 
 use crate::msg::{Cmd, DialogResponse};
 use crate::numbers::format_bytes;

@@ -106,7 +106,8 @@ impl FormContent for BrokerFaultForm {
     }
 
     fn submit(&self, form: &Form) -> DialogResponse {
-        // The form has shown the effect, so there is no second question about damage that cannot be undone.
+        // The form has shown the effect, so there is no second question about damage that cannot be
+        // undone.
         let to_cmd = if self.fault == BrokerFault::Corruption { Cmd::Submit } else { Cmd::Run };
         DialogResponse {
             close: true,

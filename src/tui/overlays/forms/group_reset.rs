@@ -1,7 +1,7 @@
 //! The form that resets a group's offsets in a topic, with the offsets before and after.
 //!
-//! Invariants: the preview is the reply of `group reset` without `--execute`. The form is sent only after a successful preview of
-//! the same values.
+//! Invariants: the preview is the reply of `group reset` without `--execute`. The form is sent only
+//! after a successful preview of the same values.
 
 use super::{TOPIC, topic_field, topic_requests, topic_suggestions};
 use crate::msg::{Cmd, DialogResponse};
@@ -23,7 +23,8 @@ struct GroupResetForm {
     topics: Vec<Arc<str>>,
 }
 
-/// The form for a group that reads these topics. `target` is the topic or partition that it starts with.
+/// The form for a group that reads these topics. `target` is the topic or partition that it starts
+/// with.
 pub(crate) fn group_reset_form(group: &str, topics: Vec<Arc<str>>, target: &str) -> Form {
     let help = "earliest, latest, an offset, +1 (skip), -10 (last), 5m (ago), a timestamp.";
     let fields = vec![topic_field(target), Field::text("to", POSITIONS[0], help)];

@@ -1,6 +1,7 @@
 //! The forms of the console, each with its fields, its validation and its commands.
 //!
-//! Invariant: the cluster refuses every value that is invalid here, and accepts those with a warning.
+//! Invariant: the cluster refuses every value that is invalid here, and accepts those with a
+//! warning.
 //!
 //! Not here: keys, clicks and drawing (`form`), and errors that only the cluster can know.
 

@@ -24,7 +24,8 @@ struct ProduceForm {
     schema_files: SchemaFileTopics,
 }
 
-/// The form for a topic, which is empty if there is none. With a record, it sends a copy that the user can edit.
+/// The form for a topic, which is empty if there is none. With a record, it sends a copy that the
+/// user can edit.
 pub(crate) fn produce_form(
     topic: &str,
     record: Option<&DisplayRecord>,

@@ -1,6 +1,7 @@
 //! The record that the produce form sends again.
 //!
-//! Invariant: a key, value or header that the user does not edit is sent with its bytes, also if text cannot show them.
+//! Invariant: a key, value or header that the user does not edit is sent with its bytes, also if
+//! text cannot show them.
 
 use crate::pen::{escape_unprintable, to_single_line};
 use kafkarium_command::{DisplayRecord, RawRecordFields};

@@ -165,7 +165,8 @@ fn a_number_on_the_choice_of_how_to_send_is_the_count_or_the_rate() {
     assert_eq!(submit(&mut form), [Cmd::Run("produce orders --value hello --rate 5/s".into())]);
 }
 
-/// Text cannot show the difference between an empty key and null, or blanks at the end, so fields that were not edited are sent unchanged.
+/// Text cannot show the difference between an empty key and null, or blanks at the end, so fields
+/// that were not edited are sent unchanged.
 #[test]
 fn a_record_is_sent_again_as_it_was() {
     let record = DisplayRecord {

@@ -1,9 +1,11 @@
-//! `?`: the keys of this screen and its explanation, then the shared keys; in a lesson also its terms so far. Typing
-//! searches the keys of all screens, Kafka's terms, the lessons and the commands.
+//! `?`: the keys of this screen and its explanation, then the shared keys; in a lesson also its
+//! terms so far. Typing searches the keys of all screens, Kafka's terms, the lessons and the
+//! commands.
 //!
-//! Invariants: nothing is cut at 80 columns or more. A list has as many columns as its longest entry allows. The help
-//! shows how much more there is, and whether a search finds nothing. Every letter belongs to the search. A click on a key of the
-//! open screen closes the help and presses it.
+//! Invariants: nothing is cut at 80 columns or more. A list has as many columns as its longest
+//! entry allows. The help shows how much more there is, and whether a search finds nothing. Every
+//! letter belongs to the search. A click on a key of the open screen closes the help and presses
+//! it.
 
 pub mod pages;
 mod terms;
@@ -71,7 +73,8 @@ type HelpListRow = ((&'static str, Style), &'static str);
 /// The text of the help.
 struct HelpPage {
     lines: Vec<Vec<StyledText<'static>>>,
-    /// The entries of the lists, each with the index of its line, its first column, its width and its keys.
+    /// The entries of the lists, each with the index of its line, its first column, its width and
+    /// its keys.
     entries: Vec<(usize, u16, u16, &'static str)>,
 }
 
@@ -317,8 +320,8 @@ fn push_heading(lines: &mut Vec<Vec<StyledText<'static>>>, theme: &Theme, title:
     lines.push(vec![title, styled("─".repeat(rule), theme.fg(ColorRole::Line))]);
 }
 
-/// A list under its heading, in as many columns as its longest entry leaves room for, read downwards. Returns the place of
-/// each entry, as in [`HelpPage::entries`].
+/// A list under its heading, in as many columns as its longest entry leaves room for, read
+/// downwards. Returns the place of each entry, as in [`HelpPage::entries`].
 fn push_list(
     lines: &mut Vec<Vec<StyledText<'static>>>,
     theme: &Theme,

@@ -1,7 +1,9 @@
-//! Finds the matches for the text at the `:` prompt: commands by name, screens and lessons by common words.
+//! Finds the matches for the text at the `:` prompt: commands by name, screens and lessons by
+//! common words.
 //!
-//! Invariants: exact matches come first, then those that begin with the text, and of these the ones that only read.
-//! Similar names come last, marked by their [`PaletteMatchRank`], and `↵` does not run them.
+//! Invariants: exact matches come first, then those that begin with the text, and of these the ones
+//! that only read. Similar names come last, marked by their [`PaletteMatchRank`], and `↵` does not
+//! run them.
 
 use super::synonyms::{PaletteAliasTarget, SYNONYMS};
 use crate::keymap;

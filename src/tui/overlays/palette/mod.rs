@@ -1,4 +1,5 @@
-//! The `:` prompt: the whole command language, with fuzzy search, names of the cluster, and the effect of the line.
+//! The `:` prompt: the whole command language, with fuzzy search, names of the cluster, and the
+//! effect of the line.
 //!
 //! ```text
 //! :kill 3▏
@@ -7,11 +8,13 @@
 //!  controller                    │ ▲ Leaves 1 of 3 voters: no controller until …
 //!                                │ UNDO  start 3
 //! ```
-//! Invariants: `↵` runs a line only if it is a complete command, exactly as it stands there. Otherwise it completes the
-//! line, or names what is missing, and never adds anything that the user has not typed or selected. Names and effects
-//! come from the cluster. Secrets are hidden while the user types.
+//! Invariants: `↵` runs a line only if it is a complete command, exactly as it stands there.
+//! Otherwise it completes the line, or names what is missing, and never adds anything that the user
+//! has not typed or selected. Names and effects come from the cluster. Secrets are hidden while the
+//! user types.
 //!
-//! Not here: the matches for a text (`matching`), and words for things with another name (`synonyms`).
+//! Not here: the matches for a text (`matching`), and words for things with another name
+//! (`synonyms`).
 
 mod matching;
 mod synonyms;
@@ -265,7 +268,8 @@ impl CommandPalette {
         }
     }
 
-    /// Completes a name: first the common beginning of several names, then the first of them, if it only reads.
+    /// Completes a name: first the common beginning of several names, then the first of them, if it
+    /// only reads.
     fn complete_or_reject(&mut self, reason: String) -> DialogResponse {
         let Some(first) = self.matches.first() else { return self.reject_line(reason) };
         let of_rank = self.matches.iter().filter(|found| found.rank == first.rank).count();

@@ -1,6 +1,8 @@
-//! Words that users may type at the `:` prompt for a screen, a lesson or a command with another name.
+//! Words that users may type at the `:` prompt for a screen, a lesson or a command with another
+//! name.
 //!
-//! Invariants: no word is the name of a command or a part of one (tested). None of them changes the cluster.
+//! Invariants: no word is the name of a command or a part of one (tested). None of them changes the
+//! cluster.
 
 use crate::screen::Screen;
 

@@ -1,7 +1,7 @@
 //! Keys and mouse of the Access screen, and its requests.
 //!
-//! Invariants: one request at a time, and none while no broker responds or the login is refused, because clusters can
-//! lock accounts. A change is a line of the command language, or a password.
+//! Invariants: one request at a time, and none while no broker responds or the login is refused,
+//! because clusters can lock accounts. A change is a line of the command language, or a password.
 
 use super::state::AccessTableRow;
 use super::view::access_list;

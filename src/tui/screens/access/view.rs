@@ -76,7 +76,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         access_list(model, pane).if_empty(text, role)
     });
 
-    // One more row is for the whole name of the selected item, or for a long text in place of the rows.
+    // One more row is for the whole name of the selected item, or for a long text in place of the
+    // rows.
     let whole = |index: usize| (index, lists[index].full_height().saturating_add(1));
     let least = (0..lists.len()).map(|index| (index, ROWS_MIN));
     let steps = least.chain([whole(model.access.pane as usize)]).chain((0..lists.len()).map(whole));

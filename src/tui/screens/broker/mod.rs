@@ -1,5 +1,5 @@
-//! The page of a broker: its address, rack and role, its log directories, what it leads, and its settings. It replaces the Cluster
-//! screen while it is open.
+//! The page of a broker: its address, rack and role, its log directories, what it leads, and its
+//! settings. It replaces the Cluster screen while it is open.
 
 mod keys;
 mod state;

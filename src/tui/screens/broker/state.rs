@@ -6,7 +6,8 @@ use serde::Deserialize;
 
 #[derive(Debug, Clone, Default)]
 pub struct BrokerPage {
-    /// The last request: its broker, how many partitions that led then, and the real time in milliseconds.
+    /// The last request: its broker, how many partitions that led then, and the real time in
+    /// milliseconds.
     pub(super) requested: Option<(BrokerId, u32, u64)>,
     /// Its result, or why there is none.
     pub(super) description: Option<Result<BrokerDescription, String>>,

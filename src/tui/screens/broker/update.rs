@@ -1,6 +1,7 @@
 //! Keys of a broker's page, and its requests.
 //!
-//! Invariant: the page never shows the description of another broker, or of one that no longer answers.
+//! Invariant: the page never shows the description of another broker, or of one that no longer
+//! answers.
 
 use super::state::{BrokerDescription, BrokerPage};
 use super::view::{lead_list, setting_list};

@@ -1,4 +1,5 @@
-//! Draws the rows of the Cluster screen below the partitions: the console's own clients, consumer groups, and the errors that clients receive.
+//! Draws the rows of the Cluster screen below the partitions: the console's own clients, consumer
+//! groups, and the errors that clients receive.
 //!
 //! ```text
 //!  GROUP        STATE     MEMBERS  READS     LAG IN RECORDS

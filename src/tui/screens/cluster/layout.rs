@@ -3,7 +3,8 @@
 //! ```text
 //! (controllers) │ brokers │ (headings) │ topics and partitions │ (own clients) │ groups │ (errors) │ (scene) │ (legend)
 //! ```
-//! Invariants: a wider terminal never shows less. Errors take no row from partitions or groups, so no row moves when they appear.
+//! Invariants: a wider terminal never shows less. Errors take no row from partitions or groups, so
+//! no row moves when they appear.
 
 use crate::layout::ScreenLayout;
 use crate::list::visible_rows;
@@ -21,7 +22,8 @@ const RATE_CELLS: u16 = 7;
 pub(super) const OFFSETS_CELLS: u16 = 23;
 /// From this height of the body on, brokers have cards.
 const CARDS_FROM_ROWS: u16 = 33;
-/// From this height of the body on, headings have a row of their own, and blank rows separate the parts.
+/// From this height of the body on, headings have a row of their own, and blank rows separate the
+/// parts.
 const SPACIOUS_FROM_ROWS: u16 = 24;
 
 /// Further groups leave this many of the free rows to errors and the legend.
@@ -67,7 +69,8 @@ fn widening_order(widest_name: u16) -> [(Column, u16); 13] {
     ]
 }
 
-/// The width of the longest name that a row stands for. It does not depend on whether a topic is expanded.
+/// The width of the longest name that a row stands for. It does not depend on whether a topic is
+/// expanded.
 pub(super) fn name_width(row: &PartitionRow) -> u16 {
     let last_partition = match u32::try_from(row.name.partition) {
         Ok(partition) => partition,
@@ -100,7 +103,8 @@ pub(super) struct ColumnWidths {
 }
 
 impl ColumnWidths {
-    /// Gives every broker a column for its symbol first, and then widens the columns in the order of [`widening_order`].
+    /// Gives every broker a column for its symbol first, and then widens the columns in the order
+    /// of [`widening_order`].
     fn new(cells: u16, brokers: &[BrokerId], widest_name: u16) -> ColumnWidths {
         // The heading of the selected broker is its id in brackets.
         let id_digits =
@@ -171,7 +175,8 @@ pub(super) struct ClusterLayout {
     pub groups: Rect,
     /// The errors of clients, with a heading if there is more than one row.
     pub errors: Rect,
-    /// The rows that no other part needs, if they are enough for the scene of the selected topic and its title.
+    /// The rows that no other part needs, if they are enough for the scene of the selected topic
+    /// and its title.
     pub scene: Rect,
     /// The last rows, if they are free. The legend uses as many of them as it needs.
     pub legend: Rect,
@@ -254,7 +259,8 @@ impl ClusterLayout {
         let errors = part(groups.bottom() + if is_separated { gap } else { 0 }, error_rows);
         let used_until = if errors.is_empty() { groups.bottom() } else { errors.bottom() };
 
-        // The free rows go to the first row of the legend, the scene, the rest of the legend, and a blank row above the scene, in this order.
+        // The free rows go to the first row of the legend, the scene, the rest of the legend, and a
+        // blank row above the scene, in this order.
         let free_rows = body.bottom().saturating_sub(used_until);
         let legend_rows_max = if model.legend && !is_dense { LEGEND_ROWS_MAX } else { 0 };
         let title_and_brokers = 1 + to_rows(view.brokers.len());
@@ -320,8 +326,8 @@ impl ClusterLayout {
     }
 }
 
-/// The brokers that get a column when not all fit, in the order of their ids: the selected one, dead and slow ones, the
-/// selected row's replicas, then the others.
+/// The brokers that get a column when not all fit, in the order of their ids: the selected one,
+/// dead and slow ones, the selected row's replicas, then the others.
 fn visible_brokers(model: &Model, view: &ClusterView, fit: usize) -> Vec<usize> {
     let selected_row =
         view.rows.rows.iter().find(|row| Some(&row.name) == model.cluster.list.selected.as_ref());

@@ -1,7 +1,7 @@
 //! The legend of the Cluster screen.
 //!
-//! Invariant: it explains the symbols that are on the screen and no others, because it reads them from the drawn cells. Where rows are
-//! scarce, the symbols of problems come first.
+//! Invariant: it explains the symbols that are on the screen and no others, because it reads them
+//! from the drawn cells. Where rows are scarce, the symbols of problems come first.
 
 use super::layout::ClusterLayout;
 use super::partitions::PartitionTable;

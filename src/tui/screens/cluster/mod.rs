@@ -1,4 +1,5 @@
-//! The Cluster screen: brokers, topics, replica lag, groups and the errors of clients, and a first page for an empty cluster.
+//! The Cluster screen: brokers, topics, replica lag, groups and the errors of clients, and a first
+//! page for an empty cluster.
 
 mod clients;
 pub(crate) mod headline;

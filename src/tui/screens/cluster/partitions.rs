@@ -1,11 +1,13 @@
-//! Draws the table of the Cluster screen: a row for each topic and partition, with a cell for each replica.
+//! Draws the table of the Cluster screen: a row for each topic and partition, with a cell for each
+//! replica.
 //!
 //! ```text
 //!  ▾ orders      2/3 │                  │                  │                  │
 //! ▍   orders-0   2/3 │ ● in sync        │ ✕ ▆▆          38 │ ◆ leader, new    │
 //!  ▸ clicks      2/3 │ leads 2          │ ✕ ▆▆▆▆▆      105 │ leads 2          │
 //! ```
-//! Invariants: a longer bar is more lag, and all bars have one scale. The cost depends on the visible rows only.
+//! Invariants: a longer bar is more lag, and all bars have one scale. The cost depends on the
+//! visible rows only.
 
 use super::ClusterPane;
 use super::layout::{BrokerColumn, ClusterLayout, NAME_INDENT, OFFSETS_CELLS};
@@ -87,7 +89,8 @@ impl<'a> PartitionTable<'a> {
             .unwrap_or(0)
     }
 
-    /// The lag of a partition's replica, or the largest of a topic's; `None` if the broker has none.
+    /// The lag of a partition's replica, or the largest of a topic's; `None` if the broker has
+    /// none.
     fn lag_on_broker(&self, row: &PartitionRow, broker: BrokerId) -> Option<u64> {
         if let Some(summary) = &row.summary {
             return Some(summary.brokers.get(&broker)?.lag_max);
@@ -158,7 +161,8 @@ impl<'a> PartitionTable<'a> {
         self.draw_footer(pen, whole_name, self.view.rows.total - visible.len());
     }
 
-    /// The whole name of the selected row, the number of the rows that are left out, and a key that helps with them.
+    /// The whole name of the selected row, the number of the rows that are left out, and a key that
+    /// helps with them.
     fn draw_footer(&self, pen: &mut Pen<'_>, whole_name: Option<&str>, hidden_rows: usize) {
         let row = self.layout.footer;
         if row.is_empty() {

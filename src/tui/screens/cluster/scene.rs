@@ -1,4 +1,5 @@
-//! The scene as a view of the Cluster screen, in its free rows, and as the picture of a lesson: what it shows, and its keys.
+//! The scene as a view of the Cluster screen, in its free rows, and as the picture of a lesson:
+//! what it shows, and its keys.
 //!
 //! Not here: its layout and painters (`scene`).
 
@@ -87,7 +88,8 @@ pub(super) fn below_table(model: &Model, view: &ClusterView, area: Rect) -> Opti
     Scene::without_text(view, &model.scene_of_selection()?, picture.inner(Margin::new(1, 0)))
 }
 
-/// Draws the scene into the free rows below the table, with a title that names what it shows. Returns it for the legend.
+/// Draws the scene into the free rows below the table, with a title that names what it shows.
+/// Returns it for the legend.
 pub(super) fn draw_below_table(
     pen: &mut Pen<'_>,
     model: &Model,

@@ -47,14 +47,15 @@ impl ClientRow {
     }
 }
 
-/// The state of the Cluster screen: the selected partition, broker and event, the order of the rows, and the
-/// timeline.
+/// The state of the Cluster screen: the selected partition, broker and event, the order of the
+/// rows, and the timeline.
 #[derive(Debug, Clone)]
 pub struct ClusterScreen {
     pub list: ListState<PartitionName>,
     /// The user has selected the partition.
     pub is_chosen: bool,
-    /// What the screen has selected by itself at the start, while it may still find a better choice.
+    /// What the screen has selected by itself at the start, while it may still find a better
+    /// choice.
     pub first_selection: Option<PartitionName>,
     /// The topics that the user has expanded.
     pub expanded_topics: BTreeSet<Arc<str>>,

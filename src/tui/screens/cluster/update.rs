@@ -151,7 +151,8 @@ fn select_client_row(model: &mut Model, row: Option<ClientRow>) {
     }
 }
 
-/// Moves among the rows below the partitions, into them, or out of them. Returns whether the move is one of these.
+/// Moves among the rows below the partitions, into them, or out of them. Returns whether the move
+/// is one of these.
 fn move_in_client_rows(model: &mut Model, to: SelectionMove) -> bool {
     let rows = client_rows(model);
     let position = rows.iter().position(|row| Some(row) == model.cluster.focused_client_row());
@@ -289,7 +290,8 @@ pub(super) fn toggle_dense_layout(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Starts the demo workload. In a cluster that has only other topics, the first press shows what it would do.
+/// Starts the demo workload. In a cluster that has only other topics, the first press shows what it
+/// would do.
 pub(super) fn start_demo_workload(model: &mut Model) -> Vec<Cmd> {
     let is_demo_topic =
         |row: &PartitionRow| DEMO_TOPICS.iter().any(|(topic, _)| *topic == &*row.name.topic);
@@ -389,7 +391,8 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     let list = &model.cluster.list;
     let is_gone = !list.is_item_pending && list.selected.is_some() && rows.selected_index.is_none();
     if is_gone && model.screen == Screen::Partition {
-        // The Partition screen reports itself that the partition does not exist, and must not show another one.
+        // The Partition screen reports itself that the partition does not exist, and must not show
+        // another one.
     } else if let Some(topic_row) = selected_folded_topic(model).filter(|_| is_gone) {
         // Its topic has a single row again.
         model.cluster.list.select_item(topic_row);
@@ -421,8 +424,9 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Moves the first selection from another topic of the demo to its main one, unless that is in a better state. The topics appear and get
-/// their leaders one by one, so it waits until the user selects something.
+/// Moves the first selection from another topic of the demo to its main one, unless that is in a
+/// better state. The topics appear and get their leaders one by one, so it waits until the user
+/// selects something.
 fn prefer_main_demo_topic(model: &mut Model) {
     let Some(first) = model.cluster.first_selection.take() else { return };
     let is_other_demo_topic =
@@ -449,8 +453,8 @@ fn prefer_main_demo_topic(model: &mut Model) {
     }
 }
 
-/// Keeps the topic of the selected partition expanded. It stays so when the selection leaves it, so that no row moves, until another
-/// selected topic needs its rows.
+/// Keeps the topic of the selected partition expanded. It stays so when the selection leaves it, so
+/// that no row moves, until another selected topic needs its rows.
 fn keep_selected_topic_open(model: &mut Model) {
     let is_overfull = model.view.rows.total > table_capacity(model);
     let cluster = &mut model.cluster;
@@ -472,7 +476,8 @@ fn keep_selected_topic_open(model: &mut Model) {
     }
 }
 
-/// Collapses the topics that the user has expanded. A selection within one of them moves to its row.
+/// Collapses the topics that the user has expanded. A selection within one of them moves to its
+/// row.
 fn collapse_topics(model: &mut Model) {
     let cluster = &mut model.cluster;
     let selected_topic = cluster.list.selected.as_ref().map(|name| Arc::clone(&name.topic));

@@ -39,7 +39,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     legend::draw(pen, view, &layout, &table, scene.as_ref());
 }
 
-/// The area at the left of the brokers: the totals, the brokers without a column, the filter and the position.
+/// The area at the left of the brokers: the totals, the brokers without a column, the filter and
+/// the position.
 fn draw_corner(
     pen: &mut Pen<'_>,
     layout: &ClusterLayout,
@@ -123,7 +124,8 @@ fn draw_brokers(
     for column in &layout.columns {
         let card = &view.brokers[column.index];
         let is_selected = model.cluster.broker == Some(card.id);
-        // On a low terminal the headings are in the row of the brokers' status, where a fault matters more.
+        // On a low terminal the headings are in the row of the brokers' status, where a fault
+        // matters more.
         let is_row_shared = layout.headings < layout.brokers.bottom();
         let has_room =
             layout.cell(column, 0).width >= 3 && (!is_row_shared || card.faults.is_empty());

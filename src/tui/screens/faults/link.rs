@@ -1,6 +1,7 @@
 //! The details of the selected link: its faults and its traffic.
 //!
-//! Invariants: each fault has a position on a scale, with its value beside it. A value that is not counted is `–`.
+//! Invariants: each fault has a position on a scale, with its value beside it. A value that is not
+//! counted is `–`.
 
 use super::FaultsPane;
 use super::layout::FaultsLayout;
@@ -61,7 +62,8 @@ fn draw_placeholder(pen: &mut Pen<'_>, is_itself: bool, area: Rect) {
     );
 }
 
-/// The faults, each with its value and its position on the scale, in thousandths. Reordering is rare: it has a row only if it is set.
+/// The faults, each with its value and its position on the scale, in thousandths. Reordering is
+/// rare: it has a row only if it is set.
 fn fault_sliders(faults: LinkFaults) -> Vec<(&'static str, String, u64, bool)> {
     let ms =
         |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);

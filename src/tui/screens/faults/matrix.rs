@@ -119,7 +119,8 @@ pub(super) fn draw_link_matrix(pen: &mut Pen<'_>, model: &Model, view: &ClusterV
     }
 }
 
-/// One cell: the fault of the link from `link.0` to `link.1`, and in a second row another fault or the time.
+/// One cell: the fault of the link from `link.0` to `link.1`, and in a second row another fault or
+/// the time.
 fn draw_link_cell(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, BrokerId), cell: Rect) {
     let theme = pen.theme;
     if link.0 == link.1 {

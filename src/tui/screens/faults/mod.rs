@@ -1,4 +1,5 @@
-//! The Faults screen: the faults of every link, the details of one link, the actions on a broker, and all active faults.
+//! The Faults screen: the faults of every link, the details of one link, the actions on a broker,
+//! and all active faults.
 
 mod help;
 mod keys;

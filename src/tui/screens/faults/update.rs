@@ -1,7 +1,7 @@
 //! Keys and mouse of the Faults screen.
 //!
-//! Invariants: the selected link is a pair of names, the selected fault its text. A change is a line of the command
-//! language.
+//! Invariants: the selected link is a pair of names, the selected fault its text. A change is a
+//! line of the command language.
 
 use super::FaultsPane;
 use super::layout::FaultsLayout;
@@ -81,7 +81,8 @@ pub(super) fn selected_link(model: &Model) -> Option<(BrokerId, BrokerId)> {
     selected_endpoints(model).filter(|(from, to)| from != to && model.view.host.can.faults)
 }
 
-/// Cuts the link from its sender to its receiver. The key consumes on other screens, so its first press shows the effect.
+/// Cuts the link from its sender to its receiver. The key consumes on other screens, so its first
+/// press shows the effect.
 pub(super) fn cut_one_way(model: &mut Model) -> Vec<Cmd> {
     match cut_command(model, " to ") {
         Some(line) => changes::preview_or_run(model, "c", line, true),

@@ -1,5 +1,5 @@
-//! Draws the Faults screen: the matrix of links, the selected link, the actions on a broker, and the active
-//! faults.
+//! Draws the Faults screen: the matrix of links, the selected link, the actions on a broker, and
+//! the active faults.
 //!
 //! ```text
 //!  Links ──────────────── row sends to column    Broker 3 ───────────────────

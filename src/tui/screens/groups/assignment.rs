@@ -1,4 +1,5 @@
-//! The list of a group's members, with a mark for each of their partitions, or for each task of a Kafka Streams group (KIP-1071).
+//! The list of a group's members, with a mark for each of their partitions, or for each task of a
+//! Kafka Streams group (KIP-1071).
 //!
 //! ```text
 //! MEMBER           ACTIVITY          0_0 0_1 1_0 1_1

@@ -1,4 +1,5 @@
-//! The words of headlines about groups: the rebalance of the selected group, and a group that makes no progress.
+//! The words of headlines about groups: the rebalance of the selected group, and a group that makes
+//! no progress.
 //!
 //! Not here: which headline is shown, and its colour (`headline`).
 
@@ -20,7 +21,8 @@ pub(crate) fn rebalance_headline(view: &ClusterView) -> Option<StatusHeadline> {
     Some(headline.with_explanation_subject(ExplanationSubject::Group(group.name.clone())))
 }
 
-/// Members with heartbeats may still read nothing: a fetch from a leader that is cut off returns no record and no error.
+/// Members with heartbeats may still read nothing: a fetch from a leader that is cut off returns no
+/// record and no error.
 pub(crate) fn stuck_group_headline(stuck: &StuckGroup) -> StatusHeadline {
     let StuckGroup { name, partition, partitions, .. } = stuck;
     let ago = format_duration(stuck.stalled_ms);

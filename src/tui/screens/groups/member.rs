@@ -1,6 +1,7 @@
 //! The details of a group member: its client, its last heartbeat, and its partitions.
 //!
-//! Invariants: a value that the coordinator does not report is a dash. Partitions that do not fit are counted.
+//! Invariants: a value that the coordinator does not report is a dash. Partitions that do not fit
+//! are counted.
 
 use super::partitions::offset_columns;
 use super::paused::{is_evicted, is_paused};

@@ -1,7 +1,7 @@
 //! Paused background consumers on the Groups screen.
 //!
-//! Invariant: only the faults of the view decide which consumer is paused. It has a row as long as it is paused, also
-//! after its group has evicted it.
+//! Invariant: only the faults of the view decide which consumer is paused. It has a row as long as
+//! it is paused, also after its group has evicted it.
 
 use super::GroupsScreen;
 use kafkarium_view::{ClusterView, FaultKind, GroupDetail, GroupMember};

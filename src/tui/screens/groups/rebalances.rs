@@ -62,7 +62,8 @@ fn format_cause(group: &GroupDetail, rebalance: &GroupRebalance) -> String {
     shorten_member_ids(&cause).to_string()
 }
 
-/// The generation after a rebalance; none if it is in progress, if another one interrupted it, or if only the coordinator has moved.
+/// The generation after a rebalance; none if it is in progress, if another one interrupted it, or
+/// if only the coordinator has moved.
 fn generation_after_rebalance(group: &GroupDetail, at: usize) -> Option<i32> {
     let ended = group.rebalances[at].generation?;
     let next = group.rebalances[..at]

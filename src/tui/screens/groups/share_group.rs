@@ -1,6 +1,6 @@
-//! The records of a share group: a row for each partition, with the number of available, acquired, acknowledged and
-//! archived records, and a strip in the order of offsets. Below are the records of the selected partition that were
-//! delivered and are not acknowledged.
+//! The records of a share group: a row for each partition, with the number of available, acquired,
+//! acknowledged and archived records, and a strip in the order of offsets. Below are the records of
+//! the selected partition that were delivered and are not acknowledged.
 //!
 //! ```text
 //! PARTITION    START       END AVAILABLE ACQUIRED ACKNOWLEDGED ARCHIVED  TRIES  RECORDS
@@ -154,7 +154,8 @@ fn format_delivery_count(deliveries: i16, range: &SharePartitionView) -> String 
     }
 }
 
-/// The records of a partition that members have, or that were delivered before; `None` if there are none.
+/// The records of a partition that members have, or that were delivered before; `None` if there are
+/// none.
 pub(super) fn delivered_list<'a>(
     view: &'a ClusterView,
     group: &'a GroupDetail,

@@ -26,7 +26,8 @@ pub struct GroupsScreen {
     pub ranks: Option<Arc<GroupRanks>>,
     /// The pane that has the keyboard focus.
     pub pane: GroupsPane,
-    /// The members by their ids. A paused consumer is selected by its client id, because it loses its member id.
+    /// The members by their ids. A paused consumer is selected by its client id, because it loses
+    /// its member id.
     pub members: ListState<Arc<str>>,
     /// The details of the selected member are shown.
     pub is_member_open: bool,

@@ -44,7 +44,8 @@ fn transaction_state(row: &TransactionRow) -> (&'static str, ColorRole, String) 
         // Times below a second would flicker.
         Some(open) if open.for_ms < 1_000 => (glyphs::ALIVE, ColorRole::Sync, "open".to_owned()),
         Some(open) => {
-            // A transaction that is open for half of its timeout delays consumers with read_committed.
+            // A transaction that is open for half of its timeout delays consumers with
+            // read_committed.
             let role = if open.for_ms.saturating_mul(2) >= open.timeout_ms {
                 ColorRole::Lag
             } else {

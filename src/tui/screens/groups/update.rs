@@ -1,6 +1,7 @@
 //! Keys and mouse of the Groups screen.
 //!
-//! Invariants: the selection is a name. A change is a line of the command language, shown before it runs.
+//! Invariants: the selection is a name. A change is a line of the command language, shown before it
+//! runs.
 
 use super::assignment::member_list;
 use super::partitions::partition_list;
@@ -118,7 +119,8 @@ pub(crate) fn selected_topic(model: &Model) -> Option<Arc<str>> {
     selected_partition(model).map(|partition| Arc::clone(&partition.name.topic))
 }
 
-/// Opens the form that resets the group's offsets: in the selected partition if that has the focus, else in its topic.
+/// Opens the form that resets the group's offsets: in the selected partition if that has the focus,
+/// else in its topic.
 pub(super) fn open_reset_offsets_form(model: &mut Model) -> Vec<Cmd> {
     let Some(group) = selected_group(model) else { return Vec::new() };
     let topics = topics_of_group(model, group);
@@ -135,7 +137,8 @@ pub(super) fn open_reset_offsets_form(model: &mut Model) -> Vec<Cmd> {
     open_form(model, form)
 }
 
-/// Opens the records of the selected partition at the group's committed offset: the first one that it has not processed.
+/// Opens the records of the selected partition at the group's committed offset: the first one that
+/// it has not processed.
 pub(super) fn open_committed_record(model: &mut Model) -> Vec<Cmd> {
     let Some(partition) = selected_partition(model) else { return Vec::new() };
     let Some(offset) = partition.committed else {
@@ -282,7 +285,8 @@ pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// One step up: closes a member, removes the filter of a pane, returns to the groups, and then opens the Cluster screen.
+/// One step up: closes a member, removes the filter of a pane, returns to the groups, and then
+/// opens the Cluster screen.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) || std::mem::take(&mut model.groups.is_member_open) {
         return Vec::new();
@@ -301,7 +305,8 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Opens the details of a member or the selected partition, or describes a group without members or a transaction.
+/// Opens the details of a member or the selected partition, or describes a group without members or
+/// a transaction.
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match model.groups.pane {
         GroupsPane::List if selected_member(model).is_none() => {
@@ -329,8 +334,8 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// The consumer that `p` acts on, and whether it is paused: the selected member, or in other panes the consumer that
-/// was paused last, preferably in the selected group.
+/// The consumer that `p` acts on, and whether it is paused: the selected member, or in other panes
+/// the consumer that was paused last, preferably in the selected group.
 pub(super) fn pause_target(model: &Model) -> Option<(&str, bool)> {
     let group = selected_group(model)?;
     if model.groups.pane == GroupsPane::Members {
@@ -369,12 +374,14 @@ pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
     )
 }
 
-/// Stores the id of the member that the screen shows as selected, which may be the first one by default.
+/// Stores the id of the member that the screen shows as selected, which may be the first one by
+/// default.
 fn select_shown_member(model: &mut Model) {
     model.groups.members.selected = selected_member(model).map(|member| Arc::clone(&member.id));
 }
 
-/// A new view has the name of a selected group beyond the last window. An empty pane loses the keys.
+/// A new view has the name of a selected group beyond the last window. An empty pane loses the
+/// keys.
 pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(groups) = &view.groups else {
@@ -382,7 +389,8 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     };
 
-    // An attached cluster has no order until it has measured the lags. Until then, the first row stays selected.
+    // An attached cluster has no order until it has measured the lags. Until then, the first row
+    // stays selected.
     let list = &mut model.groups.list;
     let is_measuring = view
         .host

@@ -1,4 +1,5 @@
-//! Draws the Groups screen: the groups, and below them the selected one with its states, members, lag and rebalances.
+//! Draws the Groups screen: the groups, and below them the selected one with its states, members,
+//! lag and rebalances.
 //!
 //! ```text
 //!  Groups ─────────────────────────────────────────────────────────────── 1 of 2
@@ -8,7 +9,8 @@
 //!   Empty  →   Preparing  →   Completing  →   Stable
 //!  Members ────────────────────────────────────────────────────────────── 1 of 2
 //! ```
-//! Invariants: the pane that has the focus gets the height. Only visible groups and the selected one are drawn.
+//! Invariants: the pane that has the focus gets the height. Only visible groups and the selected
+//! one are drawn.
 
 use super::partitions::{lag_role, partition_list};
 use super::transactions::transaction_list;
@@ -183,7 +185,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     transactions.draw(pen, areas[TRANSACTION_LIST]);
 }
 
-/// Draws the panes of the selected group. `heights` has the rows that the other panes can use. Returns the areas of all panes.
+/// Draws the panes of the selected group. `heights` has the rows that the other panes can use.
+/// Returns the areas of all panes.
 fn draw_group(
     pen: &mut Pen<'_>,
     model: &Model,
@@ -251,8 +254,8 @@ fn draw_group(
     areas
 }
 
-/// The order in which the panes get rows: first what each needs to be found, then all for the one with the focus, then a few for the
-/// others, and then the rest.
+/// The order in which the panes get rows: first what each needs to be found, then all for the one
+/// with the focus, then a few for the others, and then the rest.
 fn steps_for_focus(
     pane: GroupsPane,
     is_member_open: bool,
@@ -319,7 +322,8 @@ fn lesson_steps(
     steps
 }
 
-/// A command that starts a consumer in a group. For a simulated cluster it works only in the console.
+/// A command that starts a consumer in a group. For a simulated cluster it works only in the
+/// console.
 fn example_consume_command(view: &ClusterView) -> String {
     let command = "consume orders --group my-group";
     match view.host.kafka_tool_options().as_str() {

@@ -1,5 +1,5 @@
-//! Other events during a lesson: brokers that the controller is about to fence, the state of clients, and the latest
-//! events.
+//! Other events during a lesson: brokers that the controller is about to fence, the state of
+//! clients, and the latest events.
 //!
 //! Invariant: a client is shown with its last response; consecutive errors are counted.
 

@@ -6,14 +6,16 @@ use kafkarium_view::lesson_model::{
 };
 use unicode_segmentation::UnicodeSegmentation;
 
-/// Whether one sentence can stand for a paragraph. Code, tables, quotes and numbered or nested lists have to be read whole.
+/// Whether one sentence can stand for a paragraph. Code, tables, quotes and numbered or nested
+/// lists have to be read whole.
 pub(super) fn can_be_shortened(paragraph: &Paragraph) -> bool {
     paragraph.kind == ParagraphKind::Prose
         && matches!(paragraph.containers[..], [] | [ParagraphContainer::Item(None)])
         && !paragraph.spans.contains(&LessonTextSpan::LineBreak)
 }
 
-/// The first sentence with a bold word, or else the first of all. Without such prose, it is the whole first paragraph.
+/// The first sentence with a bold word, or else the first of all. Without such prose, it is the
+/// whole first paragraph.
 pub(super) fn main_point(paragraphs: &[&Paragraph]) -> String {
     let prose = || paragraphs.iter().filter(|paragraph| can_be_shortened(paragraph));
 
@@ -36,7 +38,8 @@ pub(super) fn main_point(paragraphs: &[&Paragraph]) -> String {
     sentences.last().map_or("", |(_, sentence)| sentence).trim().to_owned()
 }
 
-/// The sentences of a question before its last one, and the last one. That is empty if the question ends with another block, such as code.
+/// The sentences of a question before its last one, and the last one. That is empty if the question
+/// ends with another block, such as code.
 pub(super) fn split_question(question: &str) -> (&str, &str) {
     let question = question.trim_end();
     if question.contains('\n') && !question.ends_with(['?', '？']) {
@@ -91,9 +94,11 @@ pub(super) fn questions(lesson: &Lesson) -> impl Iterator<Item = &QuizQuestion> 
     })
 }
 
-/// The line of each `screenshot` of a scene, and its caption; empty if the scene has no text for it.
+/// The line of each `screenshot` of a scene, and its caption; empty if the scene has no text for
+/// it.
 ///
-/// Text between two blocks introduces the second. So only the text after the last block describes a result.
+/// Text between two blocks introduces the second. So only the text after the last block describes a
+/// result.
 pub(super) fn slide_captions(scene: &LessonScene) -> Vec<(usize, String)> {
     let parts = scene_parts(scene);
     let is_block =

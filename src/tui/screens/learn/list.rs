@@ -12,7 +12,8 @@ use kafkarium_lessons::lessons_and_incidents;
 use kafkarium_view::lesson_model::Lesson;
 use ratatui::layout::Rect;
 
-/// The width of the list if the description is beside it, and the least width of the terminal for that.
+/// The width of the list if the description is beside it, and the least width of the terminal for
+/// that.
 const LIST_CELLS: u16 = 78;
 const SIDE_BY_SIDE_CELLS: u16 = 120;
 /// The rows of the description below the list.

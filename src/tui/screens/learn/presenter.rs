@@ -1,8 +1,10 @@
-//! A lesson for a class: the picture, and below it one sentence in large letters. The presenter explains the rest.
+//! A lesson for a class: the picture, and below it one sentence in large letters. The presenter
+//! explains the rest.
 //!
-//! Invariants: the picture has the same place on all pages of a lesson, and on all its slides; only a text that leaves it too
-//! few rows moves it. Letters of blocks take at most a third of the height. Every sentence is whole. A page that cannot be
-//! shortened to a sentence looks as it does without presenter mode.
+//! Invariants: the picture has the same place on all pages of a lesson, and on all its slides; only
+//! a text that leaves it too few rows moves it. Letters of blocks take at most a third of the
+//! height. Every sentence is whole. A page that cannot be shortened to a sentence looks as it does
+//! without presenter mode.
 //!
 //! Not here: which sentence stands for a page (`captions`).
 
@@ -29,7 +31,8 @@ const CLUSTER_ROWS_MIN: u16 = 8;
 /// The columns before the text of a choice, for its mark and its letter.
 const CHOICE_INDENT: u16 = 5;
 
-/// Whether the console shows this page of the lesson in the layout for a class. Counted hands always need it.
+/// Whether the console shows this page of the lesson in the layout for a class. Counted hands
+/// always need it.
 pub(crate) fn is_presented(model: &Model, lesson: &LessonView) -> bool {
     let mut parts = lesson.pages.iter().rev().map(|page| &page.part).peekable();
     let question = parts.next_if(|part| matches!(part, ShownLessonPart::Question(_)));
@@ -43,7 +46,8 @@ pub(crate) fn is_presented(model: &Model, lesson: &LessonView) -> bool {
             || (!has_lines && texts.all(can_be_shortened)))
 }
 
-/// The line of the open question, if it is presented and text stands directly before it. That text is a page of its own.
+/// The line of the open question, if it is presented and text stands directly before it. That text
+/// is a page of its own.
 pub(super) fn question_after_text(model: &Model, lesson: &LessonView) -> Option<usize> {
     let [.., before, last] = &*lesson.pages else { return None };
     let (ShownLessonPart::Text(_), ShownLessonPart::Question(question)) =
@@ -65,7 +69,8 @@ enum Caption<'a> {
     Failure(Vec<StyledLine>),
 }
 
-/// The last question or the last page of text. Commands are for the presenter: a class reads sentences.
+/// The last question or the last page of text. Commands are for the presenter: a class reads
+/// sentences.
 fn page_caption<'a>(model: &Model, lesson: &'a LessonView) -> Caption<'a> {
     let shows_introduction =
         question_after_text(model, lesson).is_some_and(|line| line > model.learn.introduced_line);

@@ -12,7 +12,8 @@ use std::sync::Arc;
 /// For each lesson the number of right predictions, and of all.
 pub type LessonScores = BTreeMap<Arc<str>, (u32, u32)>;
 
-/// The state of the Learn screen: the list of lessons, the scores, and the position in the open lesson.
+/// The state of the Learn screen: the list of lessons, the scores, and the position in the open
+/// lesson.
 #[derive(Debug, Clone, Default)]
 pub struct LearnScreen {
     /// The lessons that match the filter, by index.
@@ -21,7 +22,8 @@ pub struct LearnScreen {
     pub scores: LessonScores,
     /// The first visible row of the text.
     pub scroll: usize,
-    /// The state of the text at the last view: the step, the number of pages, and whether the answer was shown.
+    /// The state of the text at the last view: the step, the number of pages, and whether the
+    /// answer was shown.
     pub last_text_state: (usize, usize, bool),
     /// The first page that the reader has not finished: new text starts there, however long it is.
     pub first_unread_page: usize,
@@ -35,7 +37,8 @@ pub struct LearnScreen {
     pub votes: QuizVotes,
     /// The names of the lessons that follow each other. The last one stays on its last page.
     pub course: Vec<String>,
-    /// The title of the lesson that the command line names after this one. Its console opens when this one ends.
+    /// The title of the lesson that the command line names after this one. Its console opens when
+    /// this one ends.
     pub next_title: Option<String>,
     /// Presenter mode has shown the text before each question up to this line of the file.
     pub introduced_line: usize,

@@ -1,7 +1,7 @@
 //! The text of a lesson as rows: paragraphs, commands with their output, questions and answers.
 //!
-//! Invariants: a pure function of the lesson, the theme and the width, so that drawing and scrolling agree on page
-//! breaks.
+//! Invariants: a pure function of the lesson, the theme and the width, so that drawing and
+//! scrolling agree on page breaks.
 
 use crate::glyphs;
 use crate::pen::{StyledText, split_to_width, styled, width};
@@ -114,7 +114,8 @@ impl RenderedLesson {
         }
     }
 
-    /// The row before a paragraph: empty, but inside a quote with its bar. An item directly follows prose.
+    /// The row before a paragraph: empty, but inside a quote with its bar. An item directly follows
+    /// prose.
     fn push_paragraph_gap(
         &mut self,
         previous: Option<&Paragraph>,

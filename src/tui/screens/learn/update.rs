@@ -1,7 +1,7 @@
 //! Keys and mouse of the Learn screen: lessons, answers, navigation, and the reader's own faults.
 //!
-//! Invariants: new text is visible before the lesson continues. A lesson has its own cluster, so selections and marks
-//! are not shared with the user's cluster.
+//! Invariants: new text is visible before the lesson continues. A lesson has its own cluster, so
+//! selections and marks are not shared with the user's cluster.
 
 use super::presenter::{self, is_presented};
 use super::text::RenderedLesson;
@@ -54,7 +54,8 @@ fn awaits_answer(lesson: &LessonView) -> bool {
     lesson.state == LessonState::Asking && !lesson.is_away
 }
 
-/// Whether a page only shows that a command has run. An output that the lesson spells out belongs to its text.
+/// Whether a page only shows that a command has run. An output that the lesson spells out belongs
+/// to its text.
 pub fn is_echo(lesson: &LessonView, page: &LessonPage) -> bool {
     match &page.part {
         ShownLessonPart::Command { line, .. } => {
@@ -124,7 +125,8 @@ pub fn visible_prose(model: &Model) -> Vec<String> {
         .collect()
 }
 
-/// A key of movement: in the list of lessons; in a lesson through its steps, the answers or the text.
+/// A key of movement: in the list of lessons; in a lesson through its steps, the answers or the
+/// text.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
@@ -282,7 +284,8 @@ pub(super) fn run_if_lesson_open(model: &mut Model, action: KeyAction) -> Vec<Cm
     if model.view.lesson.is_some() { action(model) } else { Vec::new() }
 }
 
-/// Runs an action unless the lesson controls the cluster: a letter that is meant as an answer opens no form.
+/// Runs an action unless the lesson controls the cluster: a letter that is meant as an answer opens
+/// no form.
 pub(super) fn run_if_free_play(model: &mut Model, action: KeyAction) -> Vec<Cmd> {
     let is_free = model.view.lesson.as_ref().is_none_or(|lesson| lesson.allows_experiments);
     if is_free { action(model) } else { Vec::new() }
@@ -405,7 +408,8 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     }
     let Some((text, height)) = render_lesson(model, lesson) else { return };
 
-    // If the new rows do not fit, the explanation comes first, and the echo of the commands before it is scrolled out.
+    // If the new rows do not fit, the explanation comes first, and the echo of the commands before
+    // it is scrolled out.
     let unread = model.learn.first_unread_page;
     let first_to_read = lesson.pages.iter().skip(unread).position(|page| !is_echo(lesson, page));
     // Echoes alone scroll like a terminal, so that the newest one is visible.

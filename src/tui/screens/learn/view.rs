@@ -1,5 +1,5 @@
-//! Draws the Learn screen: the text of a lesson beside the part of the cluster that it describes, or the list of
-//! lessons.
+//! Draws the Learn screen: the text of a lesson beside the part of the cluster that it describes,
+//! or the list of lessons.
 //!
 //! ```text
 //!  2 / 5  The leader dies   Who leads now?   ━━━━━━━━━━━───────────
@@ -11,7 +11,8 @@
 //!  Predict                             Meanwhile ─────────────────────────────────
 //!     a  The producer sends it again.  shop       ✕ connection reset, 3 times
 //! ```
-//! Invariants: the right side is drawn by the code of the other screens. Drawing and keys share [`layout`].
+//! Invariants: the right side is drawn by the code of the other screens. Drawing and keys share
+//! [`layout`].
 
 use super::text::{self, RenderedLesson};
 use super::{activity, list, update};
@@ -90,7 +91,8 @@ fn activity_rows(frame: ScreenLayout) -> u16 {
     }
 }
 
-/// The areas of an open lesson. An incident has no steps, and on a narrow terminal its text needs all rows until the replay.
+/// The areas of an open lesson. An incident has no steps, and on a narrow terminal its text needs
+/// all rows until the replay.
 pub(crate) fn layout_for_lesson(
     model: &Model,
     frame: ScreenLayout,
@@ -299,7 +301,8 @@ fn draw_cluster_pane(
     draw_embedded_screen(pen, model, view, lesson, layout_below_title(area));
 }
 
-/// How many acknowledged records were lost, if any were. A picture of something else must not hide that.
+/// How many acknowledged records were lost, if any were. A picture of something else must not hide
+/// that.
 pub(super) fn loss_notice(view: &ClusterView, lesson: &LessonView) -> Option<String> {
     if lesson.awaits_prediction() || lesson.conceals_cause() {
         return None;
@@ -376,7 +379,8 @@ pub(super) fn draw_embedded_screen(
     draw(pen, model, &view, inner);
 }
 
-/// Only the described part of a lesson's cluster, for a handout. The model has to be in presenter mode, whose views fit the whole area.
+/// Only the described part of a lesson's cluster, for a handout. The model has to be in presenter
+/// mode, whose views fit the whole area.
 pub fn lesson_picture_svg(model: &Model) -> String {
     let frame = ScreenLayout::for_lesson_pane(model.area);
     if let Some(scene) = model.scene(&model.view, frame) {

@@ -1,5 +1,6 @@
-//! Counts hands in a class: the presenter presses `#` at a question and types the number for each answer. The class's
-//! answer is the one with the most hands. The bars stay beside the answers when the lesson continues.
+//! Counts hands in a class: the presenter presses `#` at a question and types the number for each
+//! answer. The class's answer is the one with the most hands. The bars stay beside the answers when
+//! the lesson continues.
 //!
 //! Invariant: while hands are counted, digits do not open other screens.
 
@@ -26,7 +27,8 @@ struct QuizHandCountField {
     is_fresh: bool,
 }
 
-/// The votes of a class for the answers of each question, and the count that the presenter is typing.
+/// The votes of a class for the answers of each question, and the count that the presenter is
+/// typing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QuizVotes {
     counts: BTreeMap<QuizQuestionId, Vec<u32>>,

@@ -47,7 +47,8 @@ pub(super) struct PartitionScreenLayout {
     pub tables: Rect,
 }
 
-/// The heights of the truncation's steps and of the tables, at least. Beside a lesson the logs get all rows.
+/// The heights of the truncation's steps and of the tables, at least. Beside a lesson the logs get
+/// all rows.
 fn bottom_panel_heights(has_truncation: bool, frame: ScreenLayout) -> (u16, u16) {
     let (truncation, tables) = match frame.height {
         // Two rows of text below each sketch.
@@ -137,7 +138,8 @@ pub(super) fn layout(
     }
 }
 
-/// The rows of the replicas that fit into an area, each as high as possible, with `gap` rows between them if there is room.
+/// The rows of the replicas that fit into an area, each as high as possible, with `gap` rows
+/// between them if there is room.
 fn place_replicas(
     frame: ScreenLayout,
     area: Rect,

@@ -3,7 +3,8 @@
 /// How long each step of a replayed truncation is shown, in milliseconds of real time.
 const REPLAY_STEP_MS: u64 = 1_500;
 
-/// The state of the Partition screen: the visible range of offsets, its scale, and the replay of a truncation.
+/// The state of the Partition screen: the visible range of offsets, its scale, and the replay of a
+/// truncation.
 #[derive(Debug, Clone, Default)]
 pub struct PartitionScreen {
     /// The first visible offset.

@@ -1,4 +1,5 @@
-//! Tables about a partition: leader epochs of each replica, the sets of replicas, producers with their transactions.
+//! Tables about a partition: leader epochs of each replica, the sets of replicas, producers with
+//! their transactions.
 //!
 //! Invariant: a list that is cut names its length.
 
@@ -53,7 +54,8 @@ pub(super) fn draw_partition_tables(
     }
 }
 
-/// The start of each epoch on each replica, the newest epoch first. Differences from the leader are marked.
+/// The start of each epoch on each replica, the newest epoch first. Differences from the leader are
+/// marked.
 fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     let Some(leader) = detail.leader_replica().or(detail.replicas.first()) else { return };
     let epochs: BTreeSet<i32> = detail

@@ -1,8 +1,8 @@
-//! The replicas' logs on one axis: batches coloured by leader epoch, the high watermark, the last stable offset, and
-//! records that will be truncated.
+//! The replicas' logs on one axis: batches coloured by leader epoch, the high watermark, the last
+//! stable offset, and records that will be truncated.
 //!
-//! Invariants: a column is the same offset in every row. The colour is the epoch of the first offset in a cell, and
-//! unknown epochs have none.
+//! Invariants: a column is the same offset in every row. The colour is the epoch of the first
+//! offset in a cell, and unknown epochs have none.
 
 use super::layout::{PartitionScreenLayout, ReplicaRowSpan, name_width, selected_replica_index};
 use crate::glyphs;
@@ -288,8 +288,8 @@ fn truncated_range(detail: &PartitionDetailView, replica: &ReplicaLogView) -> Op
     has_truncated.then_some((truncation.to, truncation.from))
 }
 
-/// The visible log: a colour for each leader epoch, a line and three digits for each batch. `dead_label` is written on a dead
-/// broker's log whose epochs are unknown.
+/// The visible log: a colour for each leader epoch, a line and three digits for each batch.
+/// `dead_label` is written on a dead broker's log whose epochs are unknown.
 fn draw_log(
     pen: &mut Pen<'_>,
     replica: &ReplicaLogView,
@@ -360,7 +360,8 @@ fn draw_batches(
         let Some(column) = axis.column_of(batch.base_offset) else { continue };
         let cells = axis.columns_of(batch.base_offset, (batch.last_offset + 1).min(end)).len();
 
-        // Borders between batches of less than two cells would be misleading. If each record has several cells, the borders need more room.
+        // Borders between batches of less than two cells would be misleading. If each record has
+        // several cells, the borders need more room.
         let is_wide = match axis.cells_per_offset {
             ..=1 => cells >= 2 && axis.column_of(batch.last_offset) != Some(column),
             _ => cells >= 4,
@@ -389,7 +390,8 @@ fn draw_batches(
     }
 }
 
-/// Describes the records of a replica with a text on its log, for the reader of a lesson who sees the diagram for the first time.
+/// Describes the records of a replica with a text on its log, for the reader of a lesson who sees
+/// the diagram for the first time.
 fn draw_annotations(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
@@ -422,7 +424,8 @@ fn draw_annotations(
         _ => columns,
     };
 
-    // The newest range that has room for a text gets it. A leader has written only the records of its own epoch.
+    // The newest range that has room for a text gets it. A leader has written only the records of
+    // its own epoch.
     let spans = epoch_spans(replica, axis).into_iter().rev();
     let spans = spans.filter(|span| !is_leader || span.epoch == detail.leader_epoch);
     let known: Vec<_> =
@@ -463,7 +466,8 @@ struct HatchedRange {
     word: &'static str,
 }
 
-/// The records of a replica that will be truncated, or were just truncated. During a replay, those of its step.
+/// The records of a replica that will be truncated, or were just truncated. During a replay, those
+/// of its step.
 fn hatched_range(
     detail: &PartitionDetailView,
     replica: &ReplicaLogView,
@@ -507,7 +511,8 @@ fn draw_divergent_tail(
         return;
     }
 
-    // Records that were fetched since are drawn normally, and only the last row shows the truncation.
+    // Records that were fetched since are drawn normally, and only the last row shows the
+    // truncation.
     let has_regrown =
         replica.diverges_at.is_none() && replica.log_end.is_some_and(|end| end > from);
     if has_regrown && track.height == 1 {
@@ -536,7 +541,8 @@ fn draw_divergent_tail(
     }
 }
 
-/// The high watermark and, with an open transaction, the last stable offset, through all rows, with their names below.
+/// The high watermark and, with an open transaction, the last stable offset, through all rows, with
+/// their names below.
 fn draw_watermarks(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
@@ -579,7 +585,8 @@ fn draw_watermarks(
         }
     }
 
-    // The label of the last stable offset is at the left of its line, with the longest explanation that fits.
+    // The label of the last stable offset is at the left of its line, with the longest explanation
+    // that fits.
     let (Some(stable), Some(column)) = (stable, stable_at) else { return };
     let owner = detail
         .producers
@@ -669,7 +676,8 @@ fn draw_log_end(
             PartitionWriteState::Accepted => (ColorRole::Lead, "accepts writes".to_owned()),
         },
         _ if replica.log_end.is_none() => (ColorRole::Dim, "unknown".to_owned()),
-        // A lag is the distance to the longest log, which may be that of a broker that has not reported it.
+        // A lag is the distance to the longest log, which may be that of a broker that has not
+        // reported it.
         _ if detail.leader.is_none()
             && detail.replicas.iter().any(|other| other.log_end.is_none()) =>
         {

@@ -1,7 +1,8 @@
-//! A truncation in four steps: extra records, the request for the diverging offset, the truncation, the fetch.
+//! A truncation in four steps: extra records, the request for the diverging offset, the truncation,
+//! the fetch.
 //!
-//! Invariant: the present step is highlighted by border, symbol and text. The bars are a sketch with fixed proportions;
-//! the numbers in the text are those of the partition.
+//! Invariant: the present step is highlighted by border, symbol and text. The bars are a sketch
+//! with fixed proportions; the numbers in the text are those of the partition.
 
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};

@@ -1,7 +1,7 @@
 //! Keys and mouse of the Partition screen: the partition, the replica, and the range of offsets.
 //!
-//! Invariants: the selected partition and broker are those of the Cluster screen. The start and the scale of the axis
-//! are computed from the newest view, once for each.
+//! Invariants: the selected partition and broker are those of the Cluster screen. The start and the
+//! scale of the axis are computed from the newest view, once for each.
 
 use super::layout::{current_layout, selected_replica_index};
 use super::state::PartitionScreen;

@@ -8,7 +8,8 @@
 //! ╭─ 1 14 extra ─╮ ╭─ 2 Asks where ─╮ ╭─ 3 Cuts its log ─╮ ╭─ 4 Copies, rejoins ─╮
 //! Leader epochs ──────────    Replica sets ──────────    Producers ──────────
 //! ```
-//! Invariants: drawing and the mouse share [`current_layout`]. Only one range of offsets of one partition is drawn.
+//! Invariants: drawing and the mouse share [`current_layout`]. Only one range of offsets of one
+//! partition is drawn.
 
 use super::layout::{PartitionScreenLayout, current_layout};
 use super::tables::format_broker_ids;
@@ -85,7 +86,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     tables::draw_partition_tables(pen, view, detail, model.partition.pane, layout.tables, frame);
 }
 
-/// Whether the content of the logs is unknown because it was not recorded at the time that is shown.
+/// Whether the content of the logs is unknown because it was not recorded at the time that is
+/// shown.
 fn is_log_unrecorded(view: &ClusterView, detail: &PartitionDetailView) -> bool {
     let has_batches = detail.replicas.iter().any(|replica| replica.batches.is_some());
     !has_batches && view.host.can.recall && matches!(view.clock, ViewTimeMode::Rewound { .. })
@@ -108,7 +110,8 @@ fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, body: Rect) {
     pen.draw_centered_lines(body, lines);
 }
 
-/// `‹ orders-0 ›  ◆ leader 3  epoch 8 …`, with the legend of the colours at the right if there is room.
+/// `‹ orders-0 ›  ◆ leader 3  epoch 8 …`, with the legend of the colours at the right if there is
+/// room.
 fn draw_summary(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
@@ -223,7 +226,8 @@ fn summary_pieces(
     pieces
 }
 
-/// The colours of the newest epochs, the hatching and the scale, in pairs of pieces, the least important first.
+/// The colours of the newest epochs, the hatching and the scale, in pairs of pieces, the least
+/// important first.
 fn legend_pieces(
     theme: &Theme,
     detail: &PartitionDetailView,

@@ -1,7 +1,8 @@
 //! The graph in terminal cells: the positions of boxes, and the lines between them.
 //!
-//! Invariants: drawing and clicks use the same [`PipelineNodeGrid`]. Each cell of a line knows its direction, so lines that join
-//! and lines that cross look different. The selected item is always visible.
+//! Invariants: drawing and clicks use the same [`PipelineNodeGrid`]. Each cell of a line knows its
+//! direction, so lines that join and lines that cross look different. The selected item is always
+//! visible.
 //!
 //! Not here: the content of boxes (`view`).
 

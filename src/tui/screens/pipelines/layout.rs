@@ -1,11 +1,12 @@
-//! The layout of the graph: columns from left to right in the direction of the data, and rows so that most lines are
-//! straight.
+//! The layout of the graph: columns from left to right in the direction of the data, and rows so
+//! that most lines are straight.
 //!
-//! This is Sugiyama's method: layers by the longest path, a place for each line in the layers that it passes, and rows
-//! by the average of the neighbours.
+//! This is Sugiyama's method: layers by the longest path, a place for each line in the layers that
+//! it passes, and rows by the average of the neighbours.
 //!
-//! Invariants: a pure function. Each item has its own place. A line connects neighbouring columns. Connections back (an
-//! application that writes to its own input) have no line and are in `back_edges`.
+//! Invariants: a pure function. Each item has its own place. A line connects neighbouring columns.
+//! Connections back (an application that writes to its own input) have no line and are in
+//! `back_edges`.
 //!
 //! Not here: terminal cells (`canvas`).
 
@@ -50,7 +51,8 @@ pub(super) struct PipelineEdgeId {
     pub edge: usize,
 }
 
-/// The layout of the pipeline graph: a column and a row for each node, and the segments of each edge.
+/// The layout of the pipeline graph: a column and a row for each node, and the segments of each
+/// edge.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct PipelineGraphLayout {
     /// Of items, and of passing lines.
@@ -268,7 +270,8 @@ impl PipelineGraphLayout {
         self.rows = self.slots.iter().map(|slot| slot.row + 1).max().unwrap_or(0);
     }
 
-    /// Moves each item of a column to the middle of its neighbours in the column before it or after it.
+    /// Moves each item of a column to the middle of its neighbours in the column before it or after
+    /// it.
     fn align_column(&mut self, column: &mut [usize], forward: bool) {
         let preferred = |number: usize| {
             let tied = self.segments.iter().filter_map(|segment| match forward {

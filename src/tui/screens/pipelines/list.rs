@@ -1,5 +1,5 @@
-//! The pipelines as a list, for terminals that are too narrow for the graph: a producer, below it the topic, below that
-//! its consumers.
+//! The pipelines as a list, for terminals that are too narrow for the graph: a producer, below it
+//! the topic, below that its consumers.
 //!
 //! ```text
 //! ▍ ▸ shop                   620/s              orders
@@ -107,7 +107,8 @@ fn edge_between<'a>(
     if reads { &one.reads } else { &one.writes }.iter().find(|edge| edge.topic == *topic)
 }
 
-/// The traffic from the item above, or else the first that the row writes, and the most important fact about it.
+/// The traffic from the item above, or else the first that the row writes, and the most important
+/// fact about it.
 fn row_summary<'a>(
     pipelines: &'a PipelineGraph,
     row: &PipelineTreeRow,

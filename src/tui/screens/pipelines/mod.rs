@@ -1,4 +1,5 @@
-//! The Pipelines screen: the flow of data from applications through topics to others, derived from the requests of clients.
+//! The Pipelines screen: the flow of data from applications through topics to others, derived from
+//! the requests of clients.
 
 mod canvas;
 mod details;

@@ -22,14 +22,16 @@ impl SelectablePipelineNode {
     }
 }
 
-/// The state of the Pipelines screen: the selected node, the search, and the records of an application.
+/// The state of the Pipelines screen: the selected node, the search, and the records of an
+/// application.
 #[derive(Debug, Clone, Default)]
 pub struct PipelinesScreen {
     /// The user's selection; the present one is [`PipelinesScreen::selected_node`].
     pub chosen: Option<SelectablePipelineNode>,
     /// Another screen has selected a topic, and no view has shown yet whether the graph has it.
     pub is_choice_unchecked: bool,
-    /// The position in the list. Its filter is a search: it selects the first match, and hides nothing.
+    /// The position in the list. Its filter is a search: it selects the first match, and hides
+    /// nothing.
     pub list: ListCursor,
     /// The search that has chosen the selection.
     pub searched: String,
@@ -80,7 +82,8 @@ impl PipelineSamplePaneState {
 }
 
 impl PipelinesScreen {
-    /// The selected item: that of the user if it exists, else the bottleneck, else the first application.
+    /// The selected item: that of the user if it exists, else the bottleneck, else the first
+    /// application.
     pub fn selected_node(&self, pipelines: &PipelineGraph) -> Option<SelectablePipelineNode> {
         let is_there = |node: &&SelectablePipelineNode| match node {
             SelectablePipelineNode::Application(name) => pipelines.application(name).is_some(),

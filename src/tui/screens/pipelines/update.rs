@@ -187,7 +187,8 @@ pub(super) fn toggle_record_sampling(model: &mut Model) -> Vec<Cmd> {
     request_sample(model)
 }
 
-/// The interval between requests for newer records, in milliseconds; it is shorter in a simulated cluster, where they cost nothing.
+/// The interval between requests for newer records, in milliseconds; it is shorter in a simulated
+/// cluster, where they cost nothing.
 const POLL_INTERVAL_MS: u64 = 2_000;
 const SIM_POLL_INTERVAL_MS: u64 = 400;
 /// The timeout of a request, in milliseconds.

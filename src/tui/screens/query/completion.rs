@@ -1,4 +1,5 @@
-//! Suggestions at the cursor: topics, fields of recent records, columns, functions and keywords of SQL.
+//! Suggestions at the cursor: topics, fields of recent records, columns, functions and keywords of
+//! SQL.
 //!
 //! Invariant: the inserted text is valid, with the quotes that a name needs.
 

@@ -9,7 +9,8 @@ use tui_input::Input;
 /// The number of records that are searched for fields.
 const FIELD_SAMPLE_SIZE: usize = 100;
 
-/// The state of the SQL editor: the text, the last query with its result, and the data for suggestions.
+/// The state of the SQL editor: the text, the last query with its result, and the data for
+/// suggestions.
 #[derive(Debug, Clone, Default)]
 pub struct SqlScreen {
     /// The topic of the first query.

@@ -1,5 +1,5 @@
-//! Headlines about the metadata quorum: a controller that is cut off, a lost quorum, a split vote, an election; on the
-//! Quorum screen also the healthy state.
+//! Headlines about the metadata quorum: a controller that is cut off, a lost quorum, a split vote,
+//! an election; on the Quorum screen also the healthy state.
 
 use crate::headline::sentence::{
     StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,

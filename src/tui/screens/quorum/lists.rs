@@ -1,4 +1,5 @@
-//! The lower part of the Quorum screen: earlier leaders, requests in progress, and the newest records or votes.
+//! The lower part of the Quorum screen: earlier leaders, requests in progress, and the newest
+//! records or votes.
 //!
 //! Invariants: the newest come first, and the oldest are left out.
 

@@ -1,7 +1,8 @@
-//! The metadata logs on one axis of offsets: committed, uncommitted, missing and diverging records, by leader epoch.
+//! The metadata logs on one axis of offsets: committed, uncommitted, missing and diverging records,
+//! by leader epoch.
 //!
-//! Invariants: a column is the same offset in every row. The white line is the highest known high watermark. A log has
-//! no colour where it has no records.
+//! Invariants: a column is the same offset in every row. The white line is the highest known high
+//! watermark. A log has no colour where it has no records.
 
 use crate::glyphs;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};

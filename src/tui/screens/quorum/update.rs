@@ -1,6 +1,7 @@
 //! Keys and mouse of the Quorum screen.
 //!
-//! Invariants: the selected voter is the selected broker of every screen. A change is a line of the command language.
+//! Invariants: the selected voter is the selected broker of every screen. A change is a line of the
+//! command language.
 
 use super::view;
 use crate::layout::ScreenLayout;

@@ -1,4 +1,5 @@
-//! Draws the Quorum screen: a card for each voter, the votes, the metadata logs, and the latest records or messages.
+//! Draws the Quorum screen: a card for each voter, the votes, the metadata logs, and the latest
+//! records or messages.
 //!
 //! ```text
 //! ╭╌ ✕ broker 1 cut off ╌╌╌╌╌╌╮ ╭─ ● broker 2 follows ──────╮ ╭─ ☆ broker 3 candidate ────╮
@@ -9,7 +10,8 @@
 //! Metadata log ────────────────────────────────────────── newest 24 records, by epoch
 //! ★ broker 1   epoch 10▏ ▏ ▏ ▏epoch 11▏ ▏ ▏ ▏ ▏ ▏ ▏ ▏ ▏ ▏┃▂▂▂▂▂▂       3 not committed
 //! ```
-//! Invariants: the cost depends only on the number of brokers. An epoch has the same colour everywhere.
+//! Invariants: the cost depends only on the number of brokers. An epoch has the same colour
+//! everywhere.
 //!
 //! Not here: the logs and lists (`metadata_logs`, `lists`).
 
@@ -222,7 +224,8 @@ fn draw_voter_cards(
     }
 }
 
-/// Whether a voter with the symbol of this role follows or leads. Only its symbol then has a colour.
+/// Whether a voter with the symbol of this role follows or leads. Only its symbol then has a
+/// colour.
 fn is_healthy(replica: &QuorumMemberView, role: ColorRole) -> bool {
     role == ColorRole::Sync || (role == ColorRole::Lead && replica.state == QuorumState::Leader)
 }

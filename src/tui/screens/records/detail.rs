@@ -1,7 +1,7 @@
 //! One record with all its parts, below the list or on the whole screen.
 //!
-//! Invariants: nothing of a key, header or value is cut off. Its lines are wrapped once, and not for every frame. Control
-//! characters never reach the terminal.
+//! Invariants: nothing of a key, header or value is cut off. Its lines are wrapped once, and not
+//! for every frame. Control characters never reach the terminal.
 
 use super::formats::{RecordDisplayFormat, RecordPart};
 use super::state::RecordsScreen;
@@ -26,7 +26,8 @@ const TITLE_MARGIN_CELLS: u16 = 5;
 
 /// The cells of the labels before the time, the key and the headers.
 const LABEL_CELLS: usize = 9;
-/// The lines that are not cached: the time above the others, and the replicas and groups below them.
+/// The lines that are not cached: the time above the others, and the replicas and groups below
+/// them.
 const LINES_ABOVE: usize = 1;
 const LINES_BELOW: usize = 2;
 
@@ -292,7 +293,8 @@ fn replicas_text(
     let theme = pen.theme;
     let mut pieces = vec![styled("replicas ", theme.fg(ColorRole::Dim))];
     for replica in &partition.row.replicas {
-        // It was read, so it is committed: every in-sync replica has it, even if its last known log end is older.
+        // It was read, so it is committed: every in-sync replica has it, even if its last known log
+        // end is older.
         let is_down =
             matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
         let is_in_log =
@@ -316,7 +318,8 @@ fn replicas_text(
     pieces
 }
 
-/// The groups that have committed an offset after the record, and those that have not. They are counted if their names do not fit.
+/// The groups that have committed an offset after the record, and those that have not. They are
+/// counted if their names do not fit.
 fn consumed_by_groups_text(
     pen: &Pen<'_>,
     partition: &PartitionCommittedOffsetsView,

@@ -1,4 +1,5 @@
-//! The formats in which the Records screen shows keys, values and headers: JSON, text, hexadecimal, and numbers.
+//! The formats in which the Records screen shows keys, values and headers: JSON, text, hexadecimal,
+//! and numbers.
 
 use crate::pen::{escape_unprintable, to_single_line};
 use crate::theme::ColorRole;

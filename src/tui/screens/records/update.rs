@@ -1,7 +1,7 @@
 //! Keys and mouse of the Records screen.
 //!
-//! Invariants: keys only change the state, and [`after_update`] opens the tails that it then needs. Input takes effect with `↵`,
-//! and `Esc` discards it.
+//! Invariants: keys only change the state, and [`after_update`] opens the tails that it then needs.
+//! Input takes effect with `↵`, and `Esc` discards it.
 
 use super::detail;
 use super::prompt::{RecordsQueryBarField, RecordsQueryFieldEdit};
@@ -220,7 +220,8 @@ pub(super) fn open_save_form(model: &mut Model) -> Vec<Cmd> {
     }
 }
 
-/// One step up: stops a search; then from the record to the list, to the newest record, to the screen that opened them.
+/// One step up: stops a search; then from the record to the list, to the newest record, to the
+/// screen that opened them.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) {
         return Vec::new();
@@ -251,7 +252,8 @@ pub(super) fn open_resend_form(model: &mut Model) -> Vec<Cmd> {
     open_prefilled_produce_form(model, &topic, &record)
 }
 
-/// Opens the form that sends a record of a dead letter topic back to its first topic, without the error headers.
+/// Opens the form that sends a record of a dead letter topic back to its first topic, without the
+/// error headers.
 pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
     let Some(record) = model.records.as_ref().and_then(RecordsScreen::selected_record) else {
         return Vec::new();
@@ -338,7 +340,8 @@ pub(super) fn on_paste(model: &mut Model, text: &str) {
     }
 }
 
-/// A click below the list gives the keys to the selected record, and a double click the whole screen.
+/// A click below the list gives the keys to the selected record, and a double click the whole
+/// screen.
 pub(super) fn on_click(
     model: &mut Model,
     frame: ScreenLayout,

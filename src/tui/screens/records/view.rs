@@ -96,7 +96,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     }
 }
 
-/// The edited field with its verdict. A verdict that does not fit beside it is below the bar, over the list.
+/// The edited field with its verdict. A verdict that does not fit beside it is below the bar, over
+/// the list.
 fn draw_prompt(
     pen: &mut Pen<'_>,
     screen: &RecordsScreen,

@@ -1,7 +1,9 @@
-//! The part of a topic that the Records screen has in memory: consecutive records, oldest first, which grow at both edges.
+//! The part of a topic that the Records screen has in memory: consecutive records, oldest first,
+//! which grow at both edges.
 //!
-//! Invariants: each edge knows the offsets at which reading continues, so no record is skipped or listed twice, also after an
-//! eviction. The size stays near [`MAX_RECORDS`], whatever the size of the topic.
+//! Invariants: each edge knows the offsets at which reading continues, so no record is skipped or
+//! listed twice, also after an eviction. The size stays near [`MAX_RECORDS`], whatever the size of
+//! the topic.
 //!
 //! Not here: when to read (`state`).
 
@@ -48,7 +50,8 @@ pub(super) struct RecordWindow {
     weight: usize,
     older: WindowEdge,
     newer: WindowEdge,
-    /// For each partition and producer the lowest marker, which decides records that are read backwards later.
+    /// For each partition and producer the lowest marker, which decides records that are read
+    /// backwards later.
     markers: BTreeMap<(i32, i64), TransactionMarker>,
 }
 
@@ -124,7 +127,8 @@ impl RecordWindow {
         edge.problem = update.problem;
     }
 
-    /// Gives each record of an open transaction the result of the first marker of its producer after it.
+    /// Gives each record of an open transaction the result of the first marker of its producer
+    /// after it.
     fn decide_open_transactions(
         &mut self,
         new: &[TransactionMarker],
@@ -167,7 +171,8 @@ impl RecordWindow {
         }
     }
 
-    /// Drops records at an edge while there are too many, but keeps a weight of `margin` beyond the record at an index.
+    /// Drops records at an edge while there are too many, but keeps a weight of `margin` beyond the
+    /// record at an index.
     pub(super) fn evict(&mut self, direction: TailDirection, index: usize, margin: usize) {
         if self.weight <= MAX_RECORDS {
             return;

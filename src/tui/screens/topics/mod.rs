@@ -1,4 +1,5 @@
-//! The Topics screen: all topics, those with problems first, and the settings of one. Its records have their own screen (`records`).
+//! The Topics screen: all topics, those with problems first, and the settings of one. Its records
+//! have their own screen (`records`).
 
 mod help;
 mod keys;

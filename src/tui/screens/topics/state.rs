@@ -16,8 +16,8 @@ pub struct TopicsScreen {
     pub is_edit_pending: bool,
     /// The settings of the topic.
     pub settings: ListState<&'static str>,
-    /// A topic that the user has created and that no view has had yet, and until when the selection waits for it, in
-    /// milliseconds of real time.
+    /// A topic that the user has created and that no view has had yet, and until when the selection
+    /// waits for it, in milliseconds of real time.
     pub created: Option<(Arc<str>, u64)>,
 }
 

@@ -1,7 +1,7 @@
 //! Keys and mouse of the Topics screen.
 //!
-//! Invariants: the selected topic and setting are names. A change is a line of the command language, shown before it
-//! runs.
+//! Invariants: the selected topic and setting are names. A change is a line of the command
+//! language, shown before it runs.
 
 use super::view::setting_list;
 use crate::list::ListSpec;
@@ -66,7 +66,8 @@ fn selected_setting(model: &Model) -> Option<&TopicConfigRow> {
     setting_list(model, detail).selected_row().copied()
 }
 
-/// One step up: removes the filter of the list, then goes from the settings to the topics, then opens the Cluster screen.
+/// One step up: removes the filter of the list, then goes from the settings to the topics, then
+/// opens the Cluster screen.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) {
         return Vec::new();

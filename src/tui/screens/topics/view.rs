@@ -250,7 +250,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         .titled(panel)
         .if_empty(empty_text, ColorRole::Dim);
 
-    // The list that has the focus gets the height. One more row is for the whole name of the selected topic.
+    // The list that has the focus gets the height. One more row is for the whole name of the
+    // selected topic.
     let wanted = list.full_height().saturating_add(1);
     let list_rows = if screen.is_settings_focused { wanted.min(TOPICS_ROWS_MIN) } else { wanted };
     let [above, below] = stack(frame.body, [(1, SETTINGS_ROWS_MIN), (0, list_rows), (1, u16::MAX)]);

@@ -1,4 +1,5 @@
-//! Headlines of the Wire screen: the messages in flight while time is paused, and the traffic of a healthy cluster.
+//! Headlines of the Wire screen: the messages in flight while time is paused, and the traffic of a
+//! healthy cluster.
 //!
 //! Not here: problems of the cluster, which come first unless the user steps through messages.
 

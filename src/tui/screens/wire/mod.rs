@@ -1,4 +1,5 @@
-//! The Wire screen: a sequence diagram of the messages between clients, brokers and controllers, and the content of the selected one.
+//! The Wire screen: a sequence diagram of the messages between clients, brokers and controllers,
+//! and the content of the selected one.
 
 mod detail;
 pub(crate) mod headline;

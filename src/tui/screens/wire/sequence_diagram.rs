@@ -1,8 +1,9 @@
-//! The sequence diagram of the Wire screen: a lifeline for each client and broker, an arrow for each message, with the newest at
-//! the bottom.
+//! The sequence diagram of the Wire screen: a lifeline for each client and broker, an arrow for
+//! each message, with the newest at the bottom.
 //!
-//! Invariants: an arrow starts at the time of sending. A message in flight is a symbol at its present position. Gaps
-//! and hidden messages are one line. The newest message is visible unless another one is selected.
+//! Invariants: an arrow starts at the time of sending. A message in flight is a symbol at its
+//! present position. Gaps and hidden messages are one line. The newest message is visible unless
+//! another one is selected.
 //!
 //! Not here: the list of messages (the host), and the details of one (`detail`).
 
@@ -45,7 +46,8 @@ struct SequenceLifelines {
     ends: Vec<CapturedMessageEndpoint>,
     first_x: u16,
     step: u16,
-    /// What converts the host's time to wall time, with the present of both. A simulated cluster shows its own time.
+    /// What converts the host's time to wall time, with the present of both. A simulated cluster
+    /// shows its own time.
     wall_clock: Option<(Arc<WallClockHistory>, (u64, i64))>,
 }
 
@@ -326,7 +328,8 @@ pub(super) fn message_color(message: &NetworkMessageRow) -> ColorRole {
     }
 }
 
-/// A message from its sender's lifeline to its receiver's. One with a `faint` time is in the future.
+/// A message from its sender's lifeline to its receiver's. One with a `faint` time is in the
+/// future.
 fn draw_arrow(
     pen: &mut Pen<'_>,
     wire: &NetworkMessagesView,

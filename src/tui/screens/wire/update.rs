@@ -1,7 +1,7 @@
 //! Keys and mouse of the Wire screen.
 //!
-//! Invariants: the selection is the id of a message; without one the newest message is shown. A change is a line of the
-//! command language, shown before it runs.
+//! Invariants: the selection is the id of a message; without one the newest message is shown. A
+//! change is a line of the command language, shown before it runs.
 
 use super::state::selected_message;
 use super::view::{WireScreenClickTarget, hit_test, visible_row_count};
@@ -148,7 +148,8 @@ pub(super) fn on_click(
     Some(Vec::new())
 }
 
-/// One step up: from the fields to the list, to the newest message, to all messages, to the cluster.
+/// One step up: from the fields to the list, to the newest message, to all messages, to the
+/// cluster.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) {
         return Vec::new();

@@ -6,10 +6,11 @@
 //!  29.086       │            │◄─ 6 records ───│     │ RequestApiKey   0
 //!  ──────────────── now: below, what will follow ── │ 0000 00 00 00 72  ...r
 //! ```
-//! Invariants: drawing and clicks use the same layout. Without a selection the host chooses the message (the next to
-//! arrive while time is paused, else the newest).
+//! Invariants: drawing and clicks use the same layout. Without a selection the host chooses the
+//! message (the next to arrive while time is paused, else the newest).
 //!
-//! Not here: the diagram (`sequence_diagram`), the details (`detail`), and the list of messages (the host).
+//! Not here: the diagram (`sequence_diagram`), the details (`detail`), and the list of messages
+//! (the host).
 
 use super::{detail, sequence_diagram};
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
@@ -26,7 +27,8 @@ use ratatui::layout::Rect;
 /// The rows of the panel for messages in flight, with its title.
 const IN_FLIGHT_ROWS: u16 = 3;
 
-/// The panes, each as its panel and the inside. They have the same height if there is no room for a title.
+/// The panes, each as its panel and the inside. They have the same height if there is no room for a
+/// title.
 struct WireScreenLayout {
     /// The diagram's panel and its inside, unless only the fields are shown.
     diagram: Option<(Rect, Rect)>,
@@ -184,7 +186,8 @@ pub(super) fn in_flight_messages(wire: &NetworkMessagesView) -> Vec<&NetworkMess
     messages
 }
 
-/// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the right the APIs that pause time.
+/// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the
+/// right the APIs that pause time.
 fn draw_in_flight_list(pen: &mut Pen<'_>, wire: &NetworkMessagesView, area: Rect) {
     let theme = pen.theme;
     let messages = in_flight_messages(wire);

@@ -1,4 +1,5 @@
-//! The links of the scripted cluster: one that is cut one way, one that is slow both ways, one that loses messages; and their details.
+//! The links of the scripted cluster: one that is cut one way, one that is slow both ways, one that
+//! loses messages; and their details.
 
 use super::NOW_MS;
 use kafkarium_base::time::Instant;

@@ -1,4 +1,5 @@
-//! A scripted cluster behind the console's door: five brokers, 28 partitions, and broker 2 that died 2.4 s ago.
+//! A scripted cluster behind the console's door: five brokers, 28 partitions, and broker 2 that
+//! died 2.4 s ago.
 //!
 //! It answers like a host, from a table, and runs nothing. Tests can read the submitted commands.
 
@@ -38,7 +39,8 @@ pub(crate) enum Scenario {
     Empty,
     /// Nine brokers, 10,000 partitions.
     Large,
-    /// As [`Scenario::Healthy`], with a share group, a group of Kafka Streams, and one whose member reads from a follower.
+    /// As [`Scenario::Healthy`], with a share group, a group of Kafka Streams, and one whose member
+    /// reads from a follower.
     GroupKinds,
 }
 
@@ -57,8 +59,8 @@ impl Scenario {
     ];
 }
 
-/// Name, epoch, high watermark, rate, replicas as `broker role behind`: `L` leader, `s` in sync, `d` dead, `l` last
-/// complete copy, `o` out of sync, `c` catching up.
+/// Name, epoch, high watermark, rate, replicas as `broker role behind`: `L` leader, `s` in sync,
+/// `d` dead, `l` last complete copy, `o` out of sync, `c` catching up.
 type PartitionSpec = (&'static str, i32, i64, u64, &'static str);
 
 const UNHEALTHY_PARTITIONS: [PartitionSpec; 7] = [

@@ -1,4 +1,5 @@
-//! Applications of the scripted cluster: a shop, a job that enriches its orders and is too slow, and its readers.
+//! Applications of the scripted cluster: a shop, a job that enriches its orders and is too slow,
+//! and its readers.
 
 use kafkarium_view::{
     PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph, PipelineTopic,

@@ -4,8 +4,8 @@ use super::Scenario;
 use kafkarium_view::*;
 use std::sync::Arc;
 
-/// Topics while a broker is dead, the worst first: name, partitions, copies, without leader, stalled, short a copy, records a second and
-/// megabytes.
+/// Topics while a broker is dead, the worst first: name, partitions, copies, without leader,
+/// stalled, short a copy, records a second and megabytes.
 const FAILOVER_TOPICS: [(&str, [u32; 5], [u64; 2]); 7] = [
     ("clicks", [4, 2, 1, 0, 1], [1_612, 8_100]),
     ("payments", [4, 3, 0, 1, 1], [367, 610]),

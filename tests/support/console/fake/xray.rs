@@ -1,4 +1,5 @@
-//! Details of the scripted cluster's partitions: the replica on broker 2 has fourteen records that no other has.
+//! Details of the scripted cluster's partitions: the replica on broker 2 has fourteen records that
+//! no other has.
 
 use super::Scenario;
 use kafkarium_base::log_summary::{BatchSummary, DescribedProducerState, ProducerStateDetail};

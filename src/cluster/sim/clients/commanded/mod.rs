@@ -1,10 +1,13 @@
-//! Clients that commands start in a simulated cluster: loads with the consumers that track them, members of groups, and single reads and writes. They
-//! are the state machines of `client/`, with the same options as on a live host (`workload`).
+//! Clients that commands start in a simulated cluster: loads with the consumers that track them,
+//! members of groups, and single reads and writes. They are the state machines of `client/`, with
+//! the same options as on a live host (`workload`).
 //!
-//! Invariants: the behaviour of such a client depends only on the simulated cluster. A load waits for its consumer, so that every record is tracked.
-//! A client that is done has closed its connections.
+//! Invariants: the behaviour of such a client depends only on the simulated cluster. A load waits
+//! for its consumer, so that every record is tracked. A client that is done has closed its
+//! connections.
 //!
-//! Not here: when clients start and how long commands wait for them (`execute`), and the clients that a seed chooses (`clients`).
+//! Not here: when clients start and how long commands wait for them (`execute`), and the clients
+//! that a seed chooses (`clients`).
 
 mod once;
 

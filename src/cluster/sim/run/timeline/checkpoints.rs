@@ -1,8 +1,9 @@
 //! The checkpoints of a timeline: when one is added, and which are kept.
 //!
-//! Invariants: there are at most `CHECKPOINTS_MAX`. Older ones are thinned out, so going back far repeats more steps.
-//! A checkpoint keeps the records that the brokers have deleted since, so in a run without an end the oldest ones
-//! expire when those exceed `DELETED_BYTES_MAX`. A run that deletes less can go back to its beginning.
+//! Invariants: there are at most `CHECKPOINTS_MAX`. Older ones are thinned out, so going back far
+//! repeats more steps. A checkpoint keeps the records that the brokers have deleted since, so in a
+//! run without an end the oldest ones expire when those exceed `DELETED_BYTES_MAX`. A run that
+//! deletes less can go back to its beginning.
 //!
 //! Not here: the commands between two checkpoints (`timeline`).
 
@@ -20,7 +21,8 @@ const CHECKPOINT_EVERY_MS: u64 = 1_000;
 const CHECKPOINTS_MAX: usize = if cfg!(target_family = "wasm") { 16 } else { 32 };
 /// The most memory for deleted records that only checkpoints still have.
 const DELETED_BYTES_MAX: u64 = if cfg!(target_family = "wasm") { 12 << 20 } else { 64 << 20 };
-/// A run can always go back this far, also after a large topic was deleted, in virtual milliseconds.
+/// A run can always go back this far, also after a large topic was deleted, in virtual
+/// milliseconds.
 const REWIND_MIN_MS: u64 = 60_000;
 
 /// A state to return to.
@@ -40,8 +42,8 @@ impl SimCheckpoint {
     }
 }
 
-/// The latest moment of a timeline, to which it can return. It has neither the checkpoints nor the commands before
-/// it, so its size does not depend on the length of the run.
+/// The latest moment of a timeline, to which it can return. It has neither the checkpoints nor the
+/// commands before it, so its size does not depend on the length of the run.
 #[derive(Debug)]
 pub struct SimSavepoint(SimTimeline);
 
@@ -82,7 +84,8 @@ impl SimTimeline {
         });
     }
 
-    /// Restores the newest checkpoint that is early enough, or else the oldest. Returns false if there is none.
+    /// Restores the newest checkpoint that is early enough, or else the oldest. Returns false if
+    /// there is none.
     pub(super) fn restore_newest_checkpoint(
         &mut self,
         is_early_enough: impl Fn(&SimCheckpoint) -> bool,

@@ -1,4 +1,5 @@
-//! The states that a command passes through. A command runs to its end at once, so a lesson shows it slowly from copies.
+//! The states that a command passes through. A command runs to its end at once, so a lesson shows
+//! it slowly from copies.
 //!
 //! Invariant: at most [`STATES_MAX`] copies are kept, evenly spread over the command's time.
 
@@ -18,8 +19,9 @@ pub(super) struct IntermediateStates {
 }
 
 impl SimTimeline {
-    /// Calls `run`, and returns copies of the states meanwhile, the oldest first, at least `interval` of virtual time apart. They are only for
-    /// viewing: in them, the command never ends.
+    /// Calls `run`, and returns copies of the states meanwhile, the oldest first, at least
+    /// `interval` of virtual time apart. They are only for viewing: in them, the command never
+    /// ends.
     pub fn with_intermediate_states(
         &mut self,
         interval: Duration,

@@ -1,12 +1,15 @@
-//! A run that can be stepped, rewound and branched. It stores checkpoints, at first one for each virtual second, and
-//! the commands between them.
+//! A run that can be stepped, rewound and branched. It stores checkpoints, at first one for each
+//! virtual second, and the commands between them.
 //!
-//! Invariants: the same commands at the same steps give the same state, so a run that was rewound and continued returns
-//! to its earlier state. A command in the past discards everything after it and starts a new branch.
+//! Invariants: the same commands at the same steps give the same state, so a run that was rewound
+//! and continued returns to its earlier state. A command in the past discards everything after it
+//! and starts a new branch.
 //!
-//! If an assertion of the engine fails, this history ends just before that step, with an intact state.
+//! If an assertion of the engine fails, this history ends just before that step, with an intact
+//! state.
 //!
-//! Not here: which checkpoints are kept (`checkpoints`), and the speed. The caller decides how much virtual time passes.
+//! Not here: which checkpoints are kept (`checkpoints`), and the speed. The caller decides how much
+//! virtual time passes.
 
 mod checkpoints;
 pub(crate) mod execute;
@@ -106,7 +109,8 @@ pub struct SimTimeline {
     undo: UndoStack,
     /// Copies of the states that a command passes through, while a caller collects them.
     intermediate: Option<intermediate::IntermediateStates>,
-    /// Gets the virtual time every few steps, so that a host can show the progress of a long command.
+    /// Gets the virtual time every few steps, so that a host can show the progress of a long
+    /// command.
     pub on_progress: fn(Instant),
 }
 
@@ -148,8 +152,8 @@ impl SimTimeline {
         SimTimeline { observer, ..SimTimeline::new(run) }
     }
 
-    /// The next messages if nothing intervenes, found in a copy of the run: as many as requested, or those of the
-    /// next `max_steps` steps.
+    /// The next messages if nothing intervenes, found in a copy of the run: as many as requested,
+    /// or those of the next `max_steps` steps.
     pub(crate) fn predict_messages(
         &self,
         request: &NetworkMessagesRequest,
@@ -286,7 +290,8 @@ impl SimTimeline {
         self.latest_step = self.latest_step.max(self.steps);
     }
 
-    /// Returns to the latest moment: repeats the steps up to then, and no others of the same moment.
+    /// Returns to the latest moment: repeats the steps up to then, and no others of the same
+    /// moment.
     pub(crate) fn go_to_latest(&mut self) {
         let end = self.latest_time;
         let step = self.latest_step;
@@ -317,7 +322,8 @@ impl SimTimeline {
         SimMoment { at: self.now(), step: Some(self.steps) }
     }
 
-    /// The commands up to now, also those that have failed, each with the moment at which it was given.
+    /// The commands up to now, also those that have failed, each with the moment at which it was
+    /// given.
     pub(crate) fn executed_commands(&self) -> impl Iterator<Item = (SimMoment, &Command)> {
         let executed = self.commands.iter().take(self.next_command);
         executed.map(|entry| (SimMoment { at: entry.at, step: Some(entry.step) }, &entry.command))
@@ -359,7 +365,8 @@ impl SimTimeline {
         self.run_while(end, |timeline, outcome| !should_stop(&timeline.run.world, outcome))
     }
 
-    /// Steps while `should_continue` returns true, up to a moment. Returns whether it stopped before.
+    /// Steps while `should_continue` returns true, up to a moment. Returns whether it stopped
+    /// before.
     fn run_while(
         &mut self,
         end: Instant,
@@ -393,7 +400,8 @@ impl SimTimeline {
         self.skip_idle_time(end);
     }
 
-    /// Advances time to a moment before which no event is due. The phases of a seed's run decide their own time.
+    /// Advances time to a moment before which no event is due. The phases of a seed's run decide
+    /// their own time.
     fn skip_idle_time(&mut self, end: Instant) {
         if self.phase() == SimPhase::Interactive {
             self.run.world.advance_to(end.max(self.now()));
@@ -401,7 +409,8 @@ impl SimTimeline {
         }
     }
 
-    /// Processes up to `steps_max` events on the way to a moment. Returns whether it is reached, or the run has ended before it.
+    /// Processes up to `steps_max` events on the way to a moment. Returns whether it is reached, or
+    /// the run has ended before it.
     pub fn run_towards(&mut self, moment: SimMoment, steps_max: u32) -> bool {
         for _ in 0..steps_max {
             let is_before = |at| {
@@ -427,8 +436,9 @@ impl SimTimeline {
         (self.phase() != SimPhase::Done).then(|| self.run.world.next_event_at())?
     }
 
-    /// Goes to a moment in the past, or forward again. A command that took virtual time is never split: a moment within
-    /// it leads to its start. A moment before [`SimTimeline::rewind_limit`] leads to that limit.
+    /// Goes to a moment in the past, or forward again. A command that took virtual time is never
+    /// split: a moment within it leads to its start. A moment before [`SimTimeline::rewind_limit`]
+    /// leads to that limit.
     pub fn go_to_time(&mut self, at: Instant) {
         if at >= self.now() {
             return self.run_to_time(at);
@@ -443,7 +453,8 @@ impl SimTimeline {
         self.commands.extend(later);
     }
 
-    /// Goes to the state after so many steps, or to the start of the command that this step belongs to.
+    /// Goes to the state after so many steps, or to the start of the command that this step belongs
+    /// to.
     pub(crate) fn go_to_step(&mut self, step: u64) {
         if step >= self.steps {
             return self.advance_to_step(step);
@@ -472,8 +483,8 @@ impl SimTimeline {
         {}
     }
 
-    /// Runs a query on a copy of the run, so that neither time nor history changes. The copy has the observer, which
-    /// knows how a broker has ended.
+    /// Runs a query on a copy of the run, so that neither time nor history changes. The copy has
+    /// the observer, which knows how a broker has ended.
     pub(crate) fn execute_query(&self, query: Command) -> Reply {
         SimTimeline {
             observer: self.observer.clone(),
@@ -482,8 +493,8 @@ impl SimTimeline {
         .execute(query)
     }
 
-    /// Executes a command now. In the past it starts a new branch and discards what came after. A query changes
-    /// nothing, and is not part of the history.
+    /// Executes a command now. In the past it starts a new branch and discards what came after. A
+    /// query changes nothing, and is not part of the history.
     pub fn execute(&mut self, command: Command) -> Reply {
         let is_read_only = matches!(
             command,
@@ -575,7 +586,8 @@ impl SimTimeline {
         }
     }
 
-    /// Removes a command that has failed an assertion of the engine, and restores the state before it.
+    /// Removes a command that has failed an assertion of the engine, and restores the state before
+    /// it.
     fn roll_back_command(&mut self, entry: usize, panic: &(dyn Any + Send)) -> Reply {
         let ExecutedSimCommand { step, at, .. } = self.commands[entry];
         self.commands.truncate(entry);

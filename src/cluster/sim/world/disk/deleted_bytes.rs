@@ -1,4 +1,5 @@
-//! Estimates the memory of the batches that a simulated disk has deleted, which older checkpoints still have.
+//! Estimates the memory of the batches that a simulated disk has deleted, which older checkpoints
+//! still have.
 //!
 //! Invariant: the estimate depends only on the writes, not on the machine.
 //!

@@ -1,11 +1,15 @@
-//! The simulated disk of a broker: an image in memory that has every write at once, and a second one with what a power failure would leave.
+//! The simulated disk of a broker: an image in memory that has every write at once, and a second
+//! one with what a power failure would leave.
 //!
-//! A write has three stages: visible (in the first image), persisted (survives a kill) and synced (survives a power failure). A crash rebuilds the
-//! first image from the second one and a prefix of the later writes. The prefix contains at least everything that was persisted (after a kill) or
-//! synced (after a power failure). The write after the prefix may be incomplete: recovery finds an invalid record, and ends the log before it.
-//! With several log directories each has a prefix of its own.
+//! A write has three stages: visible (in the first image), persisted (survives a kill) and synced
+//! (survives a power failure). A crash rebuilds the first image from the second one and a prefix of
+//! the later writes. The prefix contains at least everything that was persisted (after a kill) or
+//! synced (after a power failure). The write after the prefix may be incomplete: recovery finds an
+//! invalid record, and ends the log before it. With several log directories each has a prefix of
+//! its own.
 //!
-//! Not here: the reaction of a broker to a failing disk (`world`), and the time when a disk fails (`faults/disks`).
+//! Not here: the reaction of a broker to a failing disk (`world`), and the time when a disk fails
+//! (`faults/disks`).
 
 mod damage;
 mod deleted_bytes;
@@ -405,7 +409,8 @@ impl SimDisk {
         DiskCrashOutcome { lost }
     }
 
-    /// Removes the writes that a crash loses: in the first directory all after `surviving_min + extra`, in each other one all after a random one.
+    /// Removes the writes that a crash loses: in the first directory all after
+    /// `surviving_min + extra`, in each other one all after a random one.
     fn take_lost_writes(
         &mut self,
         surviving_min: usize,
@@ -431,8 +436,8 @@ impl SimDisk {
         removed.into_iter().map(|(_, write)| write).collect()
     }
 
-    /// Rebuilds the live image: the named values, and the logs that have lost writes. The other logs stay, so that long
-    /// ones are not copied.
+    /// Rebuilds the live image: the named values, and the logs that have lost writes. The other
+    /// logs stay, so that long ones are not copied.
     fn rebuild_live_image(&mut self, changed: &BTreeSet<LogId>) {
         self.live.meta.clone_from(&self.synced.meta);
         for log in changed {
@@ -447,7 +452,8 @@ impl SimDisk {
         }
     }
 
-    /// Recovers as a start does: truncates the log before an incomplete write. Returns whether there was one.
+    /// Recovers as a start does: truncates the log before an incomplete write. Returns whether
+    /// there was one.
     pub(crate) fn recover_torn_write(&mut self) -> bool {
         let Some(torn) = self.torn.take() else { return false };
         if let StorageOp::Append { log, batch } = torn
@@ -461,8 +467,8 @@ impl SimDisk {
         true
     }
 
-    /// Damages the last write that survived a crash: a start truncates the log before it. Returns whether it was
-    /// synced; `None` if it is no data batch: only those are on other replicas too.
+    /// Damages the last write that survived a crash: a start truncates the log before it. Returns
+    /// whether it was synced; `None` if it is no data batch: only those are on other replicas too.
     pub(crate) fn damage_tail(&mut self) -> Option<bool> {
         let was_synced = self.unsynced.is_empty();
         let last = match self.unsynced.back() {
@@ -529,7 +535,8 @@ impl SimDisk {
         *self = SimDisk { mutant, has_torn_writes, dirs, deleted_bytes, ..SimDisk::new() };
     }
 
-    /// Flips a byte of the batch of a partition that holds an offset, or of its last one. False if there is none.
+    /// Flips a byte of the batch of a partition that holds an offset, or of its last one. False if
+    /// there is none.
     pub(crate) fn corrupt_batch(&mut self, partition: PartitionId, offset: Option<i64>) -> bool {
         let Some(id) = self.live.partitions.get(&partition) else { return false };
         let log = &self.live.logs[id];

@@ -1,8 +1,9 @@
-//! The assignors of consumer groups (KIP-848). `uniform` balances the partitions and lets members keep theirs; `range` gives each member adjacent
-//! partitions, the same numbers in all topics.
+//! The assignors of consumer groups (KIP-848). `uniform` balances the partitions and lets members
+//! keep theirs; `range` gives each member adjacent partitions, the same numbers in all topics.
 //!
-//! Invariants: every partition of a subscribed topic is assigned to exactly one member, which subscribes to the topic. The result depends only on the
-//! arguments. With `uniform`, members with the same subscription differ by at most one partition.
+//! Invariants: every partition of a subscribed topic is assigned to exactly one member, which
+//! subscribes to the topic. The result depends only on the arguments. With `uniform`, members with
+//! the same subscription differ by at most one partition.
 //!
 //! They ignore racks.
 
@@ -48,7 +49,8 @@ fn all_partitions(counts: &BTreeMap<TopicId, i32>) -> impl Iterator<Item = Topic
     counts.iter().flat_map(|(topic, count)| (0..*count).map(|number| (*topic, number)))
 }
 
-/// The partitions of a member's previous target that it can keep, in order, without those that other members keep.
+/// The partitions of a member's previous target that it can keep, in order, without those that
+/// other members keep.
 fn retained_partitions(
     member: &ConsumerGroupAssignorMember,
     counts: &BTreeMap<TopicId, i32>,
@@ -77,7 +79,8 @@ fn group_by_topic(
     assigned.into_iter().map(|(member, ids)| (member, gather(ids))).collect()
 }
 
-/// For equal subscriptions: members get equally many partitions, or one more if they had most before.
+/// For equal subscriptions: members get equally many partitions, or one more if they had most
+/// before.
 fn assign_uniform_homogeneous(
     members: &[ConsumerGroupAssignorMember],
     counts: &BTreeMap<TopicId, i32>,
@@ -115,8 +118,8 @@ fn assign_uniform_homogeneous(
     group_by_topic(assigned)
 }
 
-/// For different subscriptions: each partition goes to the subscriber with the fewest, and moves while that improves
-/// the balance.
+/// For different subscriptions: each partition goes to the subscriber with the fewest, and moves
+/// while that improves the balance.
 fn assign_uniform_heterogeneous(
     members: &[ConsumerGroupAssignorMember],
     counts: &BTreeMap<TopicId, i32>,
@@ -172,8 +175,9 @@ fn assign_uniform_heterogeneous(
     group_by_topic(assigned)
 }
 
-/// Gives each subscriber of a topic a range of adjacent partitions, in the order of instance or member ids. The first
-/// ones get one more. So subscribers of the same topics get the same partition numbers in each.
+/// Gives each subscriber of a topic a range of adjacent partitions, in the order of instance or
+/// member ids. The first ones get one more. So subscribers of the same topics get the same
+/// partition numbers in each.
 fn assign_range(
     members: &[ConsumerGroupAssignorMember],
     counts: &BTreeMap<TopicId, i32>,

@@ -104,7 +104,8 @@ fn no_members_or_no_topics_give_an_empty_assignment() {
     }
 }
 
-/// Each partition has one owner, which subscribes to it; with `even`, members differ by one at most.
+/// Each partition has one owner, which subscribes to it; with `even`, members differ by one at
+/// most.
 fn assert_valid(
     members: &[ConsumerGroupAssignorMember],
     counts: &BTreeMap<TopicId, i32>,

@@ -1,8 +1,10 @@
-//! The requirements for a client's batch, so that every consumer can read acknowledged records (Kafka's `LogValidator`).
+//! The requirements for a client's batch, so that every consumer can read acknowledged records
+//! (Kafka's `LogValidator`).
 //!
-//! Invariants: each record is checked once, in place. Wrong timestamps in the header are corrected, and readable records with wrong offsets are
-//! renumbered; nothing else changes. With `compressed.records.validation.enable=false`, records in compressed batches are trusted, except in
-//! compacted topics.
+//! Invariants: each record is checked once, in place. Wrong timestamps in the header are corrected,
+//! and readable records with wrong offsets are renumbered; nothing else changes. With
+//! `compressed.records.validation.enable=false`, records in compressed batches are trusted, except
+//! in compacted topics.
 //!
 //! `docs/compatibility.md` has each check with its error code, and the differences from Kafka.
 
@@ -90,7 +92,8 @@ fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), Append
         return invalid_record("a transactional batch needs a producer id");
     }
 
-    // Kafka accepts this timestamp type if the header has a timestamp and the topic uses CreateTime.
+    // Kafka accepts this timestamp type if the header has a timestamp and the topic uses
+    // CreateTime.
     let uses_create_time =
         config.message_timestamp_type == TimestampType::CreateTime && header.max_timestamp != -1;
     if header.is_log_append_time() && !uses_create_time {
@@ -108,8 +111,8 @@ struct ValidatedBatchInfo {
     has_sequential_offsets: bool,
 }
 
-/// Checks each record of a batch. The error lists the invalid ones, and its code is `INVALID_TIMESTAMP` if any of them
-/// has that.
+/// Checks each record of a batch. The error lists the invalid ones, and its code is
+/// `INVALID_TIMESTAMP` if any of them has that.
 fn validate_records(
     batch: &Batch,
     wall: WallTime,
@@ -162,7 +165,8 @@ fn check_record(
         .map_err(|message| (ErrorCode::InvalidTimestamp, message))
 }
 
-/// Checks that a timestamp is close enough to the broker's time, if the topic keeps it; −1 means no timestamp.
+/// Checks that a timestamp is close enough to the broker's time, if the topic keeps it; −1 means no
+/// timestamp.
 fn check_timestamp(timestamp: i64, wall: WallTime, config: &TopicConfig) -> Result<(), String> {
     if timestamp == -1 || config.message_timestamp_type == TimestampType::LogAppendTime {
         return Ok(());
@@ -195,7 +199,8 @@ fn invalid_record<T>(message: &str) -> Result<T, AppendError> {
     Err(AppendError::new(ErrorCode::InvalidRecord, message))
 }
 
-/// The error for records that cannot be read. If a batch decompresses to too much, the code makes clients split it.
+/// The error for records that cannot be read. If a batch decompresses to too much, the code makes
+/// clients split it.
 fn to_append_error(error: records::BatchBodyError) -> AppendError {
     let code = match error {
         records::BatchBodyError::TooLarge(_) => ErrorCode::MessageTooLarge,

@@ -1,4 +1,5 @@
-//! Tests which batches of clients are accepted or corrected, and that no unreadable one is accepted.
+//! Tests which batches of clients are accepted or corrected, and that no unreadable one is
+//! accepted.
 
 use super::*;
 use crate::log::testing::{NOW_MS, TestLog, batch_at_times, plain_batch};
@@ -178,7 +179,8 @@ fn check_readable(stored: &Batch) -> Result<(), String> {
     {
         return Err(format!("{} is not the largest time", stored.header.max_timestamp));
     }
-    // As in Kafka, header names may be invalid UTF-8, and snappy of a later version: only this decoder fails.
+    // As in Kafka, header names may be invalid UTF-8, and snappy of a later version: only this
+    // decoder fails.
     let has_odd_name =
         ours.iter().flat_map(|record| &record.headers).any(|(name, _)| name.contains('\u{FFFD}'));
     let is_later_snappy = stored.header.compression_number() == Compression::Snappy.number()

@@ -1,7 +1,7 @@
 //! When the records that wait for a group became readable, which gives the age of its lag.
 //!
-//! Invariant: an age is measured or a lower bound, never extrapolated. It is computed for the time of a view, so it keeps rising
-//! while no broker reports.
+//! Invariant: an age is measured or a lower bound, never extrapolated. It is computed for the time
+//! of a view, so it keeps rising while no broker reports.
 
 use kafkarium_view::Measured;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,8 @@ impl Arrival {
     }
 }
 
-/// The arrivals of the records that a group has not committed in a partition, the oldest first. Recorded states share them.
+/// The arrivals of the records that a group has not committed in a partition, the oldest first.
+/// Recorded states share them.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Arrivals(#[serde(with = "crate::once")] Arc<Vec<Arrival>>);
 
@@ -51,7 +52,8 @@ impl Arrivals {
         let known = Arc::make_mut(&mut self.0);
         known.retain(|arrival| !is_committed(arrival));
 
-        // The log has not grown. After a truncation, the offsets beyond its end will belong to new records.
+        // The log has not grown. After a truncation, the offsets beyond its end will belong to new
+        // records.
         if let Some(last) = known.iter().position(|arrival| arrival.end >= newest.end) {
             known.truncate(last + 1);
             known[last].end = newest.end;

@@ -1,6 +1,7 @@
 //! The commit interval of a group in one partition, and whether its next commit is overdue.
 //!
-//! A group is judged by its own commits, as in LinkedIn's Burrow: a lag between two commits shows nothing.
+//! A group is judged by its own commits, as in LinkedIn's Burrow: a lag between two commits shows
+//! nothing.
 
 use kafkarium_view::{FIRST_COMMIT_TIMEOUT_MS, STUCK_AFTER_MS};
 use serde::{Deserialize, Serialize};
@@ -46,7 +47,8 @@ impl CommitHistory {
         }
     }
 
-    /// Adds a sample. `is_regular` is false around a rebalance, when members commit outside their interval.
+    /// Adds a sample. `is_regular` is false around a rebalance, when members commit outside their
+    /// interval.
     pub(super) fn sample(
         &mut self,
         at_ms: u64,
@@ -73,7 +75,8 @@ impl CommitHistory {
         self.commits[0] = Some(ObservedCommit { at_ms, lag: self.waiting_records() });
 
         let (longest_ms, ended_ms) = self.longest_wait;
-        // A slightly shorter wait confirms the habit. Otherwise it could expire between two commits of one batch.
+        // A slightly shorter wait confirms the habit. Otherwise it could expire between two commits
+        // of one batch.
         let confirms_habit = waited_ms >= longest_ms * 3 / 4;
         let has_habit_expired = at_ms > ended_ms + HABIT_MS.max(3 * longest_ms);
         if confirms_habit || has_habit_expired {
@@ -91,7 +94,8 @@ impl CommitHistory {
         self.waiting = None;
     }
 
-    /// The lag. Before a first commit only new records count, because a member may have started at the end.
+    /// The lag. Before a first commit only new records count, because a member may have started at
+    /// the end.
     pub(super) fn waiting_records(&self) -> i64 {
         (self.end - self.committed.unwrap_or(self.first_end)).max(0)
     }
@@ -113,7 +117,8 @@ impl CommitHistory {
         Some(gaps.min()?.max(self.longest_wait.0))
     }
 
-    /// The lag after the last commit, if each of the last two commits has left more than the one before.
+    /// The lag after the last commit, if each of the last two commits has left more than the one
+    /// before.
     pub(super) fn rising_lag(&self) -> Option<u64> {
         let [newest, middle, oldest] = self.commits;
         (newest?.lag > middle?.lag && middle?.lag > oldest?.lag)

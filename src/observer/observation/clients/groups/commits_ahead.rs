@@ -1,7 +1,7 @@
 //! Finds groups whose committed offset is beyond the end of a log, as after an unclean election.
 //!
-//! Invariant: a commit can be newer than the last report of its partition. So it counts only once it has stayed ahead for as long as a
-//! new report takes, and the cluster has answered meanwhile.
+//! Invariant: a commit can be newer than the last report of its partition. So it counts only once
+//! it has stayed ahead for as long as a new report takes, and the cluster has answered meanwhile.
 
 use super::{ObservedGroup, ObservedGroupLookups, ObservedGroups};
 use kafkarium_view::{CommitBeyondLogEnd, GroupState, PartitionName};
@@ -29,7 +29,8 @@ impl ObservedGroup {
         };
         let furthest = self.commits_beyond(current_end);
         self.ahead = furthest.map(|CommitBeyondLogEnd { partition, committed, .. }| {
-            // A group that keeps committing does not start the wait again, as long as the log has not reached its earlier commit.
+            // A group that keeps committing does not start the wait again, as long as the log has
+            // not reached its earlier commit.
             let earlier = self.ahead.clone().filter(|known| {
                 let end = context.high_watermark(&known.partition.topic, known.partition.partition);
                 end.is_some_and(|end| end < known.committed)
@@ -38,8 +39,9 @@ impl ObservedGroup {
         });
     }
 
-    /// Whether a commit has stayed ahead for `delay_ms`; `None` if none is ahead. Time alone proves nothing on an attached cluster, which
-    /// may have stopped answering between the commit and the next report of the partition.
+    /// Whether a commit has stayed ahead for `delay_ms`; `None` if none is ahead. Time alone proves
+    /// nothing on an attached cluster, which may have stopped answering between the commit and the
+    /// next report of the partition.
     fn is_confirmed_ahead(&self, now_ms: u64, delay_ms: u64) -> Option<bool> {
         let since_ms = self.ahead.as_ref()?.since_ms;
         Some(
@@ -48,7 +50,8 @@ impl ObservedGroup {
         )
     }
 
-    /// The commit that is furthest beyond the `end` of its partition, with the number of all that are beyond it.
+    /// The commit that is furthest beyond the `end` of its partition, with the number of all that
+    /// are beyond it.
     fn commits_beyond(&self, end: impl Fn(&str, i32) -> Option<i64>) -> Option<CommitBeyondLogEnd> {
         let mut furthest: Option<CommitBeyondLogEnd> = None;
         let mut partition_count = 0;
@@ -78,7 +81,8 @@ impl ObservedGroup {
 }
 
 impl ObservedGroups {
-    /// The groups that have been beyond a `log_end` for `delay_ms`, the longest time between two reports of a partition.
+    /// The groups that have been beyond a `log_end` for `delay_ms`, the longest time between two
+    /// reports of a partition.
     pub(crate) fn commits_beyond_log_end(
         &self,
         context: &dyn ObservedGroupLookups,

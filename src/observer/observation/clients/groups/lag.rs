@@ -1,4 +1,5 @@
-//! The lag of a group over time: its history in each partition, whether it grows, and whether commits have stopped.
+//! The lag of a group over time: its history in each partition, whether it grows, and whether
+//! commits have stopped.
 //!
 //! Invariant: every lag in time and every commit rate on any screen comes from these histories.
 
@@ -20,9 +21,11 @@ use std::sync::Arc;
 /// The interval between the lag samples of a partition, and their number: a minute in total.
 pub(super) const PARTITION_SAMPLE_MS: u64 = 2_000;
 const PARTITION_SAMPLES: usize = 30;
-/// How many of these samples the commit rate is measured over: most groups commit every five seconds.
+/// How many of these samples the commit rate is measured over: most groups commit every five
+/// seconds.
 const COMMITS_SAMPLES: usize = 8;
-/// The lowest lags of two periods with this many samples of the whole group are compared. Each period has a commit.
+/// The lowest lags of two periods with this many samples of the whole group are compared. Each
+/// period has a commit.
 const TREND_SAMPLES: usize = 6;
 /// Most groups commit every five seconds, so a shorter delay, in milliseconds, shows nothing.
 pub(crate) const COMMIT_DELAY_MS: u64 = 6_000;
@@ -42,7 +45,8 @@ pub(crate) struct PartitionLagTrend {
     /// The committed offset. For a share group, the end minus the lag.
     pub(crate) position: i64,
     pub(crate) lag: u64,
-    /// The estimated age of the record at the position, for verdicts; `None` if the history is too short.
+    /// The estimated age of the record at the position, for verdicts; `None` if the history is too
+    /// short.
     pub(crate) behind_ms: Option<u64>,
     /// Rates are per minute, because many partitions get less than a record a second.
     pub(crate) written_per_min: u64,
@@ -102,8 +106,8 @@ fn offset_rate_per_minute(samples: &[LagSample], offset: fn(&LagSample) -> i64) 
     records.saturating_mul(MS_PER_MINUTE) / period_ms
 }
 
-/// Whether a lag grows: even after its commits, the group is further behind than before. A group that usually drops from this lag
-/// to almost none only commits rarely.
+/// Whether a lag grows: even after its commits, the group is further behind than before. A group
+/// that usually drops from this lag to almost none only commits rarely.
 fn is_growing(history: &[u64]) -> bool {
     let Some(start) = history.len().checked_sub(2 * TREND_SAMPLES) else { return false };
     let lowest = |samples: &[u64]| samples.iter().copied().min().unwrap_or(0);
@@ -157,7 +161,8 @@ impl ObservedGroups {
         self.known.get(name).is_some_and(|known| known.is_idle(now_ms))
     }
 
-    /// At most `limit` groups that fall behind, or with `any_lag` that have a lag: those with members first, idle ones last, then by lag.
+    /// At most `limit` groups that fall behind, or with `any_lag` that have a lag: those with
+    /// members first, idle ones last, then by lag.
     pub(crate) fn lagging_group_names(
         &self,
         limit: usize,
@@ -185,7 +190,8 @@ impl ObservedGroups {
         known.subscribed_lag_trends().collect()
     }
 
-    /// The groups with members whose records wait, and whose commit interval is not known yet, each with the number of these records.
+    /// The groups with members whose records wait, and whose commit interval is not known yet, each
+    /// with the number of these records.
     pub(crate) fn without_commit_interval(
         &self,
         now_ms: u64,
@@ -246,7 +252,8 @@ impl ObservedGroup {
         }
         self.sample_arrivals(at_ms, &samples);
 
-        // Commits are only followed in the topics that the group still reads, and only these count for its trend.
+        // Commits are only followed in the topics that the group still reads, and only these count
+        // for its trend.
         self.sample_commits(at_ms, &samples, context);
         let subscribed =
             samples.iter().filter(|(partition, _)| self.commits.contains_key(partition));
@@ -269,7 +276,8 @@ impl ObservedGroup {
         self.is_lag_growing &= self.lag >= Some(GROWING_LAG_MIN);
     }
 
-    /// The lag in each partition with a committed offset or records of a share group, if its end is known.
+    /// The lag in each partition with a committed offset or records of a share group, if its end is
+    /// known.
     fn current_samples(
         &self,
         context: &dyn ObservedGroupLookups,
@@ -300,7 +308,8 @@ impl ObservedGroup {
         }
     }
 
-    /// Whether the committed offset has moved back. A truncated log moves the position back too, but does not raise the lag.
+    /// Whether the committed offset has moved back. A truncated log moves the position back too,
+    /// but does not raise the lag.
     fn was_reset(&self, partition: &TopicAndPartition, sample: LagSample) -> bool {
         let before =
             self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
@@ -308,7 +317,8 @@ impl ObservedGroup {
             .is_some_and(|before| sample.position() < before.position() && sample.lag > before.lag)
     }
 
-    /// Decides whether the group is stuck, and whether its lag grows. Each step uses the results of those before it.
+    /// Decides whether the group is stuck, and whether its lag grows. Each step uses the results of
+    /// those before it.
     fn judge_progress(&mut self, at_ms: u64) {
         self.commit_interval_ms =
             self.commits.values().filter_map(CommitHistory::interval_ms).max();
@@ -331,7 +341,8 @@ impl ObservedGroup {
         self.is_lag_growing = grows || (grew_lately && is_behind);
     }
 
-    /// Whether the group still reads a topic. It keeps the offsets of a topic that its members have left.
+    /// Whether the group still reads a topic. It keeps the offsets of a topic that its members have
+    /// left.
     pub(super) fn is_subscribed_to(&self, topic: &Arc<str>) -> bool {
         let first_owned = self.owners.range((Arc::clone(topic), 0)..).next();
         self.owners.is_empty()
@@ -372,7 +383,8 @@ impl ObservedGroup {
         for (partition, sample) in
             samples.iter().filter(|((topic, _), _)| self.is_subscribed_to(topic))
         {
-            // An attached cluster can report a commit before the end that it has reached. The position would show two commits then.
+            // An attached cluster can report a commit before the end that it has reached. The
+            // position would show two commits then.
             add(
                 partition,
                 Some(reported_offset(partition).unwrap_or(sample.position())),
@@ -405,13 +417,15 @@ impl ObservedGroup {
         COMMIT_DELAY_MS.max(interval_ms * 3 / 2 + 2 * PARTITION_SAMPLE_MS)
     }
 
-    /// Whether consumers commit without being members, because they assign partitions to themselves.
+    /// Whether consumers commit without being members, because they assign partitions to
+    /// themselves.
     pub(super) fn commits_without_members(&self, now_ms: u64) -> bool {
         let has_committed = self
             .active_ms
             .is_some_and(|ms| ms > self.since_ms && now_ms < ms + 2 * self.usual_delay_ms());
 
-        // The last commit of a member can take effect after its session has ended, so one commit proves no consumer.
+        // The last commit of a member can take effect after its session has ended, so one commit
+        // proves no consumer.
         let had_members = self.rebalances.iter().any(|rebalance| rebalance.generation.is_some());
         has_committed
             && (!had_members
@@ -420,7 +434,8 @@ impl ObservedGroup {
 
     /// Whether its lag rises by more than its commit interval explains.
     fn has_growing_lag(&self, at_ms: u64) -> bool {
-        // The samples of the whole group before the first known lag are zeros, so only those since then are used.
+        // The samples of the whole group before the first known lag are zeros, so only those since
+        // then are used.
         let known_intervals = self
             .histories
             .values()
@@ -460,7 +475,8 @@ impl ObservedGroup {
         }
     }
 
-    /// Whether each commit in a partition leaves a larger lag, and the last one has left the records of a whole interval.
+    /// Whether each commit in a partition leaves a larger lag, and the last one has left the
+    /// records of a whole interval.
     fn falls_behind_at_commits(&self, interval_ms: u64) -> bool {
         self.commits.iter().any(|(key, commits)| {
             let per_interval = || {
@@ -475,7 +491,8 @@ impl ObservedGroup {
         })
     }
 
-    /// The records between its committed offsets and the starts of the logs, in the topics that it reads.
+    /// The records between its committed offsets and the starts of the logs, in the topics that it
+    /// reads.
     pub(super) fn count_deleted_unread(&self, context: &dyn ObservedGroupLookups) -> u64 {
         if self.lag == Some(0) {
             return 0;
@@ -566,7 +583,8 @@ impl ObservedGroup {
             return Some(Measured::Current(0));
         }
 
-        // An attached console reads the position now and then. The group may have committed the record since.
+        // An attached console reads the position now and then. The group may have committed the
+        // record since.
         if self.has_stale_offsets(now_ms) {
             return None;
         }
@@ -578,7 +596,8 @@ impl ObservedGroup {
             return Some(arrival.age(now_ms));
         }
 
-        // The record has arrived since the last sample, or this is a recording from before arrivals were kept.
+        // The record has arrived since the last sample, or this is a recording from before arrivals
+        // were kept.
         let history = self.histories.get(&key)?.newest_samples(PARTITION_SAMPLES);
         let samples_ago = history.iter().rev().position(|sample| sample.end <= position)?;
         let is_current =
@@ -610,7 +629,8 @@ impl ObservedGroup {
         Measured::max(ages).current()
     }
 
-    /// Its lag now. Without a coordinator it is not sampled, but its offsets cannot change while records still arrive.
+    /// Its lag now. Without a coordinator it is not sampled, but its offsets cannot change while
+    /// records still arrive.
     pub(super) fn current_lag(&self, context: &dyn ObservedGroupLookups) -> Measured {
         let lag =
             if self.current_state(context) != GroupState::NoCoordinator || self.is_share_group() {
@@ -627,7 +647,8 @@ impl ObservedGroup {
         )
     }
 
-    /// Whether its lag counts up to the last known high watermark of a partition, or leaves out a partition that no broker reports.
+    /// Whether its lag counts up to the last known high watermark of a partition, or leaves out a
+    /// partition that no broker reports.
     pub(super) fn has_last_known_end(&self, context: &dyn ObservedGroupLookups) -> bool {
         self.histories
             .keys()
@@ -635,7 +656,8 @@ impl ObservedGroup {
             || self.share_starts.keys().any(|partition| !self.histories.contains_key(partition))
     }
 
-    /// Notes when the waiting records have arrived. It needs the histories as they were before these samples.
+    /// Notes when the waiting records have arrived. It needs the histories as they were before
+    /// these samples.
     fn sample_arrivals(&mut self, at_ms: u64, samples: &[(TopicAndPartition, LagSample)]) {
         let follows_closely =
             at_ms <= std::mem::replace(&mut self.sampled_at_ms, at_ms) + ARRIVAL_GAP_MS;
@@ -670,7 +692,8 @@ impl ObservedGroup {
             return None;
         }
 
-        // The offset is older than the history: records are taken to have arrived at the same rate before it.
+        // The offset is older than the history: records are taken to have arrived at the same rate
+        // before it.
         let known_ms = (history.len() as u64 - 1) * PARTITION_SAMPLE_MS;
         let earlier_records = lag(committed, history[0].end);
         let written_per_min = offset_rate_per_minute(&history, |sample| sample.end);
@@ -682,7 +705,8 @@ impl ObservedGroup {
         }
     }
 
-    /// How long records have waited for a commit at the last check; 0 if the group's commit interval explains that.
+    /// How long records have waited for a commit at the last check; 0 if the group's commit
+    /// interval explains that.
     pub(super) fn overdue_ms(&self, key: &TopicAndPartition) -> u64 {
         let Some(commits) = self.commits.get(key) else { return 0 };
         let waited_ms = commits.waited_ms(self.checked_at_ms());
@@ -714,7 +738,8 @@ impl ObservedGroup {
 mod tests {
     use super::*;
 
-    /// The lag of each second, if 100 records/s are written and the group commits `taken_per_s` of them every `every` seconds.
+    /// The lag of each second, if 100 records/s are written and the group commits `taken_per_s` of
+    /// them every `every` seconds.
     fn lags(seconds: u64, every: u64, taken_per_s: u64) -> Vec<u64> {
         (0..seconds).map(|second| second * 100 - second / every * every * taken_per_s).collect()
     }

@@ -1,7 +1,8 @@
 //! Consumer groups, assembled from the reports of their coordinators.
 //!
-//! Invariants: a group stays when its coordinator is gone, until another coordinator reports it, or its own coordinator no longer does. The cost of a
-//! view depends on its window and on the one group in detail. Histories are ring buffers.
+//! Invariants: a group stays when its coordinator is gone, until another coordinator reports it, or
+//! its own coordinator no longer does. The cost of a view depends on its window and on the one
+//! group in detail. Histories are ring buffers.
 //!
 //! Not here: log end offsets, which belong to the partitions and are passed in.
 
@@ -48,7 +49,8 @@ const REBALANCES_MAX: usize = 16;
 
 /// How many groups without progress are compared to find the one with the longest wait.
 const STUCK_MAX: usize = 8;
-/// If a group's offsets are older than this, in milliseconds, it is not known whether it makes progress.
+/// If a group's offsets are older than this, in milliseconds, it is not known whether it makes
+/// progress.
 const OFFSETS_STALE_MS: u64 = 10_000;
 
 /// The approximate sizes of a map entry and of a member.
@@ -84,10 +86,12 @@ struct ObservedGroup {
     /// The records that wait in each partition with a lag.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     arrivals: BTreeMap<TopicAndPartition, arrivals::Arrivals>,
-    /// The first unfinished record in each partition of a share group, which finishes records in any order.
+    /// The first unfinished record in each partition of a share group, which finishes records in
+    /// any order.
     #[serde(skip)]
     share_starts: BTreeMap<TopicAndPartition, i64>,
-    /// The last sample had a last known high watermark, so records above it may be older than they seem.
+    /// The last sample had a last known high watermark, so records above it may be older than they
+    /// seem.
     #[serde(skip)]
     had_last_known_end: bool,
     /// When its lag was last sampled.
@@ -96,7 +100,8 @@ struct ObservedGroup {
     /// The commits in each partition that it reads.
     #[serde(default)]
     commits: BTreeMap<TopicAndPartition, commits::CommitHistory>,
-    /// The longest commit interval of its partitions, at the last check; `None` if none is known yet.
+    /// The longest commit interval of its partitions, at the last check; `None` if none is known
+    /// yet.
     #[serde(default)]
     commit_interval_ms: Option<u64>,
     /// When its lag was last seen to grow.
@@ -107,7 +112,8 @@ struct ObservedGroup {
     /// Whether its lag grew, at that check.
     #[serde(default)]
     is_lag_growing: bool,
-    /// The estimated age of the oldest record that it had not committed, at that check. It is for verdicts, and is not shown.
+    /// The estimated age of the oldest record that it had not committed, at that check. It is for
+    /// verdicts, and is not shown.
     #[serde(default)]
     behind_ms: Option<u64>,
     /// The records between its committed offsets and the starts of the logs.
@@ -126,7 +132,8 @@ struct ObservedGroup {
     measured_ms: Option<u64>,
 }
 
-/// A group's state and coordinator, the time of its last change, and the event of its last rebalance.
+/// A group's state and coordinator, the time of its last change, and the event of its last
+/// rebalance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ObservedGroupStatus {
     pub(crate) state: GroupState,
@@ -157,14 +164,15 @@ pub(crate) trait ObservedGroupLookups {
     fn log_start(&self, _topic: &str, _partition: i32) -> Option<i64> {
         None
     }
-    /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is none now.
+    /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is
+    /// none now.
     fn coordinator(&self, partition: i32) -> Option<BrokerId>;
     /// Whether a broker coordinates those groups, or has just been replaced and still runs.
     fn is_coordinated_by(&self, partition: i32, broker: BrokerId) -> bool {
         self.coordinator(partition) == Some(broker)
     }
-    /// When a group's offsets were reported, in milliseconds; `None` if its coordinator always reports them. Attached clusters are asked for
-    /// the groups in view, and for others in turn.
+    /// When a group's offsets were reported, in milliseconds; `None` if its coordinator always
+    /// reports them. Attached clusters are asked for the groups in view, and for others in turn.
     fn offsets_reported_ms(&self, _group: &str) -> Option<u64> {
         None
     }
@@ -186,7 +194,8 @@ pub(crate) struct ObservedGroups {
     /// When their coordinators last reported them.
     #[serde(skip)]
     reported_at: BTreeMap<Arc<str>, u64>,
-    /// The broker that has last loaded each partition of `__consumer_offsets`, and when, in milliseconds.
+    /// The broker that has last loaded each partition of `__consumer_offsets`, and when, in
+    /// milliseconds.
     #[serde(skip)]
     loaded: BTreeMap<i32, (BrokerId, u64)>,
     /// The events of their last rebalances. An event can arrive before the group is known.
@@ -209,8 +218,8 @@ pub fn group_state(snapshot: &GroupSnapshot) -> GroupState {
     }
 }
 
-/// The statistics of a group for predicates. `None` while it has no coordinator: the last report may be outdated, and clients get
-/// `COORDINATOR_NOT_AVAILABLE`.
+/// The statistics of a group for predicates. `None` while it has no coordinator: the last report
+/// may be outdated, and clients get `COORDINATOR_NOT_AVAILABLE`.
 pub fn group_predicate_stats(
     snapshot: &GroupSnapshot,
     state: GroupState,
@@ -299,7 +308,8 @@ impl ObservedGroups {
         }
     }
 
-    /// Removes the groups that a broker still coordinates and does not report: they were deleted, or never persisted.
+    /// Removes the groups that a broker still coordinates and does not report: they were deleted,
+    /// or never persisted.
     fn remove_deleted(
         &mut self,
         broker: BrokerId,
@@ -378,7 +388,8 @@ impl ObservedGroups {
         }
     }
 
-    /// The group that has made no progress for longest, of those whose lag does not grow if there are any.
+    /// The group that has made no progress for longest, of those whose lag does not grow if there
+    /// are any.
     pub(crate) fn longest_stuck(
         &self,
         now_ms: u64,
@@ -422,7 +433,8 @@ impl ObservedGroups {
             .collect()
     }
 
-    /// The groups that have committed an offset for a topic or read it. Groups with members come first.
+    /// The groups that have committed an offset for a topic or read it. Groups with members come
+    /// first.
     pub(crate) fn groups_reading_topic(
         &self,
         topic: &str,
@@ -522,8 +534,8 @@ impl ObservedGroups {
         self.loaded.insert(partition, (broker, at_ms));
     }
 
-    /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
-    /// rebalance.
+    /// The state of a group, its present or last coordinator, the time of its last change of state,
+    /// and the event of its last rebalance.
     pub(crate) fn group_status(
         &self,
         group: &str,
@@ -698,7 +710,8 @@ impl ObservedGroup {
         if self.coordinator != broker {
             let cause = format!("coordinator moved {} → {broker}", self.coordinator);
             self.coordinator_before = Some(std::mem::replace(&mut self.coordinator, broker));
-            // No partition moves. It took as long as there was no coordinator, if that was observed.
+            // No partition moves. It took as long as there was no coordinator, if that was
+            // observed.
             let is_watched = context.offsets_reported_ms(&snapshot.group).is_none()
                 || self.measured_ms.is_some_and(|ms| previous_ms <= ms + OFFSETS_STALE_MS);
             let took_ms = is_watched.then(|| at_ms.saturating_sub(previous_ms));
@@ -738,7 +751,8 @@ impl ObservedGroup {
         }
 
         match context.offsets_reported_ms(&snapshot.group) {
-            // Against a newer high watermark, an old committed offset would look like a lack of progress.
+            // Against a newer high watermark, an old committed offset would look like a lack of
+            // progress.
             Some(reported_ms) if self.measured_ms == Some(reported_ms) && self.lag.is_some() => {
                 if self.has_stale_offsets(at_ms) {
                     self.is_stuck = false;
@@ -820,7 +834,8 @@ impl ObservedGroup {
             self.snapshot.members.iter().map(to_group_member).collect();
         members.sort_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
 
-        // Its partitions are those with a committed offset, and those that a member has or will get.
+        // Its partitions are those with a committed offset, and those that a member has or will
+        // get.
         let committed = each_committed_offset(&self.snapshot)
             .map(|(topic, partition, _)| PartitionName { topic: Arc::clone(topic), partition });
         let read = members

@@ -1,6 +1,8 @@
-//! The worst groups: those on the first screen, each with the trend of its lag, the order of all, and the worst of each topic.
+//! The worst groups: those on the first screen, each with the trend of its lag, the order of all,
+//! and the worst of each topic.
 //!
-//! Invariant: groups with the same trend are sorted by name, so their rows do not move with each commit.
+//! Invariant: groups with the same trend are sorted by name, so their rows do not move with each
+//! commit.
 
 use super::{COMMIT_DELAY_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLE_MS};
 use kafkarium_view::{
@@ -147,7 +149,8 @@ impl ObservedGroup {
         }
     }
 
-    /// Whether no consumer has used the group for long. The age of its lag shows that for the time before it was observed.
+    /// Whether no consumer has used the group for long. The age of its lag shows that for the time
+    /// before it was observed.
     pub(super) fn is_idle(&self, now_ms: u64) -> bool {
         self.state == GroupState::Empty
             && match self.active_ms {

@@ -224,7 +224,8 @@ fn the_time_lag_counts_from_when_the_offset_was_the_end() {
     assert_eq!(detail.partitions[0].lag_history.last(), Some(&90));
 }
 
-/// The trend in each second of a group whose partition gets ten records a second. `committed` gives its offset in a second.
+/// The trend in each second of a group whose partition gets ten records a second. `committed` gives
+/// its offset in a second.
 fn trends_by_second(committed: impl Fn(i64) -> Option<i64>) -> Vec<GroupLagTrend> {
     let mut groups = ObservedGroups::default();
     let trend_at = |second: i64| {
@@ -316,7 +317,8 @@ impl ObservedGroupLookups for PolledOffsetSource {
 
 #[test]
 fn a_group_that_is_not_polled_is_not_reported_as_stuck() {
-    // Its partition grows by ten records a second. Returns the seconds in which it is reported as stuck.
+    // Its partition grows by ten records a second. Returns the seconds in which it is reported as
+    // stuck.
     let stuck_seconds = |commits: bool, is_polled: fn(u64) -> bool| {
         let mut groups = ObservedGroups::default();
         let mut context = PolledOffsetSource { end: 90, reported_ms: 0 };

@@ -1,7 +1,9 @@
-//! The state of the Records screen: the query, the window of records, the selection, and which tails have to read.
+//! The state of the Records screen: the query, the window of records, the selection, and which
+//! tails have to read.
 //!
-//! Invariants: a tail is polled only while the selection is near its edge of the window, so the selected record stays, and memory
-//! is level. The first tail fixes the offsets at which the opposite one begins.
+//! Invariants: a tail is polled only while the selection is near its edge of the window, so the
+//! selected record stays, and memory is level. The first tail fixes the offsets at which the
+//! opposite one begins.
 //!
 //! Not here: keys (`update`), drawing (`view`, `detail`), and reading, which the cluster does.
 
@@ -81,7 +83,8 @@ pub struct RecordsScreen {
     pub detail: RecordDetail,
     /// The time of the last view, to notice that time went back.
     pub last_view_ms: u64,
-    /// Only records up to this time are shown, in milliseconds since 1970 UTC, if the user views the past.
+    /// Only records up to this time are shown, in milliseconds since 1970 UTC, if the user views
+    /// the past.
     pub until_ms: Option<i64>,
 }
 
@@ -246,7 +249,8 @@ impl RecordsScreen {
         }
     }
 
-    /// Notes whether the topic exists. Returns whether it is another one now, so that the list begins again.
+    /// Notes whether the topic exists. Returns whether it is another one now, so that the list
+    /// begins again.
     fn track_topic(&mut self, state: TailTopicState) -> bool {
         match (self.topic_state, state) {
             (TailTopicState::Exists(_), TailTopicState::Missing) => {
@@ -324,7 +328,8 @@ impl RecordsScreen {
         TailDirection::BOTH.into_iter().any(is_awaited)
     }
 
-    /// The records in the order of the list. In the past these are the older ones of those that were read.
+    /// The records in the order of the list. In the past these are the older ones of those that
+    /// were read.
     pub fn iter_in_list_order(&self) -> Box<dyn Iterator<Item = (RecordId, &DisplayRecord)> + '_> {
         let records = self.window.records().iter().map(|(id, record)| (*id, record));
         let listed = records.filter(|(_, record)| {
@@ -367,7 +372,8 @@ impl RecordsScreen {
         self.window.edge(Forward).left.is_none_or(|left| left <= MAX_BATCH as u64)
     }
 
-    /// Selects the first or the last record of the list. If the window does not have it, it moves there.
+    /// Selects the first or the last record of the list. If the window does not have it, it moves
+    /// there.
     pub(super) fn select_end(&mut self, is_first: bool) {
         let is_newest = is_first == self.is_newest_first();
         let older = self.window.edge(Backward).left;

@@ -1,5 +1,5 @@
-//! Clients that commands start in a simulated cluster: background producers with their consumers, background consumers,
-//! and records that are written or read once.
+//! Clients that commands start in a simulated cluster: background producers with their consumers,
+//! background consumers, and records that are written or read once.
 //!
 //! Not here: the commands and their replies (`workload/commands.rs`).
 

@@ -1,9 +1,10 @@
 //! Executes the command language on a simulated cluster.
 //!
-//! Invariants: a command advances virtual time until its effect is complete. The same command at the same point in time has the same effect.
+//! Invariants: a command advances virtual time until its effect is complete. The same command at
+//! the same point in time has the same effect.
 //!
-//! Not here: the meaning and the reply of a command (`cluster/common/execute`), and the speed of time, which the host controls that shows the cluster
-//! (`interactive`).
+//! Not here: the meaning and the reply of a command (`cluster/common/execute`), and the speed of
+//! time, which the host controls that shows the cluster (`interactive`).
 
 mod clients;
 #[cfg(test)]
@@ -90,7 +91,8 @@ fn check_limits(world: &World, command: &Command) -> Result<(), String> {
         .map_err(|refusal| format!("{refusal}, because its disks are in memory"))
 }
 
-/// Whether a command may destroy more than Kafka's contract survives, or allow an election that does.
+/// Whether a command may destroy more than Kafka's contract survives, or allow an election that
+/// does.
 fn may_lose_records(command: &Command) -> bool {
     match command {
         Command::Powerloss { .. } | Command::Wipe { .. } | Command::Plant { .. } => true,
@@ -173,7 +175,8 @@ pub(crate) fn resolve_brokers(
     if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
 }
 
-/// The command with the ids of its brokers. If there is no leader, controller or coordinator now, this waits for the next election.
+/// The command with the ids of its brokers. If there is no leader, controller or coordinator now,
+/// this waits for the next election.
 ///
 /// # Errors
 /// If there is no such broker, or no election in time.
@@ -227,7 +230,8 @@ fn advance_until(
             return true;
         }
         if timeline.next_event_at().is_none_or(|at| at > end) {
-            // Time passes without events too. Otherwise a series of short waits would never reach the next event.
+            // Time passes without events too. Otherwise a series of short waits would never reach
+            // the next event.
             timeline.skip_idle_time(end);
             return false;
         }
@@ -237,7 +241,8 @@ fn advance_until(
     }
 }
 
-/// Whether a running broker is fenced by the metadata of another one, and not by its own. It is cut off then, and not merely a moment late.
+/// Whether a running broker is fenced by the metadata of another one, and not by its own. It is cut
+/// off then, and not merely a moment late.
 fn has_outdated_broker(world: &World) -> bool {
     let running = world.brokers().filter(|(_, node)| node.power == SimProcessState::On);
     let images: Vec<_> = running

@@ -1,8 +1,9 @@
 //! The values for conditions in a simulated cluster, at the present moment.
 //!
-//! Invariants: metadata is that of the broker that has applied most of it, or had before the last one stopped. The
-//! functions are those of a live cluster (`engine/controller/partition_health.rs`, `engine/group/offsets.rs`,
-//! `observer/pipelines`). The state of records comes from their consumers.
+//! Invariants: metadata is that of the broker that has applied most of it, or had before the last
+//! one stopped. The functions are those of a live cluster (`engine/controller/partition_health.rs`,
+//! `engine/group/offsets.rs`, `observer/pipelines`). The state of records comes from their
+//! consumers.
 
 use crate::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_base::config::TopicConfig;
@@ -265,7 +266,8 @@ impl ClusterPredicateValueSource for World {
     fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64> {
         let states = || newest_image(self).into_iter().flat_map(|image| image.partitions());
         let number = match metric {
-            // A live cluster's `start` ends when the broker serves; here time is paused meanwhile, so one that starts counts.
+            // A live cluster's `start` ends when the broker serves; here time is paused meanwhile,
+            // so one that starts counts.
             ClusterMetric::Alive => {
                 let is_alive =
                     |state| matches!(state, Some(BrokerState::Running | BrokerState::Starting));

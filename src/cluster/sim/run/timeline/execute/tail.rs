@@ -1,7 +1,8 @@
-//! The records of a simulated topic for the console. It serves a scan from the leaders' logs below their high watermarks, without a
-//! trace in the run.
+//! The records of a simulated topic for the console. It serves a scan from the leaders' logs below
+//! their high watermarks, without a trace in the run.
 //!
-//! Invariants: the same state gives the same records. After going back in time it continues at the end of the logs.
+//! Invariants: the same state gives the same records. After going back in time it continues at the
+//! end of the logs.
 
 use crate::run::timeline::execute::newest_image;
 use crate::world::World;

@@ -6,8 +6,8 @@ use kafkarium_command::parse_line;
 use kafkarium_engine::observe::{EventKind, QuorumRole};
 use std::time::Duration;
 
-/// Runs lines: `pass D` advances time, `! LINE` has to fail, and every other line has to succeed. The reply has to
-/// contain what follows `=>`, if anything does.
+/// Runs lines: `pass D` advances time, `! LINE` has to fail, and every other line has to succeed.
+/// The reply has to contain what follows `=>`, if anything does.
 fn run_script(seed: u64, lines: &str) {
     run_script_on(3, seed, lines);
 }

@@ -1,7 +1,8 @@
-//! Data that a simulated disk loses although it was synced, with the loss markers that a real store would write (`engine/data_loss.rs`).
+//! Data that a simulated disk loses although it was synced, with the loss markers that a real store
+//! would write (`engine/data_loss.rs`).
 //!
-//! Invariants: a log ends where its first record is lost. The markers are on the disk before the next start. Nothing here is random: the position in
-//! the argument selects the log and the batch.
+//! Invariants: a log ends where its first record is lost. The markers are on the disk before the
+//! next start. Nothing here is random: the position in the argument selects the log and the batch.
 
 use super::SimDisk;
 use kafkarium_engine::data_loss::{LostLogRange, StoreDataLoss};
@@ -23,14 +24,16 @@ pub enum DiskDamageKind {
     Stretch,
     /// The end of the metadata log, and the last votes: what a voter has just promised.
     Quorum,
-    /// A batch, which is found when it is read: of a log that a running broker leads or follows, or of any if the broker is down.
+    /// A batch, which is found when it is read: of a log that a running broker leads or follows, or
+    /// of any if the broker is down.
     Batch,
     /// Everything, including the list of logs.
     Everything,
 }
 
 impl SimDisk {
-    /// Damages the disk of a broker that is down; a batch also while it runs. False if there is nothing to damage.
+    /// Damages the disk of a broker that is down; a batch also while it runs. False if there is
+    /// nothing to damage.
     pub(crate) fn inject_damage(
         &mut self,
         damage: DiskDamageKind,
@@ -68,7 +71,8 @@ impl SimDisk {
             DiskDamageKind::Stretch => {
                 self.sync_surviving_writes();
                 for (n, id) in all.into_iter().enumerate() {
-                    // It is unknown which logs had writes there, so all are marked as possibly incomplete.
+                    // It is unknown which logs had writes there, so all are marked as possibly
+                    // incomplete.
                     if (position >> (n % 16)) & 1 == 0 || id == LogId::METADATA {
                         self.truncate_log(id, position / 7 + n, &mut losses);
                     } else {

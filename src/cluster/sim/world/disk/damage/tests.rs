@@ -9,7 +9,8 @@ use kafkarium_protocol::records::BatchBuilder;
 
 const LOG: LogId = LogId(9);
 
-/// A disk of a broker that was killed: two logs of four batches each, and votes that were written twice.
+/// A disk of a broker that was killed: two logs of four batches each, and votes that were written
+/// twice.
 fn killed_disk() -> SimDisk {
     let mut disk = SimDisk::new();
     let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), 0);
