@@ -332,9 +332,9 @@ pub fn has_no_effect(def: &ConfigDef) -> bool {
         |topic: &&ConfigDef| topic.synonyms.iter().any(|synonym| synonym.name == def.name);
     let mut of_topics = config_table::TOPIC_CONFIGS.iter().filter(is_default_of).peekable();
     !def.has_effect
-        || def.scope == ConfigScope::Broker
+        || (def.scope == ConfigScope::Broker
             && of_topics.peek().is_some()
-            && of_topics.all(|topic| !topic.has_effect)
+            && of_topics.all(|topic| !topic.has_effect))
 }
 
 /// The static value of a broker configuration, if it is not the default.

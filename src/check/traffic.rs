@@ -586,7 +586,7 @@ impl Traffic {
             // Newer responses have no names of topics.
             let topics = response.iter().flat_map(|response| &response.responses);
             let of_topic = topics.filter(|topic| {
-                topic.name.as_str() == write.topic || !id.is_nil() && topic.topic_id == *id
+                topic.name.as_str() == write.topic || (!id.is_nil() && topic.topic_id == *id)
             });
             let result = of_topic
                 .flat_map(|topic| &topic.partition_responses)
@@ -667,7 +667,7 @@ impl RequestInterceptor for SharedTraffic {
             traffic.detect_library(intercepted);
             traffic.record_writes(intercepted);
         }
-        if traffic.abandoned.contains(&connection) || was_held && traffic.is_closed(connection) {
+        if traffic.abandoned.contains(&connection) || (was_held && traffic.is_closed(connection)) {
             return RequestAction::Discard;
         }
         let request =

@@ -226,7 +226,7 @@ pub(super) fn without_unused_variables(grammar: clap::Command, args: &[OsString]
         |name: &str| args.iter().any(|arg| arg.to_string_lossy().split('=').next() == Some(name));
     let has_own_cluster = has_option("--sim") || has_option("--incident");
     let is_unused = |variable: &std::ffi::OsStr| {
-        has_own_cluster && OWN_CLUSTER_VARIABLES.iter().any(|name| variable == *name)
+        (has_own_cluster && OWN_CLUSTER_VARIABLES.iter().any(|name| variable == *name))
             || std::env::var_os(variable).is_some_and(|value| value.is_empty())
     };
     let clear = |option: clap::Arg| {

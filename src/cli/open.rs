@@ -72,7 +72,7 @@ impl OpenTarget {
             return Some(OpenTarget::Lesson);
         }
         let has_seed = text.lines().any(|line| line.starts_with("seed "));
-        (has_seed || !text.trim().is_empty() && read_fault_plan(path).is_ok())
+        (has_seed || (!text.trim().is_empty() && read_fault_plan(path).is_ok()))
             .then_some(OpenTarget::Plan)
     }
 

@@ -141,7 +141,7 @@ impl PlayLessonArgs {
             // An incident takes half a minute on real brokers, so it is checked there only if it is
             // named.
             let all = lessons_and_incidents()
-                .filter(|lesson| !self.live || lesson.is_live && lesson.incident.is_none());
+                .filter(|lesson| !self.live || (lesson.is_live && lesson.incident.is_none()));
             let lessons = if lessons.is_empty() {
                 all.map(|lesson| Lesson::clone(lesson)).collect()
             } else {

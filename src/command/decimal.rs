@@ -161,7 +161,7 @@ fn number_prefix_len(text: &str) -> Option<usize> {
         |at: usize| text.as_bytes()[at..].iter().take_while(|sign| sign.is_ascii_digit()).count();
     let mut at = usize::from(text.starts_with('-'));
     let integer = digits(at);
-    if integer == 0 || integer > 1 && text[at..].starts_with('0') {
+    if integer == 0 || (integer > 1 && text[at..].starts_with('0')) {
         return None;
     }
     at += integer;

@@ -37,6 +37,6 @@ impl Retention {
     /// Whether these settings add a cleanup policy, or lower a limit that applies.
     pub fn deletes_more_than(self, before: Retention) -> bool {
         let is_lower = self.max_age_ms < before.max_age_ms || self.max_bytes < before.max_bytes;
-        self.compacts && !before.compacts || self.deletes && (is_lower || !before.deletes)
+        (self.compacts && !before.compacts) || (self.deletes && (is_lower || !before.deletes))
     }
 }

@@ -67,7 +67,7 @@ fn find_next_setting<'a>(key: &str, text: &'a str) -> Option<NextSetting<'a>> {
         let name_end = name_and_rest.find([',', '='])?;
         let rest = name_and_rest[name_end..].strip_prefix('=')?;
         let key = name_and_rest[..name_end].trim();
-        let is_setting = find_definition(key).is_some() || looks_like_name(key) && !is_free_text;
+        let is_setting = find_definition(key).is_some() || (looks_like_name(key) && !is_free_text);
         is_setting.then_some(NextSetting { previous_value, key, rest })
     })
 }

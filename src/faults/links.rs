@@ -297,7 +297,7 @@ impl NetworkLinkQueue {
         let losses = self.faults.sample_losses(rng);
         let lost_time = retransmission_delay(losses);
         self.lost += u64::from(losses);
-        if losses == MAX_LOSSES || losses > 0 && !is_awaited(&message, now, now + lost_time) {
+        if losses == MAX_LOSSES || (losses > 0 && !is_awaited(&message, now, now + lost_time)) {
             return LinkDeliveryDecision::Lost;
         }
         message.stamp.retransmissions = losses;

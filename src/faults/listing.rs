@@ -73,7 +73,7 @@ impl FaultSet {
                     && self.link_faults((from, to)) == self.link_faults((to, from))
                 {
                     // The row of both directions starts at the lower id, and ends at the clients.
-                    if from == CLIENTS || to != CLIENTS && to < from {
+                    if from == CLIENTS || (to != CLIENTS && to < from) {
                         continue;
                     }
                     let reverse = Fault::Link((to, from), fault);

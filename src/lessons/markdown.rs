@@ -410,7 +410,7 @@ impl MarkdownReader {
         };
         let word = text.trim_start_matches(['[', '!', ' ']);
         let opening = &text[..text.len() - word.len()];
-        if !(opening.contains("[!") || begins_quote && opening.contains(['[', '!'])) {
+        if !(opening.contains("[!") || (begins_quote && opening.contains(['[', '!']))) {
             return Ok(());
         }
         let name = word.split(|letter: char| !letter.is_alphanumeric()).next().unwrap_or_default();

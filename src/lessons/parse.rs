@@ -297,8 +297,9 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     /// and is left out.
     fn remove_empty_scenes(&mut self) {
         let Lesson { scenes, title, incident, .. } = &mut self.lesson;
-        scenes
-            .retain(|scene| !scene.parts.is_empty() || incident.is_none() && scene.title != *title);
+        scenes.retain(|scene| {
+            !scene.parts.is_empty() || (incident.is_none() && scene.title != *title)
+        });
         scenes.dedup_by(|scene, previous| {
             let joins = previous.parts.is_empty();
             if joins {

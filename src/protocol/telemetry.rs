@@ -132,7 +132,7 @@ impl ClientMetrics {
             (METRICS.iter().find(|def| def.name.as_bytes() == name), value)
         {
             let scaled = value * def.factor;
-            let is_measured = scaled > 0.0 || scaled == 0.0 && !def.is_mean;
+            let is_measured = scaled > 0.0 || (scaled == 0.0 && !def.is_mean);
             if scaled.is_finite() && is_measured {
                 *(def.field)(self) = Some(scaled as u64);
             }

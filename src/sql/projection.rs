@@ -46,8 +46,8 @@ fn named_fields(tokens: &[&str]) -> Option<Vec<String>> {
         let follows =
             |words: &[&str]| before.last().is_some_and(|previous| is_any_of(previous, words));
         let reads_unnamed_columns = is_any_of(token, &["natural"])
-            || *token == "*" && follows(&["select", "distinct", "all", "returning", ",", "."])
-            || *token != "(" && follows(&["in"]);
+            || (*token == "*" && follows(&["select", "distinct", "all", "returning", ",", "."]))
+            || (*token != "(" && follows(&["in"]));
         if reads_unnamed_columns {
             return None;
         }

@@ -312,9 +312,9 @@ impl DiskStore {
     pub(crate) fn has_client_write_capacity(&self) -> bool {
         let capacity = self.unflushed_limit_bytes();
         self.shared.disk_space.is_full()
-            || self.has_capacity_under(capacity - (capacity / 8 * 3).min(FOLLOWER_RESERVE_BYTES))
+            || (self.has_capacity_under(capacity - (capacity / 8 * 3).min(FOLLOWER_RESERVE_BYTES))
                 && self.are_syncs_keeping_up()
-                && self.has_disk_space()
+                && self.has_disk_space())
     }
 
     fn has_disk_space(&self) -> bool {

@@ -130,7 +130,7 @@ impl DiskStoreShared {
         loop {
             let step_ms =
                 self.delay_ms.load(Ordering::Relaxed).saturating_sub(slept_ms).min(POLL_MS);
-            if step_ms == 0 || slept_ms > 0 && self.is_stopping() {
+            if step_ms == 0 || (slept_ms > 0 && self.is_stopping()) {
                 return;
             }
             std::thread::sleep(Duration::from_millis(step_ms));

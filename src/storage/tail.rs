@@ -511,7 +511,7 @@ impl LogStoreCache {
                     // that are only in the journal.
                     let must_stay = first.is_compacted
                         && (first.rewritten > flushed || !found.evicted.is_empty());
-                    if must_stay || self.evicted_count >= EVICTED_MAX && first.op > flushed {
+                    if must_stay || (self.evicted_count >= EVICTED_MAX && first.op > flushed) {
                         return;
                     }
                     self.hot_bytes -= batch_size(&first.batch);

@@ -184,7 +184,7 @@ async fn consume(
         has_reached_end |= driver.client.is_at_end();
         let limit = if has_reached_end { *timeout } else { FIRST_READ_TIMEOUT.max(*timeout) };
         let is_late = started_at.elapsed() >= limit;
-        if matching.len() >= *count && (driver.client.is_at_end() || is_late && *count > 0) {
+        if matching.len() >= *count && (driver.client.is_at_end() || (is_late && *count > 0)) {
             return Ok(matching);
         }
         if is_late {

@@ -39,7 +39,7 @@ impl CsvNumberStats {
     /// Whether the column has decimal commas, in a file with this separator. With tabs, `1,200`
     /// alone does not show that.
     pub fn uses_decimal_comma(self, separator: u8) -> bool {
-        let is_possible = separator == b';' || separator == b'\t' && self.has_decimal_comma;
+        let is_possible = separator == b';' || (separator == b'\t' && self.has_decimal_comma);
         is_possible && self.contradicts_point && !self.contradicts_comma
     }
 }

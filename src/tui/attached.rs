@@ -132,8 +132,8 @@ fn screen_data_kinds(screen: Screen) -> &'static [AttachedClusterDataKind] {
 pub(crate) fn supports_screen(view: &ClusterView, screen: Screen) -> bool {
     // The lists of the Access screen show missing data themselves.
     screen == Screen::Access
-        || screen == Screen::Faults && view.host.can.faults
-        || screen == Screen::Learn && view.lesson.is_some()
+        || (screen == Screen::Faults && view.host.can.faults)
+        || (screen == Screen::Learn && view.lesson.is_some())
         || !screen_data_kinds(screen).is_empty()
 }
 

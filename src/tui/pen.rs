@@ -122,7 +122,8 @@ fn kept_byte_len(text: &str, cells: u16) -> Option<usize> {
         text.split_word_bound_indices().find(|(start, word)| start + word.len() > room)?;
     let is_number = |word: &str| word.starts_with(|first: char| first.is_ascii_digit());
     let is_first_word = !text[..start].contains(char::is_alphanumeric);
-    if !word.trim().is_empty() && (word.len() > WORD_BYTES_MAX || is_first_word && !is_number(word))
+    if !word.trim().is_empty()
+        && (word.len() > WORD_BYTES_MAX || (is_first_word && !is_number(word)))
     {
         return Some(room);
     }

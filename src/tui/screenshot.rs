@@ -490,7 +490,7 @@ mod tests {
         buffer[(9, 0)].set_symbol("\u{1b}");
         let svg = to_svg(&buffer, &DARK);
         let is_forbidden = |character: char| {
-            matches!(character, '\u{FFFE}' | '\u{FFFF}') || character < ' ' && character != '\n'
+            matches!(character, '\u{FFFE}' | '\u{FFFF}') || (character < ' ' && character != '\n')
         };
         assert!(
             !svg.contains(is_forbidden) && svg.contains('\u{1F600}') && svg.contains('\u{FFFD}'),

@@ -91,9 +91,9 @@ fn check_operation(all: &Value, path: &str, method: &str, operation: &Value) {
     let mut contents = Vec::new();
     for (status, response) in object(&operation["responses"]) {
         let is_status = status == "default"
-            || status.len() == 3
+            || (status.len() == 3
                 && status.starts_with(['1', '2', '3', '4', '5'])
-                && (status.ends_with("XX") || status.parse::<u16>().is_ok());
+                && (status.ends_with("XX") || status.parse::<u16>().is_ok()));
         assert!(is_status, "{what}: {status} is no status");
         let response = resolve_ref(all, response);
         assert_keys(&what, response, &["description"], &["content"]);
@@ -178,8 +178,9 @@ fn schema_error(all: &Value, schema: &Value, value: &Value, location: &str) -> O
         Value::Object(_) => "object",
     };
     let types = schema_types(schema);
-    let fits =
-        types.is_empty() || types.contains(&kind) || kind == "integer" && types.contains(&"number");
+    let fits = types.is_empty()
+        || types.contains(&kind)
+        || (kind == "integer" && types.contains(&"number"));
     if !fits {
         return Some(format!("{location}: {value} is of type {kind}, and not {types:?}"));
     }

@@ -150,7 +150,7 @@ impl Terminal {
         match wait_for(|| self.exit_status()) {
             Some(status)
                 if status.success()
-                    || !has_ended && status.code().is_none_or(|code| code > 128) =>
+                    || (!has_ended && status.code().is_none_or(|code| code > 128)) =>
             {
                 Ok(())
             }

@@ -188,8 +188,8 @@ fn find_commands(line: &str) -> Vec<Vec<String>> {
 fn command_error(args: &[String], is_mention: bool) -> Option<String> {
     let is_placeholder = |word: &String| {
         word.contains('…')
-            || word.len() > 1
-                && word.chars().all(|c| c.is_ascii_uppercase() || matches!(c, '-' | '_'))
+            || (word.len() > 1
+                && word.chars().all(|c| c.is_ascii_uppercase() || matches!(c, '-' | '_')))
     };
     if is_mention && args.iter().any(|word| is_placeholder(word) || word == "N" || word == "S") {
         return None;
@@ -202,7 +202,7 @@ fn command_error(args: &[String], is_mention: bool) -> Option<String> {
             | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
     );
     let is_help = matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
-    (!(is_help || is_mention && lacks)).then(|| format!("{}\n  {error}", args.join(" ")))
+    (!(is_help || (is_mention && lacks))).then(|| format!("{}\n  {error}", args.join(" ")))
 }
 
 /// The mistakes in a block of code. Its info string has the language, and then tags.

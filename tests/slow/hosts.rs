@@ -260,7 +260,7 @@ fn both_hosts_reply_alike_to_every_command() {
         let in_world = simulated.execute(command);
         let one = normalize_reply(&on_sockets);
         let other = normalize_reply(&in_world);
-        if one.exit_code != other.exit_code || one != other && !may_differ {
+        if one.exit_code != other.exit_code || (one != other && !may_differ) {
             differ.push(format!("{line}\n  live:      {on_sockets:?}\n  simulated: {in_world:?}"));
         }
     }

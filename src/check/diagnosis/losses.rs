@@ -168,7 +168,7 @@ impl<'a> Diagnosis<'a> {
             });
         }
         let is_weak = |write: &&WriteAttempt| {
-            write.acks == 0 || write.acks == 1 && write.outcome == WriteOutcome::Acknowledged
+            write.acks == 0 || (write.acks == 1 && write.outcome == WriteOutcome::Acknowledged)
         };
         if let Some(write) =
             last.filter(is_weak).filter(|write| write.outcome != WriteOutcome::Held)

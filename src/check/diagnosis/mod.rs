@@ -320,7 +320,7 @@ impl<'a> Diagnosis<'a> {
                 cause.is_loss()
                     || cause.is_stall()
                     || cause == Cause::RepeatedInput
-                    || is_strict && cause != Cause::NoCommits
+                    || (is_strict && cause != Cause::NoCommits)
             }
         }
     }
@@ -382,7 +382,7 @@ impl<'a> Diagnosis<'a> {
             records,
             missing: own()
                 .filter(|finding| {
-                    finding.cause.is_loss() || finding.cause.is_stall() && record.is_stuck()
+                    finding.cause.is_loss() || (finding.cause.is_stall() && record.is_stuck())
                 })
                 .map(|finding| finding.records)
                 .sum(),

@@ -451,7 +451,7 @@ impl<'a> CheckRun<'a> {
             drop(traffic);
             let idle_ms = now_ms - progress_ms;
             let is_quiet = idle_ms >= QUIET_MS || self.ledger.missing(scenario).next().is_none();
-            if is_working && is_committed && is_quiet
+            if (is_working && is_committed && is_quiet)
                 || idle_ms >= self.stuck_ms()
                 || is_stuck(self, idle_ms)
             {

@@ -154,7 +154,7 @@ fn wait_for_requests(run: &mut CheckRun) -> Result<bool, CheckError> {
                 traffic.fetched.retain(|topic, _| !tables.contains(topic));
                 traffic.input_topics = fetched_inputs(&traffic);
                 !traffic.input_topics.is_empty()
-                    || !written_topics(&traffic).is_empty() && traffic.joins.is_empty()
+                    || (!written_topics(&traffic).is_empty() && traffic.joins.is_empty())
             }
             InputSource::None | InputSource::Command(_) => !traffic.writes.is_empty(),
         }
@@ -262,7 +262,7 @@ fn wait_for_outputs(
         };
         if quiet_ms >= wait_ms.min(run.stuck_ms()) || keeps_exiting(run) {
             let is_blocked = keeps_exiting(run)
-                || !run.traffic().input_topics.is_empty() && unfetched_count(run) > 0;
+                || (!run.traffic().input_topics.is_empty() && unfetched_count(run) > 0);
             let without_output = samples(run).iter().filter(|record| !record.is_finished).count();
             return Ok(learned.and_then(|known| match is_blocked && without_output > 0 {
                 true => Err(LearningError::Irregular { without_output }),

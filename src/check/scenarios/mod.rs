@@ -214,12 +214,18 @@ fn reason_to_skip(
         _ if !run.writes_topics() && is_about_writes => {
             "the service has no output topic: --writes names one"
         }
-        _ if run.sources.is_empty() && !needs_no_input || has_input_command && !needs_no_topic => {
+        _ if (run.sources.is_empty() && !needs_no_input)
+            || (has_input_command && !needs_no_topic) =>
+        {
             "the service has no input topic: --reads names one"
         }
         SecondInstance | Zombie if run.traffic().members.is_empty() => "the service joins no group",
         Zombie => {
-            return earlier.iter().find(|record| record.scenario == SecondInstance)?.skipped.clone();
+            return earlier
+                .iter()
+                .find(|record| record.scenario == SecondInstance)?
+                .skipped
+                .clone();
         }
         _ => return None,
     };

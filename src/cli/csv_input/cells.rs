@@ -83,7 +83,7 @@ impl CellConverter {
 
     fn takes_numbers(&self) -> bool {
         self.types.intersects(ValueTypes::NUMBER)
-            || self.types.intersects(ValueTypes::DECIMAL) && !self.takes_text()
+            || (self.types.intersects(ValueTypes::DECIMAL) && !self.takes_text())
     }
 
     fn takes_fractions(&self) -> bool {
@@ -123,7 +123,7 @@ impl CellConverter {
         let is_dependent = self.detects_sign() && comma_reading(cell).is_some();
         // Among numbers, `NaN` shows no sign, and the schema refuses other text.
         if !self.detects_sign()
-            || !self.takes_text() && !is_dependent && Decimal::parse(cell).is_none()
+            || (!self.takes_text() && !is_dependent && Decimal::parse(cell).is_none())
         {
             return Ok(false);
         }
@@ -229,10 +229,10 @@ impl CellConverter {
         }
         // Spreadsheets write them in capitals.
         let is_boolean = matches!(cell, "true" | "false" | "TRUE" | "FALSE")
-            || !self.takes_text() && matches!(cell, "True" | "False");
+            || (!self.takes_text() && matches!(cell, "True" | "False"));
         let is_nested = !types.contains(ValueTypes::TEXT)
-            && (cell.starts_with('[') && types.contains(ValueTypes::LIST)
-                || cell.starts_with('{') && types.contains(ValueTypes::OBJECT));
+            && ((cell.starts_with('[') && types.contains(ValueTypes::LIST))
+                || (cell.starts_with('{') && types.contains(ValueTypes::OBJECT)));
         Ok(Some(match cell {
             _ if is_boolean && types.contains(ValueTypes::BOOLEAN) => cell.to_lowercase(),
             _ if is_nested => {

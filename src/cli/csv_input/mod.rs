@@ -200,7 +200,7 @@ impl<'a> CsvRecordBuilder<'a> {
             // A field `timestamp` of the schema would get its default if the column were only the
             // record's timestamp.
             let is_field = matches!(role, CsvColumnRole::Field(_))
-                || has_fields && declared.is_some_and(|it| it.is_named);
+                || (has_fields && declared.is_some_and(|it| it.is_named));
             let whole = |schema: Option<&SchemaSerializer>| {
                 schema.map_or(ValueTypes::TEXT, SchemaSerializer::value_types)
             };

@@ -573,7 +573,7 @@ fn write_language_command(
         }
         let is_shown =
             examples.iter().any(|example| example.split(' ').any(|word| word == name.as_str()));
-        if shared.contains(&(name.as_str(), help.as_str())) || is_shown && is_plain_phrase(help) {
+        if shared.contains(&(name.as_str(), help.as_str())) || (is_shown && is_plain_phrase(help)) {
             append_fmt(&mut usage, format_args!(" [{name}]"));
         } else {
             append_fmt(

@@ -125,7 +125,7 @@ impl ConsoleBackend for AttachedBackend {
         } else {
             now_ms.saturating_sub(last_response_ms)
         };
-        if is_paused || matches!(view.clock, ViewTimeMode::Live { .. }) && stale_ms >= STALE_MS {
+        if is_paused || (matches!(view.clock, ViewTimeMode::Live { .. }) && stale_ms >= STALE_MS) {
             view.clock = ViewTimeMode::Paused { stale_ms: Some(stale_ms) };
         }
         Arc::new(view)

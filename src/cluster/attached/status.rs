@@ -283,7 +283,7 @@ impl AttachedCluster {
                 && !observed.coverage.attached.is_loading;
             let is_unreachable = observed.coverage.last_response_ms.is_none();
             is_unreachable
-                || duration.is_none() && is_settled && !observed.observer.any_group_has_lag()
+                || (duration.is_none() && is_settled && !observed.observer.any_group_has_lag())
         });
         let (health, status) = cluster_status(self);
         if health == ClusterHealth::Unreachable {

@@ -99,13 +99,13 @@ impl<'a> Node<'a> {
         let is_node = match image {
             _ if service.command_line().is_empty() => {
                 // Confluent's image does not start without variables.
-                has_variables || image.is_some() && !service.image_name().1.starts_with("cp-")
+                has_variables || (image.is_some() && !service.image_name().1.starts_with("cp-"))
             }
             None => has_variables && arguments.is_some(),
             // A script of the project starts the broker.
             Some(_) => {
                 arguments.is_some()
-                    || has_variables && !service.command_line().concat().contains("kafka-topics")
+                    || (has_variables && !service.command_line().concat().contains("kafka-topics"))
             }
         };
         // Applications that share an `env_file` with the broker have its variables too.
@@ -242,7 +242,7 @@ impl<'a> Node<'a> {
         let key = setting.split('=').next().unwrap_or_default();
         let deletes = key.contains("retention") || key.contains("cleanup");
         setting.contains(UNKNOWN)
-            || deletes && has_new_source && !self.service.command_line().concat().contains(key)
+            || (deletes && has_new_source && !self.service.command_line().concat().contains(key))
     }
 
     pub(crate) fn uses_zookeeper(&self) -> bool {
@@ -350,9 +350,9 @@ impl<'a> Node<'a> {
         // the start.
         let mut variables = self.variables.clone();
         variables.retain(|name, _| {
-            uses_tls || !name.contains("_SSL_KEY") && !name.contains("_SSL_TRUST")
+            uses_tls || (!name.contains("_SSL_KEY") && !name.contains("_SSL_TRUST"))
         });
-        variables.retain(|name, _| uses_sasl || !name.contains("SASL_") && name != "KAFKA_OPTS");
+        variables.retain(|name, _| uses_sasl || (!name.contains("SASL_") && name != "KAFKA_OPTS"));
         if self.image == Image::Bitnami && uses_sasl {
             for (name, value) in
                 [("KAFKA_CLIENT_USERS", "user"), ("KAFKA_CLIENT_PASSWORDS", "bitnami")]
@@ -401,7 +401,7 @@ impl<'a> Node<'a> {
         });
         for target in unread.chain(self.service.inline_files.keys().cloned()) {
             let name = target.file_name().unwrap_or_default().to_string_lossy();
-            if name.contains(".properties") && !name.contains("log4j") && !name.contains("client")
+            if (name.contains(".properties") && !name.contains("log4j") && !name.contains("client"))
                 || target.to_string_lossy().contains("/docker-entrypoint")
             {
                 remarks.push(format!("its {name} is not read: use --set for its settings"));

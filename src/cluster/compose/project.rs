@@ -47,7 +47,7 @@ impl ComposeFile {
             self.root.get("services").unwrap_or(&self.root).as_mapping().into_iter().flatten();
         let named = section.filter_map(|(name, service)| Some((name.as_str()?, service)));
         named.filter(move |(name, service)| {
-            !is_old || !name.starts_with("x-") && service.get("image").is_some()
+            !is_old || (!name.starts_with("x-") && service.get("image").is_some())
         })
     }
 

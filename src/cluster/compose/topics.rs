@@ -107,7 +107,7 @@ fn run_tool(words: &[String], topics: &mut Vec<InitialTopic>) -> ProgramResult {
             ProgramResult::Output(UNKNOWN.into())
         };
     }
-    let is_of_topics = has(&["kafka-topics"]) || has(&["rpk"]) && has(&["topic"]);
+    let is_of_topics = has(&["kafka-topics"]) || (has(&["rpk"]) && has(&["topic"]));
     if is_of_topics && has(&["--list", "list"]) {
         return ProgramResult::Output(
             topics.iter().flat_map(|topic| [&topic.name, "\n"]).collect(),
@@ -126,7 +126,7 @@ fn run_tool(words: &[String], topics: &mut Vec<InitialTopic>) -> ProgramResult {
         Some(tool) => ProgramResult::LeftOut(tool),
         None if is_of_topics => ProgramResult::LeftOut("a change of a topic"),
         None if has(&["kafka-broker-api-versions"])
-            || has(&["rpk"]) && has(&["info", "health"]) =>
+            || (has(&["rpk"]) && has(&["info", "health"])) =>
         {
             ProgramResult::Output(UNKNOWN.into())
         }

@@ -483,8 +483,8 @@ impl ClusterOptions {
         let mut taken = vec![("first", all(self.first_port, &self.ports))];
         for (name, first, ports) in second.chain(extra) {
             let may_be_free = name != "second";
-            if first == 0 && !may_be_free
-                || ports.is_empty() && first.checked_add(count - 1).is_none()
+            if (first == 0 && !may_be_free)
+                || (ports.is_empty() && first.checked_add(count - 1).is_none())
             {
                 return Err(format!("{count} {name} ports from {first} on: ports are 1 to 65535"));
             }

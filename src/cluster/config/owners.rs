@@ -46,7 +46,7 @@ impl ComposeProject {
         let has_same_content =
             self.content_hash.is_some() && self.content_hash == recorded.content_hash;
         let is_gone = || !Path::new(&recorded.file).parent().is_some_and(Path::exists);
-        self.file == recorded.file || has_same_content && is_gone()
+        self.file == recorded.file || (has_same_content && is_gone())
     }
 }
 

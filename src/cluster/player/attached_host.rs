@@ -378,7 +378,7 @@ impl LessonHost for AttachedLessonHost {
         line.must_fail
             || passes
             || is_same_output(&with_sorted_isr(output), &with_sorted_isr(expected))
-            || has_own_numbers && equals_ignoring_numbers(output, expected)
+            || (has_own_numbers && equals_ignoring_numbers(output, expected))
     }
 }
 

@@ -105,7 +105,7 @@ impl InjectedError {
                 let acknowledges =
                     partitions.any(|partition| !partition.acknowledgement_batches.is_empty());
                 let reads = request.max_records > 0 && request.share_session_epoch != FINAL_EPOCH;
-                errors.read.is_some() && reads || errors.acknowledge.is_some() && acknowledges
+                (errors.read.is_some() && reads) || (errors.acknowledge.is_some() && acknowledges)
             }
             Request::ShareAcknowledge(request) if !self.fails_share_request() => {
                 request.topics.iter().any(|topic| !topic.partitions.is_empty())

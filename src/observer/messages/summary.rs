@@ -84,8 +84,8 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
     // they fail.
     let is_heartbeat =
         matches!(api, "Heartbeat" | "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat");
-    let is_routine =
-        error.is_none() && (is_heartbeat || api == "Fetch" && !(is_response && found.records > 0));
+    let is_routine = error.is_none()
+        && (is_heartbeat || (api == "Fetch" && !(is_response && found.records > 0)));
 
     let mut summary = match (api, is_response) {
         ("Produce", true) => "ack".to_owned(),

@@ -631,8 +631,8 @@ fn mark_own_topics(applications: &mut [PipelineApplication], connect_topics: &BT
         let Some(TopicUsers { writers, readers }) = users.get(topic) else { return false };
         // Changelog topics are read only to restore state.
         let has_no_other_reader =
-            writers == readers || is_state(application, topic) && readers.is_empty();
-        writers.len() == 1 && has_no_other_reader || connect_topics.contains(topic)
+            writers == readers || (is_state(application, topic) && readers.is_empty());
+        (writers.len() == 1 && has_no_other_reader) || connect_topics.contains(topic)
     };
 
     for application in applications {

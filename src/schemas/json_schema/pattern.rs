@@ -184,7 +184,7 @@ fn escape_annex_b(source: &str) -> String {
             }
             _ => false,
         };
-        is_in_class = token == "[" || is_in_class && token != "]";
+        is_in_class = token == "[" || (is_in_class && token != "]");
         strict.extend([if is_literal { "\\" } else { "" }, token]);
         rest = after;
         previous = token;

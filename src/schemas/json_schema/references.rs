@@ -224,7 +224,7 @@ impl<'a> ReferenceResolver<'a> {
         let target = self.resolve(reference, from)?;
         let anchor = reference.split_once('#').map_or("", |(_, fragment)| fragment);
         let is_dynamic = target.schema.get_str("$dynamicAnchor") == Some(anchor)
-            || anchor == RECURSIVE_ANCHOR && is_recursive_anchor(target.schema);
+            || (anchor == RECURSIVE_ANCHOR && is_recursive_anchor(target.schema));
         Some(
             scope
                 .get(anchor)

@@ -413,7 +413,7 @@ impl RegistryState {
                 may_be && is_same_after_sorting(&it.source.schema, &schema.schema)
             };
             has_same_metadata
-                && (!it.source.references.is_empty() && self.is_equivalent(&it.source, schema)
+                && ((!it.source.references.is_empty() && self.is_equivalent(&it.source, schema))
                     || is_sorted_same())
         };
         same.or_else(|| candidates().find(|(_, it)| is_same(it)))

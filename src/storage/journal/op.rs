@@ -100,7 +100,7 @@ pub(super) fn parse_op(
         DELETE => StorageOp::DeleteLog { log },
         APPEND => {
             let batch = Batch::parse(&rest, 0).ok()?;
-            if batch.size() != rest.len() || checks_batches && !batch.crc_is_valid() {
+            if batch.size() != rest.len() || (checks_batches && !batch.crc_is_valid()) {
                 return None;
             }
             StorageOp::Append { log, batch }

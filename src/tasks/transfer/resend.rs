@@ -236,7 +236,7 @@ impl<'a> DeadLetterResender<'a> {
                 || self.checked_to[at] >= partition_state.end
         };
         self.stats.sent >= self.config.max_records
-            || self.waiting.is_empty() && self.partitions.iter().all(is_read)
+            || (self.waiting.is_empty() && self.partitions.iter().all(is_read))
     }
 
     /// The next transaction, and the metadata to commit with it. `None` if there is nothing to

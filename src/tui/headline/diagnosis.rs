@@ -17,7 +17,7 @@ pub(super) fn diagnosis_headline(
     diagnosis: &ClusterProblemDiagnosis,
 ) -> StatusHeadline {
     let is_refusal = diagnosis.cause == DiagnosisCause::NotEnoughReplicas
-        || diagnosis.cause.is_of_clients() && shown.finding.level() == FindingLevel::Alarm;
+        || (diagnosis.cause.is_of_clients() && shown.finding.level() == FindingLevel::Alarm);
 
     match diagnosis.cause {
         DiagnosisCause::DiskFull => {

@@ -334,7 +334,7 @@ fn continues_sequence(introducer: u8, byte: u8) -> bool {
         b']' => b"Ll",
         _ => b"!>",
     };
-    others.contains(&byte) || byte.is_ascii_digit() && introducer != b'O'
+    others.contains(&byte) || (byte.is_ascii_digit() && introducer != b'O')
 }
 
 fn character_key(character: char, modifiers: KeyModifiers) -> TerminalEvent {

@@ -245,7 +245,7 @@ fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalFeatures) {
 
     // GNU screen passes COLORTERM on, but reads colours of 24 bits as other attributes.
     let is_gnu_screen =
-        !variable("STY").is_empty() || term.starts_with("screen") && variable("TMUX").is_empty();
+        !variable("STY").is_empty() || (term.starts_with("screen") && variable("TMUX").is_empty());
     let colorterm = if is_gnu_screen { String::new() } else { variable("COLORTERM") };
     let is_light = probe.is_light.or((term == "linux").then_some(false));
     let theme =

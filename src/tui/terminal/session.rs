@@ -354,7 +354,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         }
         if line.is_empty()
             || line.starts_with('#')
-            || self.incident.has_printed() && self.on_incident_line(line)?
+            || (self.incident.has_printed() && self.on_incident_line(line)?)
         {
             return Ok(());
         }
@@ -472,7 +472,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         let command = parse_line(line).ok();
         let destructive = command.as_ref().filter(|command| command.is_destructive());
         let mut preview = self.backend.preview_deletion(line);
-        let needs_confirmation = destructive.is_some() || self.is_interactive && preview.is_some();
+        let needs_confirmation =
+            destructive.is_some() || (self.is_interactive && preview.is_some());
         let is_read_only = self.await_preview(command.as_ref().filter(|_| needs_confirmation));
         if needs_confirmation && preview.is_some() {
             // The users of the topic or group are known by now.

@@ -16,7 +16,7 @@ const IN_FLIGHT_MAX: u64 = 100;
 /// Whether the row has something to show. The brokers of a hosted cluster report the losses of all
 /// producers.
 pub(crate) fn has_content(view: &ClusterView) -> bool {
-    view.ledger.is_some() || view.host.attached.is_none() && !view.health.no_topics
+    view.ledger.is_some() || (view.host.attached.is_none() && !view.health.no_topics)
 }
 
 pub(crate) fn draw(pen: &mut Pen<'_>, row: Rect, view: &ClusterView) {
@@ -118,9 +118,9 @@ fn ledger_pieces(
         LedgerLength::Full | LedgerLength::Long => "lost, counting other programs too",
         LedgerLength::Short | LedgerLength::Shortest => "lost (all producers)",
     };
-    let is_crowded = length == LedgerLength::Shortest
-        && ledger.unavailable + ledger.unacked_sent > 0
-        || length <= LedgerLength::Short && has_foreign_losses;
+    let is_crowded = (length == LedgerLength::Shortest
+        && ledger.unavailable + ledger.unacked_sent > 0)
+        || (length <= LedgerLength::Short && has_foreign_losses);
     let lost_count =
         view.health.lost.as_ref().map_or(Measured::Current(ledger.lost), |lost| lost.count);
     for (count, word) in [

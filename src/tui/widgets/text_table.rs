@@ -55,7 +55,7 @@ pub(crate) fn table_rows(
     let is_wrapped = records.iter().skip(1).any(|rows| rows.len() > 1);
     let mut rows = Vec::new();
     for (index, record) in records.into_iter().enumerate() {
-        if index == 1 || index > 1 && is_wrapped {
+        if index == 1 || (index > 1 && is_wrapped) {
             rows.push(rules.clone());
         }
         rows.extend(record);

@@ -112,7 +112,7 @@ fn node_problems(view: &ClusterView, no_controller: Option<&Finding>) -> Vec<Fin
     // Only the active controller of an attached cluster reports the others.
     let is_active =
         |card: &BrokerCard| card.quorum == QuorumRoleView::Controller && card.state.is_responsive();
-    if view.host.attached.is_none() || no_controller.is_none() && view.nodes().any(is_active) {
+    if view.host.attached.is_none() || (no_controller.is_none() && view.nodes().any(is_active)) {
         found.extend(nodes_down(view, &view.controllers));
     }
 

@@ -114,7 +114,8 @@ impl RecordAudit {
         }
         let is_read = |offset: u64| {
             reads.is_some_and(|reads| {
-                reads.processed.contains(offset) || counts_printed && reads.printed.contains(offset)
+                reads.processed.contains(offset)
+                    || (counts_printed && reads.printed.contains(offset))
             })
         };
         self.acked_in(partition, offsets).filter(|offset| !is_read(*offset)).count() as u64

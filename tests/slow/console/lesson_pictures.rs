@@ -30,7 +30,7 @@ impl Named {
             Named::Broker(id) => {
                 let is_label = |word: &str| {
                     word.eq_ignore_ascii_case("broker")
-                        || word.chars().count() == 1 && !word.is_ascii()
+                        || (word.chars().count() == 1 && !word.is_ascii())
                 };
                 words.windows(2).any(|pair| is_label(pair[0]) && pair[1] == id.to_string())
             }

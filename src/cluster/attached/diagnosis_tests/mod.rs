@@ -87,7 +87,7 @@ impl DiagnosisCase {
             let [own, attached] = simulation.answers();
             for (console, answer) in [("hosted", &own), ("attached", &attached)] {
                 if !answer.diagnoses.iter().all(|one| self.is_right(one))
-                    || self.culprits.is_empty() && answer.headline.contains("fault")
+                    || (self.culprits.is_empty() && answer.headline.contains("fault"))
                     || self.blamed_healthy_broker(answer).is_some()
                 {
                     return Some(format!(
@@ -124,7 +124,7 @@ impl DiagnosisCase {
             named.as_deref().unwrap_or("-")
         );
         let is_missed = named.is_none()
-            && (self.expected.is_some() || has_symptom && !self.culprits.is_empty());
+            && (self.expected.is_some() || (has_symptom && !self.culprits.is_empty()));
         is_missed.then(|| {
             format!("{}: the cause is never named: {:#?}", self.fault, simulation.answers()[0])
         })

@@ -164,7 +164,7 @@ impl ClusterPoller {
         // fenced.
         let was_suspect = !self.suspect.insert(broker);
         let is_fenced = !self.remote.is_listed(broker) && !self.responding.contains_key(&broker);
-        if !(is_fenced || was_suspect && matches!(kind, AttachedClusterPollKind::Probe(_))) {
+        if !(is_fenced || (was_suspect && matches!(kind, AttachedClusterPollKind::Probe(_)))) {
             return;
         }
 

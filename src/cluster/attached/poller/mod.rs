@@ -483,9 +483,9 @@ impl ClusterPoller {
         let is_large = self.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX;
         let is_compared = |id: &BrokerId| {
             let is_optional =
-                self.unresponsive.contains_key(id) || is_large && self.remote.is_listed(*id);
+                self.unresponsive.contains_key(id) || (is_large && self.remote.is_listed(*id));
             is_optional
-                || self.sources.has_metadata_of(*id) && !self.sources.has_unconfirmed_claim(*id)
+                || (self.sources.has_metadata_of(*id) && !self.sources.has_unconfirmed_claim(*id))
         };
 
         self.remote.metadata_ms.is_some()
@@ -508,7 +508,7 @@ impl ClusterPoller {
             let kind = AttachedClusterPollKind::Groups(*broker);
             let is_in_flight = || self.in_flight.values().any(|pending| pending.kind == kind);
             !self.may_lead_topic(*broker, GROUPS_TOPIC)
-                || self.last_sent_ms.contains_key(&kind) && !is_in_flight()
+                || (self.last_sent_ms.contains_key(&kind) && !is_in_flight())
         };
         let is_refused = self.remote.unavailable.contains_key(&AttachedClusterDataKind::Groups);
         self.scope.groups.is_some() && !is_refused && self.remote.nodes.keys().all(is_known)

@@ -302,7 +302,7 @@ impl PolledClusterState {
             let name = reported.group_id.0.as_str();
             let is_missing = ErrorCode::from_code(reported.error_code)
                 == ErrorCode::GroupIdNotFound
-                || reported.error_code == 0 && reported.group_state.as_str() == DEAD;
+                || (reported.error_code == 0 && reported.group_state.as_str() == DEAD);
             if is_missing {
                 if let Some(group) =
                     self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name))

@@ -135,7 +135,7 @@ fn find_missing_replicas(
         let state = now.partition(*partition)?;
         // Without a leader no replica can join, and the next restart does no further harm.
         let can_join = state.replicas.contains(&id) && state.leader.is_some();
-        let is_missing = !is_current || can_join && !state.isr.contains(&id);
+        let is_missing = !is_current || (can_join && !state.isr.contains(&id));
         is_missing.then(|| format!("{}-{}", now.topics[&partition.topic].name, partition.partition))
     };
     partitions.iter().filter_map(name_if_missing).collect()

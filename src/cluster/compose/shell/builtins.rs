@@ -242,7 +242,7 @@ fn grep(options: &[&str], pattern: &str, input: &str) -> Option<ProgramResult> {
         option.starts_with('-') && option.chars().all(|letter| "-qvwxEF".contains(letter))
     });
     // Basic and extended expressions differ in these characters.
-    if !is_supported || !has('E') && !has('F') && pattern.contains(['(', '{', '|', '+', '?']) {
+    if !is_supported || (!has('E') && !has('F') && pattern.contains(['(', '{', '|', '+', '?'])) {
         return None;
     }
     let pattern = if has('F') { regex_lite::escape(pattern) } else { pattern.to_owned() };

@@ -153,7 +153,7 @@ impl Shell<'_> {
             (_, Ok(number @ 1..)) => self.state.arguments.get(number - 1).cloned(),
             _ => {
                 let is_it = |(other, value): &&(String, String)| {
-                    other == key || value.contains(UNKNOWN) && key != "0"
+                    other == key || (value.contains(UNKNOWN) && key != "0")
                 };
                 self.state.variables.get(name)?.iter().find(is_it).map(|(_, value)| value.clone())
             }

@@ -441,7 +441,7 @@ impl Shell<'_> {
         for name in bare.iter().copied().chain(assignments.iter().map(|one| &one.name)) {
             self.state.exported.extend((keyword == "export" || has('x')).then(|| name.clone()));
             self.state.associative.extend(has('A').then(|| name.clone()));
-            if keyword == "local" || keyword == "declare" && !has('g') {
+            if keyword == "local" || (keyword == "declare" && !has('g')) {
                 self.locals.push((name.clone(), self.state.variables.get(name).cloned()));
             }
         }

@@ -345,6 +345,6 @@ fn unsupported_reason(key: &str, value: &str) -> Option<String> {
     let (_, built_in) = PLUGIN_SETTINGS.iter().find(|(name, _)| *name == key)?;
     let class = value.rsplit('.').next().unwrap_or_default();
     let is_supported =
-        value.is_empty() || value.starts_with("org.apache.kafka.") && built_in.contains(&class);
+        value.is_empty() || (value.starts_with("org.apache.kafka.") && built_in.contains(&class));
     (!is_supported).then(|| "the brokers cannot run a Java class: remove the setting".to_owned())
 }

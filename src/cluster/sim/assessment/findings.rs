@@ -75,7 +75,7 @@ impl Judge<'_> {
                 let is_cut_off =
                     election.as_ref().is_some_and(|election| election.cut_off.is_some());
                 lately.any(|truth| {
-                    truth.controller.is_none() || is_cut_off && !truth.has_working_quorum()
+                    truth.controller.is_none() || (is_cut_off && !truth.has_working_quorum())
                 })
             }
             Problem::NoController { .. } => lately.any(may_get_no_answer_from_controller),
@@ -214,7 +214,7 @@ impl Judge<'_> {
     fn is_true_voter_shortage(&self, shown: &VoterShortage) -> bool {
         let is_missing = |truth: &Truth, id: BrokerId| {
             let is_cut_off = truth.voters().iter().any(|other| truth.is_link_faulty(id, *other));
-            !truth.runs(id) || is_cut_off || !self.tolerances.is_hosted && is_silent(truth, id)
+            !truth.runs(id) || is_cut_off || (!self.tolerances.is_hosted && is_silent(truth, id))
         };
         let is_bare_majority =
             shown.voters.checked_sub(shown.missing.len()) == Some(shown.voters / 2 + 1);
@@ -352,7 +352,7 @@ impl Judge<'_> {
             FaultSuspect::Broker { broker } | FaultSuspect::Controller { broker } => {
                 lately.any(|truth| is_out_of_service(truth, broker))
                     || has_faulty_disk(broker)
-                    || cause == DiagnosisCause::Unknown && is_behind(broker)
+                    || (cause == DiagnosisCause::Unknown && is_behind(broker))
             }
             FaultSuspect::Disk { broker } if cause == DiagnosisCause::DiskDamaged => {
                 let is_damage = |kind: &_| {
@@ -414,8 +414,8 @@ pub(super) fn may_stall(partition: PartitionTruth<'_>) -> bool {
         || suspended
             .zip(truth.high_watermark(id))
             .is_some_and(|(log, committed)| log.peak_end > *committed.start())
-        || !truth.is_hosted
-            && truth.acting_leaders(id).any(|leader| leader.log_end > leader.high_watermark)
+        || (!truth.is_hosted
+            && truth.acting_leaders(id).any(|leader| leader.log_end > leader.high_watermark))
 }
 
 pub(super) fn has_unreadable(partition: PartitionTruth<'_>) -> bool {
@@ -431,7 +431,7 @@ pub(super) fn is_stale_leader(partition: PartitionTruth<'_>, broker: BrokerId) -
 pub(super) fn is_out_of_service(truth: &Truth, id: BrokerId) -> bool {
     let serves = truth.node_is(id, |node| node.serves && !node.is_stopping)
         && !truth.fencing(id).any(|fenced| fenced);
-    !truth.runs(id) || !serves && truth.node_is(id, |node| !node.is_dedicated_controller)
+    !truth.runs(id) || (!serves && truth.node_is(id, |node| !node.is_dedicated_controller))
 }
 
 /// Whether a request for the state of the quorum can fail. The console sends it to any broker that

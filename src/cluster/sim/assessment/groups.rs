@@ -238,7 +238,7 @@ impl Judge<'_> {
         let brokers = self.broker_evidence();
         self.now().partition_names().iter().any(|partition| {
             let is_needed = self.now().may_be(partition, is_read)
-                || is_share_group && *partition.topic == *SHARE_TOPIC;
+                || (is_share_group && *partition.topic == *SHARE_TOPIC);
             is_needed && self.lacked_high_watermark_of(partition, &brokers)
         })
     }

@@ -129,7 +129,7 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
     }
 
     // The prediction is for the present leader. Another one can have more records, or fewer.
-    if lowest_end == offset || has_new_leader || lowest_end < offset && has_other_cause {
+    if lowest_end == offset || has_new_leader || (lowest_end < offset && has_other_cause) {
         return Ok(());
     }
     Err(format!("drops {} records, and not {}", first_end - lowest_end, first_end - offset))
@@ -147,5 +147,7 @@ fn has_rejoined(world: &World, partition: PartitionId, broker: BrokerId) -> bool
     let matches_leader =
         |leader| serves(leader) && *shared_end(log_of(broker), log_of(leader)).end() == own_end;
     !state.replicas.contains(&broker)
-        || serves(broker) && state.isr.contains(&broker) && state.leader.is_some_and(matches_leader)
+        || (serves(broker)
+            && state.isr.contains(&broker)
+            && state.leader.is_some_and(matches_leader))
 }

@@ -137,7 +137,8 @@ impl Judge<'_> {
                 BrokerState::Starting => (truth.runs(id) || !is_hosted) && !truth.is_observable(id),
                 BrokerState::Fenced => {
                     may_be_fenced
-                        && (truth.runs(id) || !is_hosted && period.any(|one| one.is_observable(id)))
+                        && (truth.runs(id)
+                            || (!is_hosted && period.any(|one| one.is_observable(id))))
                 }
                 BrokerState::Stopping => node.is_stopping,
                 BrokerState::Suspended => node.power == SimProcessState::Suspended,
@@ -251,7 +252,7 @@ impl Judge<'_> {
             }
             // All internal topics share one row.
             let is_in_row = |one: &PartitionName| {
-                one.topic == name.topic || one.is_internal() && name.is_internal()
+                one.topic == name.topic || (one.is_internal() && name.is_internal())
             };
             let names = truth.partition_names().into_iter().filter(is_in_row);
             let all: Vec<_> = names.flat_map(|one| truth.partition(&one)).collect();

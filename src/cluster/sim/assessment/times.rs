@@ -124,11 +124,11 @@ impl Judge<'_> {
                     .broker
                     .is_some_and(|id| self.now().node_is(id, |node| node.is_dedicated_controller));
                 node_was(&is_silent)
-                    || is_controller
+                    || (is_controller
                         && self
                             .now()
                             .brokers()
-                            .all(|id| until_then.any(|truth| !truth.is_observable(id)))
+                            .all(|id| until_then.any(|truth| !truth.is_observable(id))))
             }
             Kind::BrokerUp if !is_hosted => node_was(&|truth, id| truth.runs(id)),
             Kind::BrokerUp => {
@@ -139,7 +139,7 @@ impl Judge<'_> {
                     };
                     let is_up = |id: BrokerId| {
                         !is_out_of_service(last, id)
-                            || last.is_observable(id) && last.fencing(id).next() == Some(false)
+                            || (last.is_observable(id) && last.fencing(id).next() == Some(false))
                     };
                     last.nodes.keys().any(|id| is_meant(*id) && is_up(*id) && was_out(*id))
                 }) || self.has_event(shown)
@@ -184,7 +184,7 @@ impl Judge<'_> {
             // The leader of the quorum answers clients only once it is active.
             Kind::ControllerElected => {
                 let is_active = |truth: &Truth| truth.controller.is_some_and(is_meant);
-                self.has_event(shown) || !is_hosted && then.any(is_active) && !then.all(is_active)
+                self.has_event(shown) || (!is_hosted && then.any(is_active) && !then.all(is_active))
             }
             Kind::CandidateStands | Kind::Truncated => self.has_event(shown),
             _ => return None,

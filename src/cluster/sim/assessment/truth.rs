@@ -276,7 +276,7 @@ impl<'a> PartitionTruth<'a> {
         let fetched_at_ms = self.replica(broker).and_then(|replica| replica.fetched_at_ms);
         let has_fetched =
             fetched_at_ms.is_some_and(|at_ms| self.truth.at_ms <= at_ms + CATCHING_UP_MS);
-        self.follows(broker) && (has_fetched || self.leader_state().is_some() && reaches_leader)
+        self.follows(broker) && (has_fetched || (self.leader_state().is_some() && reaches_leader))
     }
 
     /// The offset up to which a replica has the leader's records. Without a leader, no record is

@@ -89,7 +89,7 @@ fn check_replica(
         replica.epochs().take_while(|(_, from)| *from <= start).last().map(|(epoch, _)| epoch)
             != Some(epoch)
     };
-    if is_compacted && written.iter().any(strays) || !is_compacted && with_records != written {
+    if (is_compacted && written.iter().any(strays)) || (!is_compacted && with_records != written) {
         let what = format!(
             "{partition} on broker {id}: the epochs are {cached:?}, the log has {written:?}"
         );

@@ -123,7 +123,8 @@ fn other_votes_intact(world: &World, broker: BrokerId) -> bool {
     world.nodes.iter().all(|(id, node)| {
         let has_its_disk = |voter: &DirectoryId| *voter == node.config.directory;
         *id == broker
-            || !node.has_lost_records && node.config.initial_voters.get(id).is_none_or(has_its_disk)
+            || (!node.has_lost_records
+                && node.config.initial_voters.get(id).is_none_or(has_its_disk))
     })
 }
 

@@ -212,7 +212,7 @@ fn candidate_faults(swarm: EnabledLinkFaults, rng: &mut Prng) -> Vec<PlannableFa
 pub(crate) fn is_allowed(world: &mut World, (from, to): Link, fault: SimLinkFault) -> bool {
     let is_harmless = fault == SimLinkFault::Heal || from == CLIENTS || to == CLIENTS;
     is_harmless
-        || has_complete_replica_without(world, from) && has_complete_replica_without(world, to)
+        || (has_complete_replica_without(world, from) && has_complete_replica_without(world, to))
 }
 
 /// Whether a link between brokers has a fault that can keep messages from arriving.

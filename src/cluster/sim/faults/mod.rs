@@ -228,8 +228,8 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
     let is_allowed = match fault {
         SimFault::PowerLoss(broker) => {
             is_cluster_healthy(world)
-                || !has_unsynced_data(world, *broker)
-                    && has_complete_replica_without(world, *broker)
+                || (!has_unsynced_data(world, *broker)
+                    && has_complete_replica_without(world, *broker))
         }
         SimFault::Wipe(broker) => is_cluster_healthy(world) && can_elect_without(world, *broker),
         SimFault::Kill(broker)
@@ -376,9 +376,9 @@ pub(crate) fn has_complete_replica_without(world: &mut World, broker: BrokerId) 
     // A broker that is cut off can soon leave the ISR, so the one with all records has to be
     // connected.
     without.is_empty()
-        || !links::any_link_broken(world)
+        || (!links::any_link_broken(world)
             && is_healthy_except(world, &without)
-            && !has_unapplied_metadata(world)
+            && !has_unapplied_metadata(world))
 }
 
 /// Whether the metadata log has records that no broker has applied: they may fence a broker that

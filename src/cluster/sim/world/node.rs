@@ -186,7 +186,7 @@ impl SimBroker {
         const WRITE_MAX_MS: u64 = 10;
         !self.write_delay.is_zero()
             || self.disk_busy_until > now.plus_millis(WRITE_MAX_MS)
-            || self.power == SimProcessState::Off && self.last_exit == BrokerExit::Crashed
+            || (self.power == SimProcessState::Off && self.last_exit == BrokerExit::Crashed)
     }
 
     /// What its wall clock shows.

@@ -422,7 +422,7 @@ impl TransactionMetadata {
             return Err(ErrorCode::InvalidProducerIdMapping);
         }
         let has_ended = matches!(self.status, CompleteCommit | CompleteAbort);
-        if !(is_current || has_ended && is_retry) {
+        if !(is_current || (has_ended && is_retry)) {
             return Err(ErrorCode::ProducerFenced);
         }
         match (self.status, end.commits) {

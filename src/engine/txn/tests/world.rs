@@ -37,7 +37,8 @@ impl BrokerFixture for TxnFixture {
         );
         match &mut self.late_markers {
             Some(late) if is_marker => late.push(envelope),
-            _ if is_marker && self.lose_markers || is_verification && self.lose_verifications => {}
+            _ if (is_marker && self.lose_markers)
+                || (is_verification && self.lose_verifications) => {}
             _ => return Some(envelope),
         }
         None

@@ -422,7 +422,7 @@ impl ObservedPartition {
         // handed over within the ISR.
         let report = &self.replica_reports[index];
         let has_only_fetched = !report.may_have_own_records()
-            || report.role != observe::ReplicaRole::Leader && self.state.isr.contains(&broker);
+            || (report.role != observe::ReplicaRole::Leader && self.state.isr.contains(&broker));
         if has_only_fetched && log_end > report.log_end {
             let followed = self
                 .replica_reports
@@ -734,7 +734,7 @@ impl ObservedPartition {
         match liveness_of(liveness, broker) {
             BrokerAvailability::Dead
                 if self.last_complete_replica() == Some(broker)
-                    || leader.is_none() && self.state.elr.contains(&broker) =>
+                    || (leader.is_none() && self.state.elr.contains(&broker)) =>
             {
                 return ReplicaSyncStatus::LastComplete;
             }

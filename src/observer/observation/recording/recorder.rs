@@ -136,7 +136,8 @@ impl ClusterStateRecorder {
         if let Some(newest) = self.frames.back() {
             let has_new_event = last_event_id > newest.last_event_id;
             // Events can arrive while the cluster is paused.
-            if at_ms < newest.at_ms || !has_new_event && at_ms < newest.at_ms + FRAME_INTERVAL_MS {
+            if at_ms < newest.at_ms || (!has_new_event && at_ms < newest.at_ms + FRAME_INTERVAL_MS)
+            {
                 return;
             }
             if at_ms == newest.at_ms {

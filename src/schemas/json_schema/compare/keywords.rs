@@ -46,7 +46,7 @@ impl<'a> JsonCompatChecker<'a> {
             return;
         }
         self.compare_values(old, new);
-        let applies_to = |name: &str| before == name || is_untyped && new.node.types.is_empty();
+        let applies_to = |name: &str| before == name || (is_untyped && new.node.types.is_empty());
         if applies_to("string") {
             self.compare_strings(old, new);
         }
@@ -141,7 +141,7 @@ impl<'a> JsonCompatChecker<'a> {
             [old, new].map(|schema| schema.named_child("contains", ""))
         {
             let has_maximum = new.node.limit("maxContains").is_some();
-            if !self.is_subset(before, after) || has_maximum && !self.is_subset(after, before) {
+            if !self.is_subset(before, after) || (has_maximum && !self.is_subset(after, before)) {
                 self.report(
                     "CONTAINS_CHANGED",
                     format_args!("{reader} counts other items than {writer}"),

@@ -175,7 +175,7 @@ impl<'a> JsonCompatChecker<'a> {
         if let Err(reason) = COMPARISON_DEPTH.check(self.depth) {
             self.cancelled = Some(reason);
         }
-        if self.mode.is_silent && self.has_failed || !self.spend(STEPS_PER_PAIR) {
+        if (self.mode.is_silent && self.has_failed) || !self.spend(STEPS_PER_PAIR) {
             self.has_failed = true;
             return;
         }

@@ -69,7 +69,7 @@ impl DocumentWriter<'_> {
         // An observed parent can have copies, and each error of `not` has a copy of its subschema.
         let is_single = self.uses[id] == 1 && id != ROOT && !parent.is_observed && keyword != "not";
         let is_tiny = node.children.is_empty() && node.size_bytes < 64;
-        if is_observed || is_tiny || is_single && path_bytes <= PATH_BYTES_MAX {
+        if is_observed || is_tiny || (is_single && path_bytes <= PATH_BYTES_MAX) {
             return self.write(id, Position { path_bytes, is_observed });
         }
         self.called.insert(id);

@@ -147,8 +147,8 @@ impl ProtoParser<'_> {
                 [part] if !part.is_extension => part.name_part.as_str(),
                 _ => "",
             };
-            let is_repeated = name == "default" && default.is_some()
-                || name == "json_name" && json_name.is_some();
+            let is_repeated = (name == "default" && default.is_some())
+                || (name == "json_name" && json_name.is_some());
             self.note_violation(is_repeated, "this option is set twice");
             self.note_violation(
                 matches!(name, "default" | "json_name") && kind.is_none(),

@@ -63,7 +63,7 @@ pub(in super::super) fn tokenize(
             return Ok((found, violation));
         };
         let is_number = first.is_ascii_digit()
-            || first == '.' && rest[1..].starts_with(|next: char| next.is_ascii_digit());
+            || (first == '.' && rest[1..].starts_with(|next: char| next.is_ascii_digit()));
         let (token, length) = if first.is_ascii_alphabetic() || first == '_' {
             let length = rest
                 .find(|ch: char| !ch.is_ascii_alphanumeric() && ch != '_')
@@ -118,7 +118,7 @@ fn lex_number(rest: &str) -> Option<(ProtoToken<'static>, usize)> {
         .char_indices()
         .find(|(at, ch)| {
             let is_part = ch.is_ascii_alphanumeric() || matches!(ch, '.' | '_');
-            !(is_part || matches!(ch, '+' | '-') && *at > 0 && is_exponent(*at))
+            !(is_part || (matches!(ch, '+' | '-') && *at > 0 && is_exponent(*at)))
         })
         .map_or(rest.len(), |(at, _)| at);
     let text = &rest[..length];

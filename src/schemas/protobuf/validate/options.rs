@@ -254,7 +254,8 @@ impl<'a> OptionValidator<'a> {
                         && !field.is_repeated
                         && seen.contains_key(&field.number);
                     if is_twice
-                        || field.oneof.is_some() && seen.values().any(|oneof| *oneof == field.oneof)
+                        || (field.oneof.is_some()
+                            && seen.values().any(|oneof| *oneof == field.oneof))
                     {
                         return Err(format!(
                             "{} is set twice",

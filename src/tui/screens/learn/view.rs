@@ -327,7 +327,7 @@ pub(super) fn loss_notice(view: &ClusterView, lesson: &LessonView) -> Option<Str
 fn has_picture(view: &ClusterView, lesson: &LessonView) -> bool {
     let awaits_topic = view.health.no_topics
         && matches!(lesson.focus, LessonFocus::Partition(_) | LessonFocus::Scene(..));
-    lesson.scene > 0 && !awaits_topic
+    (lesson.scene > 0 && !awaits_topic)
         || lesson.incident.is_some()
         || lesson.is_away
         || lesson.pages.iter().any(|page| matches!(page.part, ShownLessonPart::Command { .. }))

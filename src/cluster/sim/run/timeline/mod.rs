@@ -415,7 +415,7 @@ impl SimTimeline {
         for _ in 0..steps_max {
             let is_before = |at| {
                 at < moment.at
-                    || at == moment.at && moment.step.is_none_or(|step| self.steps < step)
+                    || (at == moment.at && moment.step.is_none_or(|step| self.steps < step))
             };
             if !self.next_event_at().is_some_and(is_before) {
                 if self.phase() == SimPhase::Interactive {

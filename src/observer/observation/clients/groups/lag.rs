@@ -170,7 +170,7 @@ impl ObservedGroups {
         now_ms: u64,
     ) -> Vec<Arc<str>> {
         let is_lagging = |known: &ObservedGroup| {
-            known.is_lag_growing || known.deleted_unread > 0 || any_lag && known.lag > Some(0)
+            known.is_lag_growing || known.deleted_unread > 0 || (any_lag && known.lag > Some(0))
         };
         let mut found: Vec<_> = self.known.iter().filter(|(_, known)| is_lagging(known)).collect();
         found.sort_by_key(|(_, known)| {

@@ -723,7 +723,7 @@ impl ObservedGroup {
         let state = group_state(snapshot);
         // An attached cluster reports the offsets of a group later than its state.
         if state != self.state
-            || !self.snapshot.offsets.is_empty() && self.snapshot.offsets != snapshot.offsets
+            || (!self.snapshot.offsets.is_empty() && self.snapshot.offsets != snapshot.offsets)
         {
             self.active_ms = Some(at_ms);
         }
