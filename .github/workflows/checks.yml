@@ -1,4 +1,5 @@
 # Runs .ci/run for every change. Each night, on request, and before a release (publish.yml) it also runs .ci/full.
+# Each night it checks the dependencies for security advisories.
 #
 # This workflow has not run, because the project is not hosted. Only actionlint has checked it (.ci/lint-scripts).
 name: checks
@@ -43,3 +44,13 @@ jobs:
           go-version-file: tests/clients/go/go.mod
           cache: false
       - run: .ci/full
+
+  advisories:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: .ci/dependencies advisories

@@ -32,7 +32,7 @@ jobs:
 
   packages:
     runs-on: ubuntu-24.04
-    # The packages require the glibc of the system that builds them. docs/install.md names that of Debian 12.
+    # The packages require the glibc of the system that builds them. docs/reference/install.md names that of Debian 12.
     container: rust:1-bookworm
     permissions:
       contents: read
