@@ -96,7 +96,8 @@ impl SchemaFile {
         let SchemaFile { first_key, tables, arms } = self;
         format!(
             "{}use kafkarium_protocol::schema::FieldType::{{{}}};\nuse kafkarium_protocol::schema::{{Field, Schema, field}};\n\n\
-             /// The shape of a key's {}, from {first_key} on.\npub(super) fn of(key: i16) -> Option<&'static Schema> {{\n\
+             /// The shape of a key's {}, from {first_key} on.\n\
+             pub(super) fn of(key: i16) -> Option<&'static Schema> {{\n\
              Some(match key {{\n{arms}_ => return None,\n}})\n}}\n\n{tables}",
             file_header(release, role),
             used_kinds(tables),

@@ -11,6 +11,7 @@
 use super::{AdminError, Transport, send_request, str_bytes, with_retries};
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{
     CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeAclsResponse,
@@ -81,18 +82,7 @@ impl AclListing {
         let mut found = AclListing::default();
         for resource in &response.resources {
             for acl in &resource.acls {
-                let known = || {
-                    Some(Acl {
-                        resource: ResourceType::from_code(resource.resource_type)?,
-                        name: resource.resource_name.to_string(),
-                        pattern: PatternType::from_code(resource.pattern_type)?,
-                        principal: acl.principal.to_string(),
-                        host: acl.host.to_string(),
-                        operation: Operation::from_code(acl.operation)?,
-                        permission: Permission::from_code(acl.permission_type)?,
-                    })
-                };
-                match known() {
+                match parse_acl(resource, acl) {
                     Some(acl) => found.acls.push(acl),
                     None => found.unknown_count += 1,
                 }
@@ -109,6 +99,19 @@ impl AclListing {
             format!("{which} of a kind that is newer than this program: kafka-acls.sh lists them")
         })
     }
+}
+
+/// An ACL of a response; `None` if one of its codes is newer than this program.
+fn parse_acl(resource: &DescribeAclsResource, acl: &AclDescription) -> Option<Acl> {
+    Some(Acl {
+        resource: ResourceType::from_code(resource.resource_type)?,
+        name: resource.resource_name.to_string(),
+        pattern: PatternType::from_code(resource.pattern_type)?,
+        principal: acl.principal.to_string(),
+        host: acl.host.to_string(),
+        operation: Operation::from_code(acl.operation)?,
+        permission: Permission::from_code(acl.permission_type)?,
+    })
 }
 
 /// The request for the ACLs that apply to a resource, or for all.
@@ -150,16 +153,10 @@ fn list(
 ) -> Result<Reply, AdminError> {
     let mut found = describe_acls(filter, principal, transport)?;
     found.acls.retain(|acl| operation.is_none_or(|operation| acl.operation == operation));
-    let row = |acl: &Acl| {
-        let pattern = if acl.pattern == PatternType::Prefixed { "prefixed" } else { "literal" };
-        let filter =
-            [resource_type_name(acl.resource), acl.name.as_str(), pattern, acl.host.as_str()];
-        let grant = [acl.principal.as_str(), acl.permission.name(), acl.operation.name()];
-        grant.into_iter().chain(filter).map(str::to_owned).collect()
-    };
+
     const HEADS: [&str; 7] =
         ["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"];
-    let rows: Vec<Vec<String>> = found.acls.iter().map(row).collect();
+    let rows: Vec<Vec<String>> = found.acls.iter().map(acl_row).collect();
     let mut output =
         if rows.is_empty() { "no ACLs".to_owned() } else { format_table(&HEADS, &rows) };
     found.unknown_acls_note().iter().for_each(|note| output.push_str(&format!("\n{note}")));
@@ -167,6 +164,13 @@ fn list(
         output,
         found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect(),
     ))
+}
+
+fn acl_row(acl: &Acl) -> Vec<String> {
+    let pattern = if acl.pattern == PatternType::Prefixed { "prefixed" } else { "literal" };
+    let filter = [resource_type_name(acl.resource), acl.name.as_str(), pattern, acl.host.as_str()];
+    let grant = [acl.principal.as_str(), acl.permission.name(), acl.operation.name()];
+    grant.into_iter().chain(filter).map(str::to_owned).collect()
 }
 
 /// The authorizer's settings that decide access besides the ACLs, as far as the cluster reports
@@ -185,15 +189,13 @@ impl DescribedAuthorizerConfig {
             Ok(standing) => return standing,
             Err(error) => error,
         };
-        let decision_reason =
+        let reason =
             match error.code.filter(|code| super::permissions::is_authorization_error(*code)) {
                 Some(_) => "without the right DescribeConfigs on the cluster".to_owned(),
                 None => format!("now: {}", error.reason),
             };
         DescribedAuthorizerConfig {
-            unreported: vec![format!(
-                "{SUPER_USERS} and {ALLOW_EVERYONE} are not known {decision_reason}"
-            )],
+            unreported: vec![format!("{SUPER_USERS} and {ALLOW_EVERYONE} are not known {reason}")],
             ..DescribedAuthorizerConfig::default()
         }
     }
@@ -204,10 +206,11 @@ impl DescribedAuthorizerConfig {
         {
             Ok(Response::Metadata(response)) => response.brokers,
             Ok(_) => Vec::new(),
-            Err(decision_reason) => return Err(AdminError::no_response(decision_reason)),
+            Err(error) => return Err(AdminError::no_response(error)),
         };
         let broker =
             brokers.first().ok_or_else(|| AdminError::new("the cluster names no broker"))?.node_id;
+
         let resource = DescribeConfigsResource::default()
             .with_resource_type(super::configs::BROKER)
             .with_resource_name(str_bytes(&broker.0.to_string()))
@@ -219,7 +222,8 @@ impl DescribedAuthorizerConfig {
             DescribeConfigs,
             request
         )?;
-        let mut standing = DescribedAuthorizerConfig::default();
+
+        let mut described = DescribedAuthorizerConfig::default();
         for result in &response.results {
             super::check_error(
                 "the settings of brokers",
@@ -227,13 +231,13 @@ impl DescribedAuthorizerConfig {
                 result.error_message.as_ref(),
             )?;
             for config in &result.configs {
-                standing.apply_config(
+                described.apply_config(
                     config.name.as_str(),
                     config.value.as_ref().map(|value| value.as_str()),
                 );
             }
         }
-        Ok(standing)
+        Ok(described)
     }
 
     /// Reads a setting. Kafka's brokers hide the values of authorizers' settings.
@@ -241,8 +245,8 @@ impl DescribedAuthorizerConfig {
         match (name, value) {
             (SUPER_USERS, Some(value)) => match BrokerAuthConfig::parse_super_users(value) {
                 Ok(users) => self.settings.super_users = users,
-                Err(decision_reason) => {
-                    self.unreported.push(format!("{SUPER_USERS} cannot be read: {decision_reason}"))
+                Err(reason) => {
+                    self.unreported.push(format!("{SUPER_USERS} cannot be read: {reason}"))
                 }
             },
             (SUPER_USERS, None) => {
@@ -301,6 +305,7 @@ fn explain_access(
     let DescribedAuthorizerConfig { settings, mut unreported } =
         DescribedAuthorizerConfig::fetch_or_default(transport);
     unreported.extend(found.unknown_acls_note());
+
     let hosts = found
         .acls
         .iter()
@@ -321,6 +326,7 @@ fn explain_access(
     let others = hosts.iter().map(|host| (host, decide(host)));
     let others: Vec<_> =
         others.filter(|(_, other)| other.is_allowed() != decision.is_allowed()).collect();
+
     let from = host.map(|host| format!(" from {host}")).unwrap_or_default();
     let mut lines = vec![format!(
         "{principal} {} {operation} on {resource}{from}: {}.",
@@ -346,12 +352,15 @@ fn explain_access(
                 .map(|line| format!("An administrator allows it:\n  {line}")),
         );
     }
-    let other = |(host, other): &(&String, AclDecision<'_>)| {
-        let reason = decision_reason(*other, resource);
-        json!({ "host": host, "allowed": other.is_allowed(), "reason": reason })
-    };
+
     let mut data = decision_json(query, decision);
-    data["other_hosts"] = others.iter().map(other).collect();
+    data["other_hosts"] = others
+        .iter()
+        .map(|(host, other)| {
+            let reason = decision_reason(*other, resource);
+            json!({ "host": host, "allowed": other.is_allowed(), "reason": reason })
+        })
+        .collect();
     data["not_known"] = json!(unreported);
     Ok(Reply::success_with_data(lines.join("\n"), data))
 }
@@ -459,17 +468,10 @@ fn remove(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply
     if existing.is_empty() {
         return Err(AdminError::new(format!("there is no such ACL:\n{}", format_acls(&missing))));
     }
-    let filter = |acl: &Acl| {
-        DeleteAclsFilter::default()
-            .with_resource_type_filter(acl.resource.code())
-            .with_resource_name_filter(Some(str_bytes(&acl.name)))
-            .with_pattern_type_filter(acl.pattern.code())
-            .with_principal_filter(Some(str_bytes(&acl.principal)))
-            .with_host_filter(Some(str_bytes(&acl.host)))
-            .with_operation(acl.operation.code())
-            .with_permission_type(acl.permission.code())
-    };
-    let request = DeleteAclsRequest::default().with_filters(existing.iter().map(filter).collect());
+
+    let request =
+        DeleteAclsRequest::default().with_filters(existing.iter().map(to_delete_filter).collect());
+
     let response = send_request!(transport, DestinationBroker::Any, DeleteAcls, request)?;
     for result in &response.filter_results {
         check_acl_error(result.error_code, result.error_message.as_ref())?;
@@ -478,4 +480,16 @@ fn remove(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply
         }
     }
     Ok(changed_acls_reply("Removed", &existing, kafka_acls_command(change, "remove", transport)))
+}
+
+/// The filter that matches exactly this ACL.
+fn to_delete_filter(acl: &Acl) -> DeleteAclsFilter {
+    DeleteAclsFilter::default()
+        .with_resource_type_filter(acl.resource.code())
+        .with_resource_name_filter(Some(str_bytes(&acl.name)))
+        .with_pattern_type_filter(acl.pattern.code())
+        .with_principal_filter(Some(str_bytes(&acl.principal)))
+        .with_host_filter(Some(str_bytes(&acl.host)))
+        .with_operation(acl.operation.code())
+        .with_permission_type(acl.permission.code())
 }

@@ -104,7 +104,7 @@ pub(super) fn describe(
     for config in configs {
         // A cluster may report secrets: they stay hidden.
         let value =
-            config.value.as_ref().filter(|_| !config.is_sensitive).map(|value| value.to_string());
+            if config.is_sensitive { None } else { config.value.as_ref().map(ToString::to_string) };
         let shown = match &value {
             _ if config.is_sensitive => "(hidden)",
             Some(value) => value,
@@ -150,14 +150,15 @@ pub(super) fn fetch_topic_overrides(
         .with_configuration_keys(None);
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
     let response = send_request!(transport, DestinationBroker::Any, DescribeConfigs, request)?;
+
     let mut overrides = Vec::new();
     for result in &response.results {
         check_error(topic, result.error_code, result.error_message.as_ref())?;
-        let is_override = result
+        let own = result
             .configs
             .iter()
             .filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
-        overrides.extend(is_override.filter_map(|config| {
+        overrides.extend(own.filter_map(|config| {
             Some(KeyValueArg {
                 key: config.name.to_string(),
                 value: config.value.as_ref()?.to_string(),
@@ -328,28 +329,10 @@ pub(super) fn alter_entities(
 ) -> Result<(), AdminError> {
     let Some((first, ..)) = changes.first() else { return Ok(()) };
     let (.., to) = resolve_config_resource(first);
-    let wire = |(entity, changed, deleted): &EntityConfigChange| {
-        let (kind, name, _) = resolve_config_resource(entity);
-        let set_ops = changed.iter().map(|setting| {
-            let config = AlterableConfig::default()
-                .with_name(str_bytes(&setting.key))
-                .with_config_operation(SET);
-            config.with_value(Some(str_bytes(&setting.value)))
-        });
-        let delete = deleted.iter().map(|key| {
-            AlterableConfig::default()
-                .with_name(str_bytes(key))
-                .with_config_operation(DELETE)
-                .with_value(None)
-        });
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(kind)
-            .with_resource_name(str_bytes(&name));
-        resource.with_configs(set_ops.chain(delete).collect())
-    };
     let request = IncrementalAlterConfigsRequest::default()
-        .with_resources(changes.iter().map(wire).collect());
+        .with_resources(changes.iter().map(to_alter_resource).collect());
     let response = send_request!(transport, to, IncrementalAlterConfigs, request)?;
+
     for result in &response.responses {
         let entity = changes.iter().map(|(entity, ..)| entity).find(|entity| {
             let (kind, name, _) = resolve_config_resource(entity);
@@ -362,4 +345,24 @@ pub(super) fn alter_entities(
         )?;
     }
     Ok(())
+}
+
+fn to_alter_resource((entity, changed, deleted): &EntityConfigChange) -> AlterConfigsResource {
+    let (kind, name, _) = resolve_config_resource(entity);
+    let set_ops = changed.iter().map(|setting| {
+        let config = AlterableConfig::default()
+            .with_name(str_bytes(&setting.key))
+            .with_config_operation(SET);
+        config.with_value(Some(str_bytes(&setting.value)))
+    });
+    let delete = deleted.iter().map(|key| {
+        AlterableConfig::default()
+            .with_name(str_bytes(key))
+            .with_config_operation(DELETE)
+            .with_value(None)
+    });
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(kind)
+        .with_resource_name(str_bytes(&name));
+    resource.with_configs(set_ops.chain(delete).collect())
 }

@@ -59,14 +59,12 @@ fn choose_metadata(
     first: MetadataResponse,
     responses: Vec<(BrokerId, MetadataResponse)>,
 ) -> CurrentMetadata {
-    let rank = |(broker, response): &&(BrokerId, MetadataResponse)| {
+    match responses.iter().max_by_key(|(broker, response)| {
         let is_current = !responses.iter().any(|(_, other)| is_behind(response, other));
         let listed_by =
             responses.iter().filter(|(_, other)| find_broker(other, *broker).is_some()).count();
         (is_current, listed_by, response.topics == first.topics)
-    };
-
-    match responses.iter().max_by_key(rank) {
+    }) {
         Some((broker, best)) if best.topics != first.topics && !is_behind(best, &first) => {
             CurrentMetadata {
                 source: find_broker(&first, *broker).cloned(),

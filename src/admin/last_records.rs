@@ -30,6 +30,7 @@ pub(crate) fn find_start_offset(
             LastRecordsSearchStep::Found(offset) => return Ok(offset),
             LastRecordsSearchStep::Fetch(offset) => offset,
         };
+
         let part =
             FetchPartition::default().with_partition(partition.partition).with_fetch_offset(offset);
         let topic = FetchTopic::default().with_topic(to_topic_name(&partition.topic));
@@ -44,6 +45,7 @@ pub(crate) fn find_start_offset(
         let response = transport
             .send(DestinationBroker::Broker(leader), Request::Fetch(request))
             .map_err(AdminError::no_response)?;
+
         let part = match &response {
             Response::Fetch(reply) if reply.throttle_time_ms == 0 => {
                 reply.topics.first().and_then(|one| one.partitions.first())

@@ -132,6 +132,7 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
     if let Some((reply, _)) = reassignment::start_command(command, transport) {
         return Some(reply);
     }
+
     let outcome = match command {
         Command::Topic(command) => run_topic_command(command, transport),
         Command::Config(ConfigCommand::Describe { entity, all }) => {
@@ -145,7 +146,7 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         }
         Command::Elect(ElectCommand::Align) => {
             return Some(Reply::unavailable(
-                "only a simulated world's timers can be set: `kafkarium up --sim` has one",
+                "timers can be set only in a simulated cluster: `kafkarium up --sim` starts one",
             ));
         }
         Command::Elect(ElectCommand::Preferred { partitions }) => {
@@ -280,13 +281,11 @@ impl AdminError {
         use ClientRequestErrorKind::{
             Authentication, OtherCluster, ReadOnly, UnsupportedApi, UnsupportedField,
         };
-        let is_final = |kind| {
-            matches!(
-                kind,
-                Authentication | OtherCluster | ReadOnly | UnsupportedApi | UnsupportedField
-            )
-        };
-        self.is_retriable || self.no_response.is_some_and(|kind| !is_final(kind))
+        match self.no_response {
+            Some(Authentication | OtherCluster | ReadOnly | UnsupportedApi | UnsupportedField)
+            | None => self.is_retriable,
+            Some(_) => true,
+        }
     }
 
     /// The reply of the command that failed.
@@ -311,6 +310,7 @@ impl AdminError {
     fn from_code(what: &str, error: ErrorCode, message: Option<&StrBytes>) -> AdminError {
         let detail = message.map(|detail| detail.to_string()).filter(|detail| !detail.is_empty());
         let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+
         let is_retriable = matches!(
             error,
             ErrorCode::NotController
@@ -322,6 +322,7 @@ impl AdminError {
                 | ErrorCode::CoordinatorLoadInProgress
                 | ErrorCode::NotCoordinator
         );
+
         // For a missing right the broker's message only repeats the error code.
         let detail =
             if permissions::is_authorization_error(error) { String::new() } else { detail };
@@ -363,9 +364,9 @@ macro_rules! send_request {
         match $transport.send($to, kafkarium_protocol::codec::Request::$kind($request)) {
             Ok(kafkarium_protocol::codec::Response::$kind(response)) => Ok(response),
             Ok(_) => Err(super::AdminError::new(concat!(
-                "the answer to ",
+                "the response to ",
                 stringify!($kind),
-                " is of another kind"
+                " has an unexpected type"
             ))),
             Err(reason) => Err(super::AdminError::no_response(reason)),
         }
@@ -383,7 +384,7 @@ fn fetch_metadata(
         .send(DestinationBroker::Any, ClientMetadataCache::build_request(names.as_deref(), false))
     {
         Ok(Response::Metadata(response)) => Ok(response),
-        Ok(_) => Err(AdminError::new("the answer to Metadata is of another kind")),
+        Ok(_) => Err(AdminError::new("the response to Metadata has an unexpected type")),
         Err(reason) => Err(AdminError::no_response(reason)),
     }
 }

@@ -89,6 +89,7 @@ pub(super) fn alter_reassignments(
     let topics = topics.into_iter().map(|(name, parts)| {
         ReassignableTopic::default().with_name(to_topic_name(name)).with_partitions(parts)
     });
+
     let request = AlterPartitionReassignmentsRequest::default()
         .with_timeout_ms(TIMEOUT_MS)
         .with_topics(topics.collect());
@@ -98,6 +99,7 @@ pub(super) fn alter_reassignments(
         |response| response.error_code,
     )?;
     check_error("reassign", response.error_code, response.error_message.as_ref())?;
+
     let mut rejected = RejectedMoves::new();
     let mut first = None;
     for topic in &response.responses {
@@ -112,6 +114,7 @@ pub(super) fn alter_reassignments(
             }
         }
     }
+
     match first {
         Some(error) if rejected.len() == moves.len() => Err(error),
         _ => Ok(rejected),
@@ -129,6 +132,7 @@ pub(super) fn start_or_cancel_moves(
     let rejected = alter_reassignments(&moves, transport)?;
     let started: Vec<PartitionArg> =
         partitions.iter().filter(|one| !rejected.contains_key(one)).cloned().collect();
+
     let message = match to {
         Some(to) => format!("{}: moving to {}.", join_names(&started), join_ids(to)),
         None => format!("{}: called off.", join_names(&started)),
@@ -321,6 +325,7 @@ pub(super) fn delete_records(
         }
         None => return Err(AdminError::new(format!("there is no partition {partition}"))),
     };
+
     // −1 is the high watermark.
     let part = DeleteRecordsPartition::default()
         .with_partition_index(partition.partition)
@@ -332,6 +337,7 @@ pub(super) fn delete_records(
         DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
     let response =
         send_request!(transport, DestinationBroker::Broker(leader), DeleteRecords, request)?;
+
     let mut start = -1;
     for part in response.topics.iter().flat_map(|topic| &topic.partitions) {
         check_error(&partition.to_string(), part.error_code, None)?;

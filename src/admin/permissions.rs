@@ -8,6 +8,7 @@
 
 use super::Transport;
 use kafka_protocol::messages::GroupId;
+use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
@@ -141,6 +142,7 @@ pub(crate) fn required_acls(request: &Request) -> Vec<RequiredAcl> {
     let id = |operation: &'static str, name: &str| {
         RequiredAcl::new(operation, RequiredAclResource::TransactionalId(name.to_owned()))
     };
+
     match request {
         Request::Metadata(body) => {
             let names = body.topics.iter().flatten().filter_map(|topic| topic.name.as_ref());
@@ -288,26 +290,29 @@ pub fn find_missing_acl(
     let Ok(Response::Metadata(response)) = transport.send(DestinationBroker::Any, request) else {
         return None;
     };
-    let may = |right: &RequiredAcl| {
-        let is_it = |name: &str| name == right.resource.name();
-        let topic = response
-            .topics
-            .iter()
-            .find(|topic| topic.name.as_ref().is_some_and(|name| is_it(&name.0)))?;
-        let bit = match right.operation {
-            "Read" => 3,
-            "Write" => 4,
-            _ => return None,
-        };
-        // Without the right to describe a topic, the cluster reports nothing about it.
-        let is_hidden =
-            ErrorCode::from_code(topic.error_code) == ErrorCode::TopicAuthorizationFailed;
-        let operations = topic.topic_authorized_operations;
-        if operations == OPERATIONS_OMITTED && !is_hidden {
-            None
-        } else {
-            Some(!is_hidden && operations & (1 << bit) != 0)
-        }
+
+    rights.into_iter().find(|right| is_granted(right, &response) == Some(false))
+}
+
+/// Whether the metadata reports a right on a topic; `None` if it does not say.
+fn is_granted(right: &RequiredAcl, response: &MetadataResponse) -> Option<bool> {
+    let is_it = |name: &str| name == right.resource.name();
+    let topic = response
+        .topics
+        .iter()
+        .find(|topic| topic.name.as_ref().is_some_and(|name| is_it(&name.0)))?;
+    let bit = match right.operation {
+        "Read" => 3,
+        "Write" => 4,
+        _ => return None,
     };
-    rights.into_iter().find(|right| may(right) == Some(false))
+
+    // Without the right to describe a topic, the cluster reports nothing about it.
+    let is_hidden = ErrorCode::from_code(topic.error_code) == ErrorCode::TopicAuthorizationFailed;
+    let operations = topic.topic_authorized_operations;
+    if operations == OPERATIONS_OMITTED && !is_hidden {
+        None
+    } else {
+        Some(!is_hidden && operations & (1 << bit) != 0)
+    }
 }

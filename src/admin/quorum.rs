@@ -22,9 +22,11 @@ pub(super) fn describe(transport: &mut dyn Transport) -> Result<Reply, AdminErro
     let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
     let response = send_request!(transport, DestinationBroker::Any, DescribeQuorum, request)?;
     check_error("quorum", response.error_code, response.error_message.as_ref())?;
+
     let part = response.topics.iter().flat_map(|topic| &topic.partitions).next();
     let part = part.ok_or_else(|| AdminError::new("the quorum is not described"))?;
     check_error("quorum", part.error_code, part.error_message.as_ref())?;
+
     let leader = part.leader_id;
     let leader_end = part
         .current_voters
@@ -33,19 +35,15 @@ pub(super) fn describe(transport: &mut dyn Transport) -> Result<Reply, AdminErro
         .map(|voter| voter.log_end_offset);
     let behind =
         |replica: &ReplicaState| leader_end.map(|end| (end - replica.log_end_offset).max(0));
-    let row = |replica: &ReplicaState, role: &str| {
-        let role = if replica.replica_id == leader { "leader" } else { role };
-        let behind = behind(replica).map_or_else(|| "–".to_owned(), |behind| behind.to_string());
-        vec![
-            replica.replica_id.0.to_string(),
-            role.to_owned(),
-            replica.log_end_offset.to_string(),
-            behind,
-        ]
-    };
-    let voters = part.current_voters.iter().map(|replica| row(replica, "voter"));
-    let rows: Vec<_> =
-        voters.chain(part.observers.iter().map(|replica| row(replica, "observer"))).collect();
+    let voters = part.current_voters.iter().map(|replica| {
+        let role = if replica.replica_id == leader { "leader" } else { "voter" };
+        replica_row(replica, role, behind(replica))
+    });
+    let observers = part.observers.iter().map(|replica| {
+        let role = if replica.replica_id == leader { "leader" } else { "observer" };
+        replica_row(replica, role, behind(replica))
+    });
+    let rows: Vec<_> = voters.chain(observers).collect();
     let text = format!(
         "leader {} · epoch {} · high watermark {}\n{}",
         leader.0,
@@ -54,18 +52,11 @@ pub(super) fn describe(transport: &mut dyn Transport) -> Result<Reply, AdminErro
         format_table(&["BROKER", "ROLE", "LOG END", "BEHIND"], &rows)
     );
     let list = |replicas: &[ReplicaState]| {
-        let replica = |replica: &ReplicaState| {
-            json!({
-                "broker": replica.replica_id.0,
-                "directory": replica.replica_directory_id.to_string(),
-                "log_end_offset": replica.log_end_offset,
-                "behind": behind(replica),
-                "last_fetch_timestamp": replica.last_fetch_timestamp,
-                "last_caught_up_timestamp": replica.last_caught_up_timestamp,
-            })
-        };
-        Value::Array(replicas.iter().map(replica).collect())
+        Value::Array(
+            replicas.iter().map(|replica| replica_json(replica, behind(replica))).collect(),
+        )
     };
+
     let data = json!({
         "leader": leader.0,
         "leader_epoch": part.leader_epoch,
@@ -74,4 +65,25 @@ pub(super) fn describe(transport: &mut dyn Transport) -> Result<Reply, AdminErro
         "observers": list(&part.observers),
     });
     Ok(Reply::success_with_data(text, data))
+}
+
+fn replica_json(replica: &ReplicaState, behind: Option<i64>) -> Value {
+    json!({
+        "broker": replica.replica_id.0,
+        "directory": replica.replica_directory_id.to_string(),
+        "log_end_offset": replica.log_end_offset,
+        "behind": behind,
+        "last_fetch_timestamp": replica.last_fetch_timestamp,
+        "last_caught_up_timestamp": replica.last_caught_up_timestamp,
+    })
+}
+
+fn replica_row(replica: &ReplicaState, role: &str, behind: Option<i64>) -> Vec<String> {
+    let behind = behind.map_or_else(|| "–".to_owned(), |behind| behind.to_string());
+    vec![
+        replica.replica_id.0.to_string(),
+        role.to_owned(),
+        replica.log_end_offset.to_string(),
+        behind,
+    ]
 }

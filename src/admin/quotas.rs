@@ -37,6 +37,7 @@ fn describe_quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, Admi
     let request = DescribeClientQuotasRequest::default();
     let response = send_request!(transport, DestinationBroker::Any, DescribeClientQuotas, request)?;
     check_error("quotas", response.error_code, response.error_message.as_ref())?;
+
     let mut found = Vec::new();
     for entry in response.entries.iter().flatten() {
         let name = |kind: &str| {
@@ -74,23 +75,32 @@ fn alter_quotas(
     values: &[(String, Option<f64>)],
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let part = |(kind, name): (&str, &String)| {
-        let name = Some(name).filter(|name| !name.is_empty()).map(|name| str_bytes(name));
-        EntityData::default().with_entity_type(str_bytes(kind)).with_entity_name(name)
-    };
-    let op = |(key, value): &(String, Option<f64>)| {
-        OpData::default()
-            .with_key(str_bytes(key))
-            .with_value(value.unwrap_or_default())
-            .with_remove(value.is_none())
-    };
-    let entry = EntryData::default().with_entity(target.entity_parts().map(part).collect());
-    let entry = entry.with_ops(values.iter().map(op).collect());
+    let entry = EntryData::default().with_entity(
+        target
+            .entity_parts()
+            .map(|(kind, name)| {
+                let name = Some(name).filter(|name| !name.is_empty()).map(|name| str_bytes(name));
+                EntityData::default().with_entity_type(str_bytes(kind)).with_entity_name(name)
+            })
+            .collect(),
+    );
+    let entry = entry.with_ops(
+        values
+            .iter()
+            .map(|(key, value)| {
+                OpData::default()
+                    .with_key(str_bytes(key))
+                    .with_value(value.unwrap_or_default())
+                    .with_remove(value.is_none())
+            })
+            .collect(),
+    );
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
     let response = send_request!(transport, DestinationBroker::Any, AlterClientQuotas, request)?;
     for entry in &response.entries {
         check_error(&target.to_string(), entry.error_code, entry.error_message.as_ref())?;
     }
+
     let render = |(key, value): &(String, Option<f64>)| match value {
         Some(value) => format!("{key} = {value}"),
         None => format!("no {key}"),

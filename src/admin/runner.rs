@@ -153,6 +153,7 @@ impl<D: ReplayableAdminOperation> Client for NonBlockingAdminClient<D> {
             output.wake_at(self.not_before_ms);
             return output;
         }
+
         let has_time = now_ms < self.deadline_ms;
         let mut replay =
             AdminReplayTransport { steps: self.steps.iter(), next_action: None, has_time };

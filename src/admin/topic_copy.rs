@@ -106,28 +106,31 @@ pub fn describe_cluster(transport: &mut dyn Transport) -> Result<TopicCopyCluste
 }
 
 fn to_cluster_info(response: m::MetadataResponse) -> TopicCopyClusterInfo {
-    let topic = |topic: m::metadata_response::MetadataResponseTopic| {
-        let leader = |id: m::BrokerId| (id.0 >= 0).then_some(id.0);
-        let leaders =
-            topic.partitions.iter().map(|part| (part.partition_index, leader(part.leader_id)));
-        let found = TopicInfo {
-            id: topic.topic_id,
-            is_internal: topic.is_internal,
-            replication_factor: topic
-                .partitions
-                .iter()
-                .map(|part| part.replica_nodes.len())
-                .max()
-                .unwrap_or(0),
-            leaders: leaders.collect(),
-        };
-        Some((topic.name?.0.to_string(), found))
-    };
     TopicCopyClusterInfo {
         id: response.cluster_id.map(|id| id.to_string()).filter(|id| !id.is_empty()),
         broker_count: response.brokers.len(),
-        topics: response.topics.into_iter().filter_map(topic).collect(),
+        topics: response.topics.into_iter().filter_map(to_topic_info).collect(),
     }
+}
+
+fn to_topic_info(
+    topic: m::metadata_response::MetadataResponseTopic,
+) -> Option<(String, TopicInfo)> {
+    let leader = |id: m::BrokerId| (id.0 >= 0).then_some(id.0);
+    let leaders =
+        topic.partitions.iter().map(|part| (part.partition_index, leader(part.leader_id)));
+    let found = TopicInfo {
+        id: topic.topic_id,
+        is_internal: topic.is_internal,
+        replication_factor: topic
+            .partitions
+            .iter()
+            .map(|part| part.replica_nodes.len())
+            .max()
+            .unwrap_or(0),
+        leaders: leaders.collect(),
+    };
+    Some((topic.name?.0.to_string(), found))
 }
 
 /// The ids of the brokers.
@@ -180,15 +183,19 @@ fn fetch_config_chunk(
     skips_denied: bool,
     transport: &mut dyn Transport,
 ) -> Result<Vec<(String, TopicConfigs)>, AdminError> {
-    let resource = |name: &String| {
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(TOPIC)
-            .with_resource_name(str_bytes(name));
-        resource.with_configuration_keys(None)
-    };
-    let request =
-        DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
+    let request = DescribeConfigsRequest::default().with_resources(
+        names
+            .iter()
+            .map(|name| {
+                let resource = DescribeConfigsResource::default()
+                    .with_resource_type(TOPIC)
+                    .with_resource_name(str_bytes(name));
+                resource.with_configuration_keys(None)
+            })
+            .collect(),
+    );
     let response = send_request!(transport, DestinationBroker::Any, DescribeConfigs, request)?;
+
     let mut found = Vec::new();
     for result in response.results {
         let name = result.resource_name.to_string();
@@ -196,12 +203,7 @@ fn fetch_config_chunk(
             continue;
         }
         check_error(&name, result.error_code, result.error_message.as_ref())?;
-        let value = |config: &m::describe_configs_response::DescribeConfigsResourceResult| {
-            Some(KeyValueArg {
-                key: config.name.to_string(),
-                value: config.value.as_ref()?.to_string(),
-            })
-        };
+
         let own = result
             .configs
             .iter()
@@ -212,7 +214,14 @@ fn fetch_config_chunk(
         found.push((
             name,
             TopicConfigs {
-                overrides: own.filter_map(value).collect(),
+                overrides: own
+                    .filter_map(|config| {
+                        Some(KeyValueArg {
+                            key: config.name.to_string(),
+                            value: config.value.as_ref()?.to_string(),
+                        })
+                    })
+                    .collect(),
                 max_message_bytes: largest.unwrap_or(DEFAULT_MAX_MESSAGE_BYTES),
             },
         ));
@@ -266,6 +275,7 @@ pub fn last_records_start_offsets(
         metadata.update(
             &transport.send(DestinationBroker::Any, request).map_err(AdminError::no_response)?,
         );
+
         for (at, offset) in &mut offsets {
             let leader = metadata
                 .leader(at)
@@ -307,6 +317,7 @@ fn try_list_offsets(
         OffsetSpec::HighWatermark => (LATEST, false),
         OffsetSpec::Timestamp(at_ms) => (at_ms, true),
     };
+
     let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<ListOffsetsPartition>>> = BTreeMap::new();
     for (name, topic) in topics {
         for (part, leader) in &topic.leaders {
@@ -322,6 +333,7 @@ fn try_list_offsets(
                 .push(wanted);
         }
     }
+
     let mut found = BTreeMap::new();
     for (leader, wanted) in by_leader {
         let topic = |(name, parts)| {
@@ -359,17 +371,12 @@ pub fn create_topic(
     settings: &[KeyValueArg],
     transport: &mut dyn Transport,
 ) -> Result<Vec<KeyValueArg>, String> {
-    let is_copied = |setting: &KeyValueArg| match setting.key.as_str() {
-        // No more replicas can be in sync than exist.
-        "min.insync.replicas" => {
-            setting.value.parse::<i16>().is_ok_and(|minimal| minimal <= replicas)
-        }
-        key => !EXCLUDED_CONFIGS.contains(&key),
-    };
     let (mut wanted, mut left_out): (Vec<KeyValueArg>, Vec<KeyValueArg>) =
-        settings.iter().cloned().partition(is_copied);
+        settings.iter().cloned().partition(|setting| is_copied(setting, replicas));
+
     let error =
         retry_or_explain(transport, |transport| validate_topic_creation(name, &wanted, transport))?;
+    // The error does not name the setting, so each one is validated alone.
     if error == ErrorCode::InvalidConfig {
         for setting in std::mem::take(&mut wanted) {
             let error = retry_or_explain(transport, |transport| {
@@ -379,11 +386,23 @@ pub fn create_topic(
                 .push(setting);
         }
     }
+
     match retry_or_explain(transport, |transport| {
         topics::create(name, Some(partitions), Some(replicas), None, &wanted, transport)
     })? {
         Reply::Done { .. } => Ok(left_out),
         Reply::Failed { reason, .. } => Err(reason),
+    }
+}
+
+/// Whether a copy with this replication factor gets a setting.
+fn is_copied(setting: &KeyValueArg, replicas: i16) -> bool {
+    match setting.key.as_str() {
+        // No more replicas can be in sync than exist.
+        "min.insync.replicas" => {
+            setting.value.parse::<i16>().is_ok_and(|minimal| minimal <= replicas)
+        }
+        key => !EXCLUDED_CONFIGS.contains(&key),
     }
 }
 
@@ -393,21 +412,26 @@ fn validate_topic_creation(
     settings: &[KeyValueArg],
     transport: &mut dyn Transport,
 ) -> Result<ErrorCode, AdminError> {
-    let config = |setting: &KeyValueArg| {
-        CreatableTopicConfig::default()
-            .with_name(str_bytes(&setting.key))
-            .with_value(Some(str_bytes(&setting.value)))
-    };
     let topic = CreatableTopic::default()
         .with_name(to_topic_name(name))
         .with_num_partitions(1)
         .with_replication_factor(1)
-        .with_configs(settings.iter().map(config).collect());
+        .with_configs(
+            settings
+                .iter()
+                .map(|setting| {
+                    CreatableTopicConfig::default()
+                        .with_name(str_bytes(&setting.key))
+                        .with_value(Some(str_bytes(&setting.value)))
+                })
+                .collect(),
+        );
     let request = CreateTopicsRequest::default()
         .with_timeout_ms(TIMEOUT_MS)
         .with_validate_only(true)
         .with_topics(vec![topic]);
     let response = send_request!(transport, DestinationBroker::Any, CreateTopics, request)?;
+
     let error = response
         .topics
         .first()
@@ -461,6 +485,7 @@ fn fence_producer(
         return Ok(denied);
     }
     check_error(transactional_id, found.error_code, found.error_message.as_ref())?;
+
     let request = InitProducerIdRequest::default()
         .with_transactional_id(Some(TransactionalId(str_bytes(transactional_id))))
         .with_transaction_timeout_ms(timeout_ms)

@@ -45,6 +45,7 @@ pub(super) fn list(internal: bool, transport: &mut dyn Transport) -> Result<Repl
     let mut topics = fetch_metadata(None, transport)?.topics;
     topics.retain(|topic| internal || !topic.is_internal);
     topics.sort_by(|a, b| (a.is_internal, &a.name).cmp(&(b.is_internal, &b.name)));
+
     let rows: Vec<Vec<String>> = topics
         .iter()
         .map(|topic| {
@@ -285,8 +286,9 @@ pub(super) fn list_offsets(
             .with_timestamp(timestamp);
         by_leader.entry(partition.leader_id.0).or_default().push(wanted);
     }
+
     let mut found = BTreeMap::new();
-    for (leader_as_list, partitions) in by_leader {
+    for (leader, partitions) in by_leader {
         let topic = ListOffsetsTopic::default()
             .with_name(to_topic_name(&topic_name_of(topic)))
             .with_partitions(partitions);
@@ -295,7 +297,7 @@ pub(super) fn list_offsets(
             .with_topics(vec![topic]);
         // If a leader does not answer, its offsets are unknown: the rest is still useful.
         let result = transport.send_best_effort(
-            DestinationBroker::Broker(BrokerId(leader_as_list)),
+            DestinationBroker::Broker(BrokerId(leader)),
             Request::ListOffsets(request),
         );
         let Ok(Response::ListOffsets(response)) = result else { continue };
@@ -508,6 +510,7 @@ pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply,
         }
         check_error(name, topic.error_code, topic.error_message.as_ref())?;
     }
+
     while fetch_topic_metadata(name, transport).is_ok() {
         if !transport.wait_before_retry(RETRY_BACKOFF) {
             return Err(AdminError::new(format!(

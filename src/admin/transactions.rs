@@ -70,6 +70,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
             .extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
     }
     found.sort_by(|(a, _), (b, _)| a.transactional_id.cmp(&b.transactional_id));
+
     let rows: Vec<Vec<String>> = found
         .iter()
         .map(|(state, coordinator)| {
@@ -81,6 +82,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
             ]
         })
         .collect();
+
     let data = found.iter().map(|(state, coordinator)| {
         json!({
             "transactional_id": state.transactional_id.as_str(), "state": state.transaction_state.as_str(),
@@ -133,6 +135,7 @@ pub(crate) fn describe_transaction(
     )?;
     let found = response.transaction_states.into_iter().next();
     let found = found.ok_or_else(|| AdminError::new("the transactional id is not described"))?;
+
     match ErrorCode::from_code(found.error_code) {
         error @ ErrorCode::TransactionalIdNotFound => Err(AdminError::from_code_and_reason(
             error,
@@ -155,6 +158,7 @@ fn partition_names(state: &TransactionState) -> Vec<String> {
 fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let coordinator = find_coordinator(name, transport)?;
     let state = describe_transaction(name, coordinator, transport)?;
+
     let partitions = partition_names(&state);
     let mut lines = vec![format!(
         "{name}: {} · producer {} · epoch {} · coordinator {coordinator} · timeout {}",
@@ -199,6 +203,7 @@ fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError>
         let is = state.transaction_state.as_str();
         return Err(AdminError::new(format!("{name} has no open transaction: it is {is}")));
     }
+
     let request = InitProducerIdRequest::default()
         .with_transactional_id(Some(to_transactional_id(name)))
         .with_transaction_timeout_ms(state.transaction_timeout_ms)
@@ -242,6 +247,7 @@ fn abort_hanging(
     if leader.0 < 0 {
         return Err(AdminError::new_retriable(format!("{name} has no leader")));
     }
+
     let to = DestinationBroker::Broker(from_wire_broker_id(leader));
     let topic = TopicRequest::default()
         .with_name(to_topic_name(&partition.topic))
@@ -251,12 +257,14 @@ fn abort_hanging(
     let producers = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
     let producers = producers.ok_or_else(|| AdminError::new(format!("{name} is not described")))?;
     check_error(&name, producers.error_code, producers.error_message.as_ref())?;
+
     let producer = producers
         .active_producers
         .iter()
         .find(|producer| producer.current_txn_start_offset == start);
     let producer = producer
         .ok_or_else(|| AdminError::new(format!("no transaction of {name} begins at {start}")))?;
+
     let topic = WritableTxnMarkerTopic::default()
         .with_name(to_topic_name(&partition.topic))
         .with_partition_indexes(vec![partition.partition]);
@@ -276,6 +284,7 @@ fn abort_hanging(
     for result in results {
         check_error(&name, result.error_code, None)?;
     }
+
     let text = format!("The transaction that begins at {start} in {name} is aborted.");
     Ok(Reply::success_with_data(
         text,

@@ -31,7 +31,20 @@ impl Timing {
 }
 
 /// The allowed changes of a group's protocol while it has members (KIP-848).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    Default,
+    Serialize,
+    Deserialize,
+    strum::EnumString,
+    strum::IntoStaticStr,
+    strum::VariantNames,
+)]
+#[strum(serialize_all = "lowercase", ascii_case_insensitive)]
 pub enum GroupMigrationPolicy {
     /// From classic to consumer groups and back.
     #[default]
@@ -45,22 +58,13 @@ pub enum GroupMigrationPolicy {
 }
 
 impl GroupMigrationPolicy {
-    /// Kafka's names, in the order of the values.
-    pub const NAMES: [&'static str; 4] = ["bidirectional", "upgrade", "downgrade", "disabled"];
-
     /// The policy with a name, in any case.
     pub fn from_name(name: &str) -> Option<GroupMigrationPolicy> {
-        let all = [
-            GroupMigrationPolicy::Bidirectional,
-            GroupMigrationPolicy::Upgrade,
-            GroupMigrationPolicy::Downgrade,
-            GroupMigrationPolicy::Disabled,
-        ];
-        all.into_iter().find(|policy| policy.name().eq_ignore_ascii_case(name))
+        name.parse().ok()
     }
 
     pub fn name(self) -> &'static str {
-        GroupMigrationPolicy::NAMES[self as usize]
+        self.into()
     }
 }
 

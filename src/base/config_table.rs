@@ -183,7 +183,7 @@ const ASSIGNORS: &[&str] = &["uniform", "range"];
 pub const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /// The class that lets consumers read from the replica in their rack.
 pub const RACK_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
-const MIGRATIONS: &[&str] = &crate::config::GroupMigrationPolicy::NAMES;
+const MIGRATIONS: &[&str] = <crate::config::GroupMigrationPolicy as strum::VariantNames>::VARIANTS;
 
 /// The configurations of topics, by name.
 #[rustfmt::skip]
@@ -233,7 +233,7 @@ pub static TOPIC_CONFIGS: &[ConfigDef] = &[
     define_topic_config("min.compaction.lag.ms", Long, "0", AtLeast(0), &[define_synonym("log.cleaner.min.compaction.lag.ms")],
         "The shortest time a record stays uncompacted."),
     define_topic_config("min.insync.replicas", Int, "1", AtLeast(1), &[define_synonym("min.insync.replicas")],
-        "How many replicas must have a record before acks=all is answered."),
+        "The smallest ISR that commits records and accepts acks=all, which waits for the whole ISR."),
     define_topic_config("preallocate", Boolean, "false", Any, &[define_synonym("log.preallocate")],
         "Whether Kafka reserves a segment's file; without effect here.").without_effect(),
     define_topic_config("remote.log.copy.disable", Boolean, "false", Any, &[],

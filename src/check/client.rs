@@ -1,7 +1,7 @@
 //! Recognises the library or framework of a service, by its requests, its command and its output.
 
 /// A client library, or a framework on one. A later variant is the more specific one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::EnumCount)]
 pub enum ClientLibrary {
     Librdkafka,
     Java,
@@ -22,7 +22,8 @@ pub enum ClientLibrary {
 
 impl ClientLibrary {
     /// Each with its name for `--client`, and its name in a report.
-    pub const ALL: [(ClientLibrary, &'static str, &'static str); 15] = [
+    pub const ALL: [(ClientLibrary, &'static str, &'static str);
+        <ClientLibrary as strum::EnumCount>::COUNT] = [
         (ClientLibrary::Librdkafka, "librdkafka", "librdkafka"),
         (ClientLibrary::Java, "java", "the Java client"),
         (ClientLibrary::FranzGo, "franz-go", "franz-go"),

@@ -15,7 +15,7 @@
 //! | `input.rs`, `ledger.rs` | the input records, and their outputs |
 //! | `diagnosis/`, `client.rs`, `remedy.rs`, `report.rs` | causes, the service's library, what to change, and the result |
 //!
-//! Not here: the command line, and the formats of the report (`cli/check`).
+//! Not here: the command line, and the formats of the report (`cli/run/check`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

@@ -39,7 +39,7 @@ pub enum OutputSource {
 }
 
 /// A fault, with the request that triggers it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::EnumCount)]
 pub enum Scenario {
     NoFaults,
     LeaderDies,
@@ -64,7 +64,7 @@ impl Scenario {
     /// Each scenario with its name and its fault. Those that lose records run first, so that the
     /// wait for late outputs overlaps with the others. Those from which a service may not recover
     /// run last.
-    pub const ALL: [(Scenario, &'static str, &'static str); 17] = [
+    pub const ALL: [(Scenario, &'static str, &'static str); <Scenario as strum::EnumCount>::COUNT] = [
         (Scenario::NoFaults, "no-faults", "a run without faults"),
         (Scenario::LeaderDies, "leader-dies", "a leader dies while its followers lag"),
         (Scenario::LostResponse, "lost-response", "the response to a Produce is lost"),

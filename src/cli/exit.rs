@@ -13,7 +13,7 @@ use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
-/// How the process ends.
+/// The exit status of the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ExitStatus {
     /// 0: done.
@@ -71,7 +71,7 @@ impl ExitStatus {
         ExitStatus::ALL
             .iter()
             .find(|(exit, ..)| *exit == self)
-            .expect("every way to end is listed")
+            .expect("every exit status is listed")
             .1
     }
 

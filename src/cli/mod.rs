@@ -3,86 +3,45 @@
 //! Invariants: results go to standard output, messages to standard error. The commands of `ctl` are
 //! those of the command language.
 //!
-//! Not here: what a command does. Each command has a file of its own, or is one of `remote_args`.
+//! The commands are in one folder for each heading of `--help`, and `manual` has those of “This
+//! program”. `remote`, `hosting` and `common` have what they share. A folder imports only those
+//! that follow it in this list (tested): `manual`, `inspect`, `run`, `learn`, `records`, `operate`,
+//! `hosting`, `remote`, `syntax`, `common`. `open`, `--init` and `man` also use the parser in this
+//! file.
 
-mod acls;
-mod attach;
-mod buffered_output;
-mod check;
-mod cluster_prompt;
-mod clusters;
-mod connection;
-mod console;
-mod consume;
-mod copy;
-mod csv_input;
-mod ctl;
-mod data;
+mod common;
 pub mod exit;
-mod formulas;
-mod group;
-mod grouped_help;
-mod habits;
-mod handout;
-mod host;
-mod http;
-mod incident;
-mod init_file;
-mod init_progress;
-mod input;
-mod lessons;
+mod hosting;
+mod inspect;
+mod learn;
 pub mod manual;
-mod mutant_search;
-mod name_hints;
-mod node_faults;
-mod offsets_file;
-mod open;
-mod output;
-mod own_clusters;
-mod play;
-mod play_attached;
-mod play_recorder;
-mod ports;
-mod produce;
-mod progress;
-mod ready_file;
-mod reassign;
+mod operate;
 mod records;
-mod remote_args;
-mod replay;
-mod resend;
-mod schema_files;
-mod schemas;
-mod send_window;
-mod serve;
-mod signals;
-mod sim;
-mod sim_progress;
-mod sql;
-mod status;
-mod subjects;
-mod tips;
-mod up;
-mod users;
-mod version;
-mod world;
+mod remote;
+mod run;
+mod syntax;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use common::output;
 use exit::{CliResult, ExitStatus};
+use hosting::host;
+use inspect::{attach, clusters, open, status};
 use kafkarium_command::{
     Command, ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, ReassignCommand,
     TopicCommand, TransactionCommand,
 };
 use kafkarium_text::escape;
-use remote_args::AdminCommandArgs;
+use learn::{handout, lessons, play, replay, sim};
+use operate::admin_args::AdminCommandArgs;
+use operate::{acls, group, reassign, users};
+use records::{consume, copy, produce, resend, schemas, sql};
+use run::{check, ctl, data, serve, up};
 use std::ffi::OsString;
-use std::io;
 use std::process::ExitCode;
-use tokio::runtime::Runtime;
+use syntax::{grouped_help, habits, short_help, tips, version};
 
-const ABOUT: &str =
-    "A Kafka cluster that you can break: real brokers in one program, shown live in the terminal";
+const ABOUT: &str = "A Kafka cluster that you can break: real brokers, shown live in the terminal";
 
 /// The whole command line.
 #[derive(Debug, Parser)]
@@ -152,7 +111,7 @@ enum CliCommand {
     Copy(Box<copy::CopyArgs>),
     /// List, show and register the schemas of a schema registry
     #[command(visible_alias = "schema")]
-    Schemas(subjects::SchemasArgs),
+    Schemas(schemas::SchemasArgs),
     /// Name your clusters, and test the connection to them
     Clusters(clusters::ClustersArgs),
     /// Run simulated clusters with random faults, and check every rule
@@ -217,11 +176,6 @@ impl CliCommand {
     }
 }
 
-/// A runtime on the calling thread, for the clients of a command.
-fn new_runtime() -> io::Result<Runtime> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build()
-}
-
 fn exit_codes_help() -> String {
     let codes = ExitStatus::ALL
         .iter()
@@ -233,18 +187,22 @@ fn exit_codes_help() -> String {
 /// The grammar of the whole command line, with the texts of the command language. The help of `ctl`
 /// names the commands that only a console has.
 pub(crate) fn build_clap_command() -> clap::Command {
-    let hide = |verb: clap::Command| {
-        let name = verb.get_name();
-        let is_local = kafkarium_command::Command::is_console_verb(name)
-            && !kafkarium_command::Command::is_shared_with_ctl(name);
-        verb.hide(is_local)
-    };
     let ctl = |ctl: clap::Command| {
-        grouped_help::with_ctl_help(kafkarium_command::add_help_texts(ctl).mut_subcommands(hide))
+        grouped_help::with_ctl_help(
+            kafkarium_command::add_help_texts(ctl).mut_subcommands(hide_if_console_only),
+        )
     };
     grouped_help::with_program_help(
         kafkarium_command::add_common_flags(Cli::command()).mut_subcommand("ctl", ctl),
     )
+}
+
+/// Hides a command of `ctl` that only a console has.
+fn hide_if_console_only(verb: clap::Command) -> clap::Command {
+    let name = verb.get_name();
+    let is_local = kafkarium_command::Command::is_console_verb(name)
+        && !kafkarium_command::Command::is_shared_with_ctl(name);
+    verb.hide(is_local)
 }
 
 /// Parses a command line, which starts with the program's name. Without a command it is `up`. A
@@ -253,24 +211,25 @@ pub(crate) fn build_clap_command() -> clap::Command {
 /// # Errors
 /// Clap's own: what is wrong with it, or the help that it asks for.
 pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
-    let error = match parse_with(
-        &mut host::without_unused_variables(build_clap_command(), args),
-        args.to_vec(),
-    ) {
+    let error = match parse_with(&mut grammar_for(args), args.to_vec()) {
         Err(error) if error.use_stderr() => error,
         parsed => return parsed,
     };
+
+    // Arguments that are no UTF-8 are not translated.
     let words: Option<Vec<String>> =
         args.iter().skip(1).map(|arg| arg.to_str().map(str::to_owned)).collect();
     let (Some(program), Some(words)) = (args.first(), words.map(habits::with_command_first)) else {
         return Err(error);
     };
     let Some(verb) = words.first().filter(|verb| !verb.starts_with('-')) else { return Err(error) };
-    let mut grammar = host::without_unused_variables(build_clap_command(), args);
+
+    let mut grammar = grammar_for(args);
     if verb != "ctl" {
         grammar = grammar.mut_subcommand("ctl", ctl::with_bootstrap_variable);
     }
     grammar.build();
+
     let is_only_of_ctl = grammar.find_subcommand(verb).is_none()
         && grammar.find_subcommand("ctl").is_some_and(|ctl| ctl.find_subcommand(verb).is_some());
     let command = grammar.find_subcommand(verb).cloned();
@@ -280,6 +239,7 @@ pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
         parse_with(&mut grammar, args).map_err(|error| tips::with_tip(error, &words))
     };
     match attempt(words.clone()) {
+        // Both forms have failed: report the error of the form that the user has more likely meant.
         Err(own) if own.use_stderr() => {
             attempt([vec!["ctl".to_owned()], words].concat()).map_err(|of_ctl| {
                 if is_only_of_ctl || !of_ctl.use_stderr() {
@@ -293,6 +253,12 @@ pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
         }
         parsed => parsed,
     }
+}
+
+/// The grammar for one command line. It has the short help if the line may ask for that.
+fn grammar_for(args: &[OsString]) -> clap::Command {
+    let grammar = host::without_unused_variables(build_clap_command(), args);
+    if args.iter().any(|arg| arg == "-h") { short_help::shorten(grammar) } else { grammar }
 }
 
 fn parse_with(grammar: &mut clap::Command, args: Vec<OsString>) -> Result<Cli, clap::Error> {
@@ -348,6 +314,7 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
         }
         _ => None,
     };
+
     let after_ctl = args.iter().position(|arg| arg == "ctl").map(|at| &args[at + 1..]);
     if let (Some(unknown), Some(rest)) = (unknown, after_ctl) {
         // The command language's own error suggests the nearest command. Options of `ctl` can come
@@ -364,6 +331,7 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
             return ExitStatus::Usage;
         }
     }
+
     if error.use_stderr()
         && args.iter().any(|arg| arg.to_string_lossy().contains(escape::is_control))
     {
@@ -372,6 +340,7 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
         output::print_notice(error.render().to_string().trim_end());
         return ExitStatus::Usage;
     }
+
     // Help goes to standard output, errors to standard error; a closed pipe changes nothing about
     // either.
     let _ = error.print();

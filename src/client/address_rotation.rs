@@ -17,12 +17,12 @@ pub struct AddressRotation {
 }
 
 impl AddressRotation {
-    /// A connection has ended, whichever.
+    /// Records that any connection has ended.
     pub fn on_connection_closed(&mut self) {
         self.should_rotate = true;
     }
 
-    /// The index of the address for a request to any broker, of so many; 0 if there is none.
+    /// The index of the address for a request to any broker; 0 if there are no addresses.
     pub fn next_index(&mut self, address_count: usize) -> usize {
         if std::mem::take(&mut self.should_rotate) {
             self.index = self.index.wrapping_add(1);

@@ -49,6 +49,7 @@ impl Client for RetryingAdminRequest {
             output.wake_at(self.not_before_ms);
             return output;
         }
+
         self.call += 1;
         self.is_in_flight = true;
         output.requests.push(OutgoingClientRequest {

@@ -173,14 +173,14 @@ impl ResentDeadLetterOffsets {
         if self.ranges.is_empty() {
             return String::new();
         }
+
+        let mut metadata = METADATA_PREFIX.to_owned();
         let mut end = self.before;
-        let range = |(first, next): &(i64, i64)| {
-            let entry = format!(" {:x},{:x}", first - end, next - first);
-            end = *next;
-            entry
-        };
-        let entries: String = self.ranges.iter().map(range).collect();
-        format!("{METADATA_PREFIX}{entries}")
+        for &(first, next) in &self.ranges {
+            metadata.push_str(&format!(" {:x},{:x}", first - end, next - first));
+            end = next;
+        }
+        metadata
     }
 }
 

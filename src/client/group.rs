@@ -63,6 +63,8 @@ impl GroupConsumer {
         self.buffered.extend(self.consumer.take_records());
         let records: Vec<ConsumerRecord> =
             self.buffered.drain(..limit.min(self.buffered.len())).collect();
+
+        // A partition with buffered records is processed only up to the first of them.
         let mut ahead: BTreeMap<&TopicPartition, OffsetAndEpoch> = BTreeMap::new();
         for waiting in self.buffered.iter().rev() {
             let position = OffsetAndEpoch {
@@ -71,6 +73,7 @@ impl GroupConsumer {
             };
             ahead.insert(&waiting.partition, position);
         }
+
         for partition in self.member.owned_partitions() {
             let read = self.consumer.position(partition);
             let end = read.map(|(offset, leader_epoch)| OffsetAndEpoch { offset, leader_epoch });

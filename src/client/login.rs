@@ -119,6 +119,7 @@ impl SaslClientExchange {
             .with_request_api_version(version)
             .with_correlation_id(correlation_id)
             .with_client_id(Some(StrBytes::from_string(self.client_id.clone())));
+
         let mut body = BytesMut::new();
         let encoded =
             header.encode(&mut body, REQUEST_HEADER).and_then(|()| match &self.next_message {
@@ -136,6 +137,7 @@ impl SaslClientExchange {
                 }
             });
         encoded.expect("texts of less than 32 KiB in versions that are known");
+
         let mut frame = BytesMut::with_capacity(body.len() + 4);
         frame.put_u32(u32::try_from(body.len()).expect("a small request"));
         frame.extend_from_slice(&body);
@@ -154,6 +156,7 @@ impl SaslClientExchange {
             LoginError::InvalidResponse("the broker's answer to a login cannot be read".to_owned())
         };
         ResponseHeader::decode(&mut frame, RESPONSE_HEADER).map_err(broken)?;
+
         if self.next_message.is_none() {
             let response =
                 SaslHandshakeResponse::decode(&mut frame, HANDSHAKE_VERSION).map_err(broken)?;
@@ -169,6 +172,7 @@ impl SaslClientExchange {
                 error => Err(LoginError::InvalidResponse(error.to_string())),
             };
         }
+
         let response =
             SaslAuthenticateResponse::decode(&mut frame, self.version).map_err(broken)?;
         let error = ErrorCode::from_code(response.error_code);
@@ -182,6 +186,7 @@ impl SaslClientExchange {
                 self.exchange.rejection_reason().map(|reason| format!("{message} ({reason})"));
             return Err(LoginError::Denied(reason.unwrap_or(message)));
         }
+
         self.next_message = self.exchange.evaluate_challenge(&response.auth_bytes)?;
         let lifetime_ms =
             u64::try_from(response.session_lifetime_ms).ok().filter(|lifetime_ms| *lifetime_ms > 0);

@@ -89,6 +89,7 @@ impl ClientMetadataCache {
                 // Another topic with the same name: its epochs start again.
                 self.leaders.retain(|partition, _| partition.topic != name);
             }
+
             for partition in &topic.partitions {
                 let leader =
                     (partition.leader_id.0 >= 0).then_some(BrokerId(partition.leader_id.0));
@@ -101,15 +102,18 @@ impl ClientMetadataCache {
                 }
             }
         }
-        let address =
-            |broker: &kafka_protocol::messages::metadata_response::MetadataResponseBroker| {
+
+        response
+            .brokers
+            .iter()
+            .map(|broker| {
                 (
                     BrokerId(broker.node_id.0),
                     broker.host.to_string(),
                     u16::try_from(broker.port).unwrap_or(0),
                 )
-            };
-        response.brokers.iter().map(address).collect()
+            })
+            .collect()
     }
 
     /// The leader of a partition, if it is known.
@@ -181,6 +185,7 @@ fn murmur2(data: &[u8]) -> u32 {
         k = (k ^ (k >> 24)).wrapping_mul(M);
         hash = hash.wrapping_mul(M) ^ k;
     }
+
     let rest = chunks.remainder();
     if !rest.is_empty() {
         for (index, byte) in rest.iter().enumerate() {
@@ -188,6 +193,7 @@ fn murmur2(data: &[u8]) -> u32 {
         }
         hash = hash.wrapping_mul(M);
     }
+
     hash = (hash ^ (hash >> 13)).wrapping_mul(M);
     hash ^ (hash >> 15)
 }

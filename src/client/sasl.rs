@@ -68,7 +68,7 @@ impl fmt::Display for SaslError {
                 write!(f, "{mechanism} needs a name and a password")
             }
             SaslError::UnexpectedMessage(what) => {
-                write!(f, "the broker's answer does not fit the mechanism: {what}")
+                write!(f, "the broker's response is invalid for the mechanism: {what}")
             }
             SaslError::Rejected(reason) => f.write_str(reason),
             SaslError::InvalidServerProof => f.write_str(
@@ -156,6 +156,7 @@ impl SaslClient {
                 return Err(SaslError::WrongCredentials(mechanism));
             }
         };
+
         Ok(SaslClient { first_message, state })
     }
 
@@ -203,7 +204,7 @@ impl SaslClient {
                 Ok(None)
             }
             SaslClientState::PasswordSent | SaslClientState::Done => {
-                Err(SaslError::UnexpectedMessage("there is nothing left to say"))
+                Err(SaslError::UnexpectedMessage("the exchange has already ended"))
             }
         }
     }
@@ -225,6 +226,7 @@ fn scram_client_final(
     if let Some(reason) = field(challenge, "e") {
         return Err(SaslError::Rejected(reason.to_owned()));
     }
+
     let both =
         field(challenge, "r").filter(|both| both.len() > nonce.len() && both.starts_with(nonce));
     let both =
@@ -237,12 +239,14 @@ fn scram_client_final(
     let iterations = iterations.ok_or(SaslError::UnexpectedMessage(
         "its number of iterations is not from 4096 to 1000000",
     ))?;
+
     let salted = hash.salted_password(password.reveal(), &salt, iterations);
     // `biws` is the header `n,,` of the first message.
     let without_proof = format!("c=biws,r={both}");
     let challenge = std::str::from_utf8(challenge)
         .map_err(|_| SaslError::UnexpectedMessage("it is not text"))?;
     let messages = format!("{first_bare},{challenge},{without_proof}");
+
     let client_key = hash.hmac(&salted, b"Client Key");
     let stored_key = hash.digest(client_key.as_ref());
     let signature = hash.hmac(stored_key.as_ref(), messages.as_bytes());

@@ -8,10 +8,7 @@
 use super::values::{
     LinkSelector, PartitionArg, RackBrokersArg, join_ids, parse_broker_id, split_rack,
 };
-use super::{
-    BrokerCommand, ClockSkewCommand, Command, ConfigCommand, ConfigResourceArg, DiskFaultCommand,
-    LinkFaultCommand, ReassignCommand,
-};
+use super::{Command, ConfigCommand, ConfigResourceArg, LinkFaultCommand, ReassignCommand};
 use crate::DropMessageCommand;
 use crate::client_faults::{ClientFaultCommand, FailRequestsArgs};
 use crate::predicate::{ClusterPredicateValueSource, ReplicaListKind};
@@ -46,7 +43,7 @@ pub enum BrokerSelector {
     Suspended,
 }
 
-/// What the coordinators of one kind, for groups or for transactions, know of a name.
+/// The result of looking up a name at the group coordinators, or at the transaction coordinators.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CoordinatorLookup {
     /// Their topic does not exist yet.
@@ -84,7 +81,7 @@ pub enum ReplicaSelector {
     Follower,
     /// Every replica but the leader.
     Followers,
-    /// A place in the list of replicas, from 1. A failover does not change its broker.
+    /// A position in the list of replicas, counted from 1. A failover does not change its broker.
     Position(NonZeroUsize),
     /// The leader that the metadata names, also if it does not answer: see
     /// [`BrokerSelector::for_resume`].
@@ -92,7 +89,7 @@ pub enum ReplicaSelector {
 }
 
 impl ReplicaSelector {
-    /// The brokers that it means now.
+    /// Returns the brokers that the selector means now.
     ///
     /// # Errors
     /// If there is no such partition or replica.
@@ -110,6 +107,7 @@ impl ReplicaSelector {
         let isr = list(ReplicaListKind::Isr)?;
         let leader = cluster.leader(partition).flatten();
         let followers = replicas.iter().copied().filter(|id| Some(*id) != leader);
+
         let ids = match self {
             ReplicaSelector::Follower => {
                 let down = cluster.select_brokers(&BrokerSelector::Killed).unwrap_or_default();
@@ -123,6 +121,7 @@ impl ReplicaSelector {
                 Vec::from_iter(replicas.get(position.get() - 1).copied())
             }
         };
+
         if ids.is_empty() { Err(format!("{partition} has no {self} now")) } else { Ok(ids) }
     }
 }
@@ -147,8 +146,8 @@ impl BrokerSelector {
         }
     }
 
-    /// What it means after `resume`. A suspended leader does not answer, so other commands wait for
-    /// its successor.
+    /// The selector as `resume` interprets it. Other commands wait for the successor of a suspended
+    /// leader, but `resume` needs that leader itself.
     #[must_use]
     pub fn for_resume(&self) -> BrokerSelector {
         match self {
@@ -179,6 +178,7 @@ impl FromStr for BrokerSelector {
         if let Some((rack, [])) = split_rack(&words) {
             return Ok(BrokerSelector::Rack(rack));
         }
+
         match words.as_slice() {
             ["rack" | "outside", ..] => {
                 Err("name one rack: write rack a, or outside rack a".to_owned())
@@ -228,6 +228,7 @@ impl FromStr for BrokerSelector {
                         brokers.push(id);
                     }
                 }
+
                 if brokers.is_empty() {
                     return Err("the broker is missing: write 2, leader of orders-0, controller, \
                                 rack a or killed"
@@ -258,32 +259,6 @@ impl fmt::Display for BrokerSelector {
     }
 }
 
-/// The broker selector of a command, if it has one.
-fn selector_mut(command: &mut Command) -> Option<&mut BrokerSelector> {
-    match command {
-        Command::Stop { who: selector }
-        | Command::Kill { who: selector }
-        | Command::Powerloss { who: selector, .. }
-        | Command::Wipe { who: selector }
-        | Command::Suspend { who: selector }
-        | Command::Resume { who: selector }
-        | Command::Start { who: selector }
-        | Command::Restart { who: selector }
-        | Command::Drain { who: selector, .. }
-        | Command::Broker(BrokerCommand::Remove { who: selector })
-        | Command::Disk(
-            DiskFaultCommand::Slow { who: selector, .. }
-            | DiskFaultCommand::Full { who: selector }
-            | DiskFaultCommand::Fail { who: selector }
-            | DiskFaultCommand::Corrupt { who: selector, .. }
-            | DiskFaultCommand::Heal { who: selector },
-        ) => Some(selector),
-        Command::Clock(ClockSkewCommand::Skew(skew)) => Some(&mut skew.brokers),
-        Command::Cert(cert) => cert.selector_mut(),
-        _ => None,
-    }
-}
-
 fn link_selector_mut(command: &mut LinkFaultCommand) -> &mut LinkSelector {
     match command {
         LinkFaultCommand::Cut { link }
@@ -309,9 +284,11 @@ pub fn resolve_selector(
     if let Command::Resume { who } = &mut command {
         *who = who.for_resume();
     }
-    if let Some(selector) = selector_mut(&mut command) {
+
+    if let Some(selector) = command.selector_mut() {
         *selector = BrokerSelector::Ids(resolve(selector)?);
     }
+
     if let Command::Drop(DropMessageCommand::Next { broker: Some(selector), .. })
     | Command::ClientFault(
         ClientFaultCommand::Disconnect { broker: Some(selector), .. }
@@ -324,6 +301,7 @@ pub fn resolve_selector(
             .ok_or_else(|| format!("--broker takes one broker, not `{selector}`"))?
             .into();
     }
+
     // These commands take ids that the host does not know: Kafka decides whether it has such a
     // broker.
     let mut resolve_role = |selector: &BrokerSelector| match selector {
@@ -341,6 +319,7 @@ pub fn resolve_selector(
             .ok_or_else(|| format!("config takes one broker, not `{selector}`"))?
             .into();
     }
+
     if let Command::Reassign(
         ReassignCommand::Start { to, .. } | ReassignCommand::Topic { to, .. },
     ) = &mut command
@@ -348,8 +327,10 @@ pub fn resolve_selector(
         let ids: Vec<Vec<BrokerId>> = to.iter().map(resolve_role).collect::<Result<_, _>>()?;
         *to = ids.into_iter().flatten().map(BrokerSelector::from).collect();
     }
+
     if let Command::Link(link) = &mut command {
         let LinkSelector { from, to, selectors, .. } = link_selector_mut(link);
+        // A link to `nodes` isolates the first side, so it excludes the links within that side.
         let isolates = selectors[1] == Some(BrokerSelector::Nodes) && selectors[0] != selectors[1];
         for (side, selector) in [&mut *from, &mut *to].into_iter().zip(selectors) {
             if let Some(selector) = selector.take() {
@@ -360,6 +341,7 @@ pub fn resolve_selector(
             to.retain(|id| !from.contains(id));
         }
     }
+
     Ok(command)
 }
 

@@ -21,7 +21,7 @@ use std::time::Duration;
 const COUNTED_CLIENTS_MAX: usize = 10_000;
 const COUNTED_ID_BYTES_MAX: usize = 1_000;
 
-/// The commands about clients.
+/// The commands that inject faults into clients' requests, and count those.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum ClientFaultCommand {
     /// Answer requests of an API with an error
@@ -93,7 +93,7 @@ pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "The error leaves the state that it stands for in Kafka: records are written before \
          REQUEST_TIMED_OUT and NOT_ENOUGH_REPLICAS_AFTER_APPEND, a member is removed with \
          UNKNOWN_MEMBER_ID, its group rebalances with REBALANCE_IN_PROGRESS, and a transaction is \
-         aborted with PRODUCER_FENCED. docs/testing.md lists all such errors.",
+         aborted with PRODUCER_FENCED. docs/reference/kits.md lists all such errors.",
         &[
             "fail Produce NOT_ENOUGH_REPLICAS --topic orders --count 3",
             "fail OffsetCommit COORDINATOR_NOT_AVAILABLE --client billing --for 10s",
@@ -201,7 +201,7 @@ impl ClientFaultCommand {
 }
 
 impl FailRequestsArgs {
-    /// The broker at which requests fail, once a host has resolved it; `None`: at all.
+    /// The broker at which requests fail, once a host has resolved it. `None` means every broker.
     pub fn broker_id(&self) -> Option<BrokerId> {
         self.broker.as_ref()?.single_id()
     }

@@ -51,15 +51,16 @@ const ALIASES: [(&str, &[&str]); 14] = [
 pub fn add_common_flags(command: Command) -> Command {
     let taken: Vec<String> =
         command.get_arguments().filter_map(Arg::get_long).map(str::to_owned).collect();
-    let add = |option: Arg| {
-        let Some(long) = option.get_long().map(str::to_owned) else { return option };
-        let aliases = values_of(&ALIASES, &long)
-            .flatten()
-            .filter(|alias| !taken.iter().any(|name| name == *alias));
-        let option = option.aliases(aliases).short_aliases(values_of(&HIDDEN_LETTERS, &long));
-        values_of(&LETTERS, &long).fold(option, Arg::short)
-    };
-    command.mut_args(add).mut_subcommands(add_common_flags)
+    command
+        .mut_args(|option| {
+            let Some(long) = option.get_long().map(str::to_owned) else { return option };
+            let aliases = values_of(&ALIASES, &long)
+                .flatten()
+                .filter(|alias| !taken.iter().any(|name| name == *alias));
+            let option = option.aliases(aliases).short_aliases(values_of(&HIDDEN_LETTERS, &long));
+            values_of(&LETTERS, &long).fold(option, Arg::short)
+        })
+        .mut_subcommands(add_common_flags)
 }
 
 fn values_of<T: Copy>(table: &[(&str, T)], long: &str) -> impl Iterator<Item = T> {

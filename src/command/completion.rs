@@ -19,23 +19,23 @@ use kafkarium_protocol::error::ErrorCode;
 pub struct LineCompletion {
     /// Byte offset in the line from which a value replaces the text.
     pub from: usize,
-    /// Name of the argument that stands there: `BROKER`. Empty while a command's own words are
-    /// typed.
+    /// The name of the argument at that position, such as `BROKER`. It is empty while the command's
+    /// name is typed.
     pub argument: String,
     /// The values, best first.
     pub values: Vec<CompletionCandidate>,
-    /// Another value can stand there as well: a group that does not exist yet.
+    /// Whether other values are valid too, such as a group that does not exist yet.
     pub allows_other: bool,
 }
 
 /// A value for an argument.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CompletionCandidate {
-    /// What is typed.
+    /// The text that completion inserts.
     pub text: String,
     /// Its state in a word or two: `already dead`, `leads 8`.
     pub note: String,
-    /// It would be refused now.
+    /// Whether the command would be refused with this value now.
     pub is_rejected: bool,
 }
 
@@ -66,23 +66,26 @@ pub fn complete(line: &str, names: &dyn CommandCompletionSource) -> LineCompleti
         .map_or(0, |at| at + line[at..].chars().next().map_or(1, char::len_utf8));
     let typed = &line[from..];
     let before: Vec<&str> = line[..from].split_whitespace().collect();
+
     let (argument, values) = line_candidates(&before, typed, names);
     let starts = |value: &CompletionCandidate| {
         value.text.get(..typed.len()).is_some_and(|start| start.eq_ignore_ascii_case(typed))
     };
     let mut values: Vec<_> = values.into_iter().filter(starts).collect();
+
     // Internal topics come last.
     values.sort_by_key(|value| {
         let topic = value.text.trim_end_matches(|last: char| last.is_ascii_digit() || last == '-');
         kafkarium_protocol::topic_names::is_internal(topic)
     });
+
     // A consumer creates a group that does not exist.
     let allows_other = argument == "--group";
     LineCompletion { from, argument, values, allows_other }
 }
 
-/// The name of the argument that `typed` begins, and everything that can stand there after the
-/// words `before`.
+/// Returns the name of the argument that `typed` begins, and all candidates for it after the words
+/// `before`.
 fn line_candidates(
     before: &[&str],
     typed: &str,
@@ -90,12 +93,14 @@ fn line_candidates(
 ) -> (String, Vec<CompletionCandidate>) {
     let mut verb = &*COMMAND_TREE;
     let mut arguments = before;
+    // Descend to the subcommand that the line names so far.
     while let [word, rest @ ..] = arguments {
         match verb.find_subcommand(word) {
             Some(next) => (verb, arguments) = (next, rest),
             None => break,
         }
     }
+
     if verb.has_subcommands() && arguments.is_empty() {
         let mut values: Vec<_> = verb
             .get_subcommands()
@@ -120,7 +125,7 @@ fn plain_candidate(text: &str) -> CompletionCandidate {
     CompletionCandidate { text: text.to_owned(), ..CompletionCandidate::default() }
 }
 
-/// The name of the argument that stands at the end, and its values.
+/// Returns the name of the argument at the end of the line, and its candidates.
 fn complete_last_argument(
     verb: &clap::Command,
     before: &[&str],
@@ -131,14 +136,20 @@ fn complete_last_argument(
         verb.get_arguments()
             .filter(|argument| argument.get_long().is_some() && argument.get_id() != "help")
     };
+
     if typed.starts_with('-') {
-        let value = |flag: &clap::Arg| CompletionCandidate {
-            text: format!("--{}", flag.get_long().unwrap_or_default()),
-            note: flag.get_help().map(ToString::to_string).unwrap_or_default(),
-            is_rejected: false,
-        };
-        return (String::new(), flags().map(value).collect());
+        return (
+            String::new(),
+            flags()
+                .map(|flag| CompletionCandidate {
+                    text: format!("--{}", flag.get_long().unwrap_or_default()),
+                    note: flag.get_help().map(ToString::to_string).unwrap_or_default(),
+                    is_rejected: false,
+                })
+                .collect(),
+        );
     }
+
     let long = |word: &str| word.strip_prefix("--").map(str::to_owned);
     if let Some(flag) = before.last().and_then(|word| long(word))
         && let Some(flag) = flags().find(|argument| argument.get_long() == Some(&flag))
@@ -149,6 +160,7 @@ fn complete_last_argument(
             argument_candidates(verb, flag, &[], typed, names),
         );
     }
+
     // Positional words typed so far; a flag ends the words of BROKER and CONDITION.
     let typed_words: Vec<&str> =
         before.iter().copied().take_while(|word| !word.starts_with('-')).collect();
@@ -156,6 +168,7 @@ fn complete_last_argument(
     let Some(first) = positionals.next() else { return (String::new(), Vec::new()) };
     let takes_many =
         |argument: &clap::Arg| argument.get_num_args().is_some_and(|range| range.max_values() > 1);
+
     // The first positional that is still open: one that takes several words takes all that follow.
     let mut index = 0;
     let argument = std::iter::once(first).chain(positionals).find(|argument| {
@@ -163,6 +176,7 @@ fn complete_last_argument(
         index += usize::from(!is_match);
         is_match
     });
+
     match argument {
         Some(argument) => {
             let name = argument_placeholder(argument);
@@ -184,7 +198,7 @@ fn argument_placeholder(argument: &clap::Arg) -> String {
 
 /// Whether a condition can compare such a number of a group.
 fn is_group_metric(word: &str) -> bool {
-    GroupMetric::NAMES.iter().any(|(known, _)| *known == word)
+    word.parse::<GroupMetric>().is_ok()
 }
 
 /// The quotas of clients that Kafka has.

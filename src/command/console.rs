@@ -8,8 +8,8 @@ use super::{Command, PartitionArg};
 use clap::{Subcommand, ValueEnum};
 use std::path::PathBuf;
 
-/// A command that only a console carries out. The comments of the verbs are their summaries in
-/// every help text.
+/// A command that only a console executes. The doc comment of each variant is its summary in every
+/// help text.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum ConsoleCommand {
     /// Change the console's colours
@@ -99,15 +99,7 @@ pub enum ConsoleCommand {
     Quit,
 }
 
-impl ConsoleCommand {
-    /// Whether it changes only the display: it writes no file and ends nothing.
-    pub fn is_read_only(&self) -> bool {
-        use ConsoleCommand::{Keep, Quit, Record, Save, Screenshot};
-        !matches!(self, Screenshot { .. } | Record { .. } | Keep { .. } | Save { .. } | Quit)
-    }
-}
-
-/// A kind of client, by what its settings look like.
+/// A client library, which determines the format of its settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum ClientLibrary {
     /// Kafka's own clients and tools
@@ -153,13 +145,13 @@ pub enum PartitionSortArg {
     Rate,
 }
 
-/// An offset as people write it: `12,840`.
+/// Parses an offset that may have thousands separators: `12,840`.
 fn parse_offset(text: &str) -> Result<i64, String> {
     text.replace(',', "").parse().map_err(|_| "a number is expected: 12840".to_owned())
 }
 
 impl Command {
-    /// Whether a verb, or another word for one (`q`), is about a console itself.
+    /// Whether a word is the name or an alias (`q`) of a console command.
     pub fn is_console_verb(verb: &str) -> bool {
         ConsoleCommand::augment_subcommands(clap::Command::default())
             .find_subcommand(verb)
@@ -172,7 +164,7 @@ impl Command {
         matches!(verb, "keep" | "xray")
     }
 
-    /// Whether the command is about the console itself: no host executes it.
+    /// Whether the console executes the command itself, without sending it to a host.
     pub fn is_console_local(&self) -> bool {
         matches!(self, Command::Console(command) if !matches!(command, ConsoleCommand::Xray { .. }))
     }

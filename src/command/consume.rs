@@ -12,15 +12,15 @@ use super::values::RecordRate;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand, ValueEnum};
 use serde_json::json;
 
-/// `consume TOPIC …`, or what is done to a member that stays. A topic called `stop` (or as another
-/// of the verbs) is read by other means.
+/// `consume TOPIC …`, or a command for a background consumer. A topic with the name of a
+/// subcommand, such as `stop`, cannot be read with this command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConsumeCommand {
     /// Read records.
     Records(ConsumeOptions),
-    /// Join a group and stay in it.
+    /// Join a group and keep running in the background.
     Join(Box<BackgroundConsumerSpec>),
-    /// Let members leave their group in order; all that were started here, if none is named.
+    /// Stop a member, which commits and leaves its group. Without a name, stop all.
     Stop {
         /// The consumer's name.
         name: Option<String>,
@@ -30,33 +30,33 @@ pub enum ConsumeCommand {
         /// The consumer's name.
         name: String,
     },
-    /// Freeze a member: it sends nothing, heartbeats neither.
+    /// Pause a member, which then sends no requests and no heartbeats.
     Pause {
         /// The consumer's name.
         name: String,
     },
-    /// Let a member go on, at full speed.
+    /// Resume a member at full speed.
     Resume {
         /// The consumer's name.
         name: String,
     },
-    /// Have a member process so many records at most.
+    /// Limit the rate at which a member processes records.
     Slow {
         /// The consumer's name.
         name: String,
-        /// How many.
+        /// The highest rate.
         rate: RecordRate,
     },
-    /// Have a member of a share group acknowledge its records so from now on.
+    /// Set how a member of a share group acknowledges its records.
     Acknowledge {
         /// The consumer's name.
         name: String,
-        /// What becomes of them.
+        /// The acknowledgement of each record from now on.
         with: AcknowledgeTypeArg,
     },
 }
 
-/// What a member of a share group says of a record (`AcknowledgeType`).
+/// How a member of a share group acknowledges a record (Kafka's `AcknowledgeType`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum AcknowledgeTypeArg {
     /// The record is processed
@@ -84,7 +84,7 @@ pub struct BackgroundConsumerSpec {
     pub consume: ConsumeOptions,
     /// Its name in commands, and its client id.
     pub name: String,
-    /// How many records it processes at most.
+    /// The highest rate at which it processes records.
     pub rate: Option<RecordRate>,
 }
 
@@ -176,6 +176,7 @@ impl FromArgMatches for ConsumeCommand {
                 None => ConsumeCommand::Records(consume),
             });
         }
+
         Ok(match BackgroundConsumerCommand::from_arg_matches(matches)? {
             BackgroundConsumerCommand::Stop { name } => ConsumeCommand::Stop { name },
             BackgroundConsumerCommand::Kill { name } => ConsumeCommand::Kill { name },
@@ -209,7 +210,7 @@ impl BackgroundConsumerSpec {
 }
 
 impl ConsumeCommand {
-    /// The member that it is about, if it names one.
+    /// The name of the consumer that the command applies to, if it names one.
     pub fn consumer_name(&self) -> Option<&str> {
         match self {
             ConsumeCommand::Records(_) => None,

@@ -6,8 +6,8 @@
 use std::cmp::Ordering;
 use std::fmt;
 
-/// A number in JSON's notation. Two are equal if they are written alike;
-/// [`compare`](Decimal::compare) says which is larger.
+/// A number in JSON's notation. `==` compares the text; [`compare`](Decimal::compare) compares the
+/// value.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Decimal(Box<str>);
 
@@ -19,19 +19,25 @@ impl Decimal {
 
     /// Parses a number as people write it: also `+5`, `.5` and `007`.
     pub fn parse_lenient(text: &str) -> Option<Decimal> {
-        Decimal::parse(text).or_else(|| {
-            let (sign, digits) = text
-                .strip_prefix('-')
-                .map_or(("", text.strip_prefix('+').unwrap_or(text)), |rest| ("-", rest));
-            let is_number = digits
-                .starts_with(|first: char| first.is_ascii_digit() || first == '.')
-                && digits != ".";
-            let digits = digits.trim_start_matches('0').replace(".e", "e");
-            let zero =
-                if digits.starts_with(|first: char| first.is_ascii_digit()) { "" } else { "0" };
-            Decimal::parse(&format!("{sign}{zero}{}", digits.strip_suffix('.').unwrap_or(&digits)))
-                .filter(|_| is_number)
-        })
+        if let Some(decimal) = Decimal::parse(text) {
+            return Some(decimal);
+        }
+
+        let (sign, digits) = match text.strip_prefix('-') {
+            Some(rest) => ("-", rest),
+            None => ("", text.strip_prefix('+').unwrap_or(text)),
+        };
+        if digits == "."
+            || !digits.starts_with(|first: char| first.is_ascii_digit() || first == '.')
+        {
+            return None;
+        }
+
+        // JSON allows no leading zeros, and needs a digit on both sides of the point.
+        let digits = digits.trim_start_matches('0').replace(".e", "e");
+        let zero = if digits.starts_with(|first: char| first.is_ascii_digit()) { "" } else { "0" };
+        let digits = digits.strip_suffix('.').unwrap_or(&digits);
+        Decimal::parse(&format!("{sign}{zero}{digits}"))
     }
 
     /// The number at the beginning of a text, if there is one.
@@ -39,7 +45,7 @@ impl Decimal {
         number_prefix_len(text).map(|number_length| Decimal(text[..number_length].into()))
     }
 
-    /// As it is written.
+    /// The number's text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -54,7 +60,7 @@ impl Decimal {
         self.0.parse().expect("every number of JSON is one of Rust")
     }
 
-    /// Whether nothing but zeros stands behind the point.
+    /// Whether its fraction is zero.
     pub fn is_integer(&self) -> bool {
         let digits = self.split_digits();
         let behind =
@@ -62,7 +68,7 @@ impl Decimal {
         digits.significant_digits().skip(behind).all(|digit| digit == b'0')
     }
 
-    /// Which of two is larger, to the last digit.
+    /// Compares the values exactly.
     pub fn compare(&self, other: &Decimal) -> Ordering {
         let one = self.split_digits();
         let two = other.split_digits();
@@ -70,6 +76,7 @@ impl Decimal {
         if signs.is_ne() || one.sign() == 0 {
             return signs;
         }
+
         let longest = one.count.max(two.count);
         let filled = |digits: &DecimalSignificantDigits<'_>| {
             digits
@@ -85,12 +92,13 @@ impl Decimal {
         if one.is_negative { sizes.reverse() } else { sizes }
     }
 
-    /// Whether it is a whole multiple of another one. `None`: they have too many digits to say it
-    /// for sure.
+    /// Whether it is an integer multiple of `step`. `None` if the two do not fit into 128 bits at a
+    /// common scale.
     pub fn is_multiple_of(&self, step: &Decimal) -> Option<bool> {
         let value = self.split_digits();
         let step = step.split_digits();
         let lowest = value.last_digit_exponent().min(step.last_digit_exponent());
+
         let scaled = |digits: &DecimalSignificantDigits<'_>| {
             let zeros = u32::try_from(digits.last_digit_exponent().checked_sub(lowest)?).ok()?;
             let value = digits.significant_digits().try_fold(0_i128, |value, digit| {
@@ -105,10 +113,12 @@ impl Decimal {
         let (is_negative, text) =
             self.0.strip_prefix('-').map_or((false, &*self.0), |text| (true, text));
         let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-        // An exponent beyond 64 bits is as good as the largest one.
+
+        // An exponent beyond 64 bits is treated as the largest one.
         let limit = if exponent.starts_with('-') { i64::MIN / 2 } else { i64::MAX / 2 };
         let exponent = exponent.parse().unwrap_or(limit).clamp(i64::MIN / 2, i64::MAX / 2);
         let (integer, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+
         let zeros =
             integer.bytes().chain(fraction.bytes()).take_while(|digit| *digit == b'0').count();
         let count = integer.len() + fraction.len() - zeros;
@@ -129,10 +139,10 @@ struct DecimalSignificantDigits<'a> {
     is_negative: bool,
     integer: &'a str,
     fraction: &'a str,
-    /// Zeros before the first one.
+    /// The number of zeros before the first significant digit.
     zeros: usize,
     count: usize,
-    /// The power of ten that the first one counts.
+    /// The power of ten of the first significant digit.
     first_exponent: i64,
 }
 
@@ -141,7 +151,7 @@ impl DecimalSignificantDigits<'_> {
         self.integer.bytes().chain(self.fraction.bytes()).skip(self.zeros)
     }
 
-    /// The power of ten that the last one counts.
+    /// The power of ten of the last significant digit.
     fn last_digit_exponent(&self) -> i64 {
         self.first_exponent + 1 - i64::try_from(self.count).expect("no text is so long")
     }
@@ -165,15 +175,18 @@ fn number_prefix_len(text: &str) -> Option<usize> {
         return None;
     }
     at += integer;
+
     if text[at..].starts_with('.') {
         let rest = digits(at + 1);
         at += if rest > 0 { rest + 1 } else { return None };
     }
+
     if text[at..].starts_with(['e', 'E']) {
         let sign = usize::from(text[at + 1..].starts_with(['+', '-']));
         let exponent = digits(at + 1 + sign);
         at += if exponent > 0 { exponent + 1 + sign } else { return None };
     }
+
     Some(at)
 }
 

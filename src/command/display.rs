@@ -210,7 +210,7 @@ fn build_command_line(command: &Command) -> CommandLine {
     }
 }
 
-/// A line with one word more, if there is one.
+/// Appends an argument to a line, if there is one.
 fn with_optional_arg(line: CommandLine, word: Option<&str>) -> CommandLine {
     word.into_iter().fold(line, CommandLine::arg)
 }
@@ -438,11 +438,13 @@ fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
         retries,
         max_in_flight,
     } = records;
+
     let acks: Option<&str> = match acks {
         Acks::All => None,
         Acks::Leader => Some("1"),
         Acks::None => Some("0"),
     };
+
     CommandLine::new("produce")
         .arg(topic)
         .optional_flag("--key", key.as_ref())
@@ -489,11 +491,13 @@ pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
         .flag_if("--follow", *follow)
         .flag_if("--read-committed", *read_committed)
         .optional_flag("--rack", rack.as_ref());
+
     let GroupMembershipArgs { group: Some(group), reset, instance_id, session_timeout, protocol } =
         membership
     else {
         return line;
     };
+
     let reset = match reset {
         AutoOffsetReset::Earliest => None,
         AutoOffsetReset::Latest => Some("latest"),
@@ -507,6 +511,7 @@ pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
     };
     let session_timeout = (*session_timeout != GroupMembershipArgs::SESSION_TIMEOUT)
         .then(|| values::format_duration_arg(*session_timeout));
+
     line.flag("--group", group)
         .optional_flag("--reset", reset)
         .optional_flag("--instance-id", instance_id.as_ref())
@@ -518,6 +523,7 @@ fn console_command_line(command: &ConsoleCommand) -> CommandLine {
     let switch = |verb: &str, state: &OnOff| {
         CommandLine::new(verb).arg(if *state == OnOff::On { "on" } else { "off" })
     };
+
     match command {
         ConsoleCommand::Theme { name } => CommandLine::new("theme").arg(name),
         ConsoleCommand::Mouse { state } => switch("mouse", state),

@@ -9,7 +9,7 @@ pub struct CommandDoc {
     pub usage: String,
     /// A few words: `stop a broker at once`.
     pub summary: String,
-    /// The full text, plain, paragraphs apart by an empty line.
+    /// The full description as plain text, with an empty line between paragraphs.
     pub description: String,
     /// A line that works: `kill leader of orders-0`.
     pub example: String,

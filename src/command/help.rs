@@ -30,10 +30,10 @@ fn find_help(name: &str) -> Option<&'static ExtendedCommandHelp> {
     help_entries().find(|text| text.name == name)
 }
 
-/// The grammar to look verbs and arguments up in. It is built once.
+/// The grammar, for looking up commands and arguments. It is built once.
 pub(super) static COMMAND_TREE: LazyLock<clap::Command> = LazyLock::new(build_grammar);
 
-/// The grammar as clap has it, texts included, without a binary's name.
+/// Builds the clap grammar with its help texts, and without the name of a binary.
 pub fn build_grammar() -> clap::Command {
     let command = clap::Command::new("kafkarium ctl")
         .no_binary_name(true)
@@ -56,6 +56,7 @@ fn add_subcommand_help_texts(command: clap::Command, path: &str) -> clap::Comman
         } else {
             format!("{path} {}", verb.get_name())
         };
+
         let verb = match find_help(&name) {
             Some(text) => {
                 let examples =
@@ -72,6 +73,7 @@ fn add_subcommand_help_texts(command: clap::Command, path: &str) -> clap::Comman
             }
             None => verb,
         };
+
         add_subcommand_help_texts(verb, &name)
     })
 }
@@ -130,12 +132,14 @@ fn build_command_doc(name: &str, verb: &clap::Command) -> CommandDoc {
     let arguments = verb
         .get_arguments()
         .filter(|argument| !argument.is_hide_set() && argument.get_id() != "help");
+
     let example = text.and_then(|text| text.examples.first()).copied().unwrap_or_default();
     let mut description = text.map(|text| text.effect.to_owned()).unwrap_or_default();
     for line in text.map_or(&[][..], |text| text.examples).iter().skip(1) {
         description.push_str("\n\n");
         description.push_str(line);
     }
+
     CommandDoc {
         name: name.to_owned(),
         usage: format_usage(name, verb),
@@ -164,6 +168,7 @@ fn format_usage(name: &str, verb: &clap::Command) -> String {
             format!(" [{value}]")
         });
     }
+
     for argument in arguments().filter(|argument| !argument.is_positional()) {
         let flag = argument_name(argument);
         let flag = if argument.get_action().takes_values() {
@@ -177,6 +182,7 @@ fn format_usage(name: &str, verb: &clap::Command) -> String {
             format!(" [{flag}]")
         });
     }
+
     usage
 }
 

@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Answer)]
 pub struct CommandReplyJson {
-    /// Whether it is done.
+    /// Whether the command succeeded.
     pub ok: bool,
     /// For people: the output, or the reason it failed.
     pub text: String,

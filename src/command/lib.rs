@@ -35,6 +35,7 @@ mod parser;
 mod pipeline_records;
 pub mod placement;
 pub mod predicate;
+mod properties;
 pub mod racks;
 pub mod record_filter;
 mod records;
@@ -66,6 +67,7 @@ pub use json_reply::{CommandReplyJson, execute_line};
 pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
 pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
+pub use properties::CommandRole;
 pub use records::{
     Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, RecordTransaction,
     decode_byte_escapes,
@@ -100,19 +102,19 @@ pub const WEB_PAGE: &str = "kafkarium.html";
 pub enum Command {
     /// Stop a broker with a controlled shutdown
     Stop {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
     /// Kill a broker's process, like kill -9
     Kill {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
     /// Cut a broker's power
     Powerloss {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
         /// Lose every write that is not synced; without it, a simulated disk keeps a random part
@@ -121,32 +123,32 @@ pub enum Command {
     },
     /// Replace a broker's disk with an empty one
     Wipe {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
     /// Suspend a broker's process, like SIGSTOP
     Suspend {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
     /// Resume a suspended broker
     Resume {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
     /// Start a broker that is down
     Start {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
     /// Restart brokers one after the other, and wait until each is back in its ISRs; start those
     /// that are down
     Restart {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
@@ -220,7 +222,7 @@ pub enum Command {
         #[arg(long)]
         off: bool,
     },
-    /// What is aimed at clients.
+    /// Faults that affect clients.
     #[command(flatten)]
     ClientFault(ClientFaultCommand),
     /// Make disks slow, full or corrupt
@@ -271,13 +273,13 @@ pub enum Command {
     Reassign(ReassignCommand),
     /// Move all leaders and replicas off a running broker
     Drain {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
         /// Move the leaders only; the replicas stay and follow
         #[arg(long)]
         leaders: bool,
-        /// How its copies move.
+        /// The throttle and batch size of the moves.
         #[command(flatten)]
         moving: ReassignOptions,
     },
@@ -286,7 +288,7 @@ pub enum Command {
         /// Topics to spread; the default is all
         #[arg(value_name = "TOPIC")]
         topics: Vec<String>,
-        /// How they move.
+        /// The throttle and batch size of the moves.
         #[command(flatten)]
         moving: ReassignOptions,
     },
@@ -325,13 +327,13 @@ pub enum Command {
         /// Show this application in detail
         #[arg(value_name = "APPLICATION")]
         name: Option<String>,
-        /// Which of its records.
+        /// The application's records to show.
         #[command(flatten)]
         tapping: ShowPipelineRecordsArgs,
     },
     /// Wait until a condition is true
     Wait {
-        /// What has to be true.
+        /// The condition.
         #[command(flatten)]
         predicate: ClusterPredicate,
         /// The timeout, on the clock of the cluster
@@ -340,11 +342,11 @@ pub enum Command {
     },
     /// Fail unless a condition is true now
     Expect {
-        /// What has to be true.
+        /// The condition.
         #[command(flatten)]
         predicate: ClusterPredicate,
     },
-    /// What is about the console itself.
+    /// Commands that only a console executes.
     #[command(flatten)]
     Console(ConsoleCommand),
 }
@@ -372,126 +374,6 @@ impl Command {
     /// Whether the command cancels every reassignment.
     pub fn cancels_all_reassignments(&self) -> bool {
         matches!(self, Command::Reassign(ReassignCommand::Cancel { partitions }) if partitions.is_empty())
-    }
-
-    /// Whether the command only shows what it would do.
-    fn is_dry_run(&self) -> bool {
-        self.reassign_options().is_some_and(|options| options.plan)
-    }
-
-    /// Whether the command has to wait for the cluster to do something, and so fails while time is
-    /// paused.
-    pub fn needs_running_clock(&self) -> bool {
-        match self {
-            planned if planned.is_dry_run() => false,
-            Command::Stop { .. }
-            | Command::Start { .. }
-            | Command::Restart { .. }
-            | Command::Consume(ConsumeCommand::Records(_) | ConsumeCommand::Join(_))
-            | Command::Demo
-            | Command::Chaos { .. }
-            | Command::User(_)
-            | Command::Drain { .. }
-            | Command::Spread { .. }
-            | Command::Elect(_)
-            | Command::Wait { .. } => true,
-            Command::Produce(produce) => matches!(produce, ProduceOrStopCommand::Records(_)),
-            Command::Topic(topic) => {
-                !matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. })
-            }
-            Command::Config(config) => matches!(config, ConfigCommand::Alter { .. }),
-            Command::Reassign(reassign) => !matches!(reassign, ReassignCommand::List),
-            Command::Broker(broker) => {
-                !matches!(broker, BrokerCommand::List | BrokerCommand::Metrics)
-            }
-            Command::Acl(_) | Command::Quota(_) => !self.is_query(),
-            _ => false,
-        }
-    }
-
-    /// Whether the command only queries the cluster, so that it can be repeated.
-    pub fn is_query(&self) -> bool {
-        match self {
-            Command::Status { .. }
-            | Command::Pipelines { .. }
-            | Command::Expect { .. }
-            | Command::Quorum(_) => true,
-            planned if planned.is_dry_run() => true,
-            Command::ClientFault(command) => matches!(command, ClientFaultCommand::Requests { .. }),
-            Command::Console(command) => matches!(command, ConsoleCommand::Xray { .. }),
-            Command::Broker(broker) => {
-                !matches!(broker, BrokerCommand::Add | BrokerCommand::Remove { .. })
-            }
-            Command::Topic(topic) => {
-                matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. })
-            }
-            Command::Config(config) => !matches!(config, ConfigCommand::Alter { .. }),
-            Command::Reassign(reassign) => matches!(reassign, ReassignCommand::List),
-            Command::Transaction(transaction) => {
-                !matches!(transaction, TransactionCommand::Abort { .. })
-            }
-            Command::Group(group) => !group.is_mutating(),
-            Command::Acl(acl) => !acl.is_mutating(),
-            Command::User(user) => {
-                matches!(user, UserLoginFaultCommand::Scram(ScramUserCommand::List))
-            }
-            Command::Quota(quota) => matches!(quota, QuotaCommand::List),
-            _ => false,
-        }
-    }
-
-    /// Whether the command is for the viewer of a simulated cluster, and not for the cluster: it
-    /// controls time, or names a moment.
-    pub fn is_for_sim_viewer(&self) -> bool {
-        use Command::{Branch, Break, Pause, Rewind, Run, Speed, Step, Url};
-        matches!(
-            self,
-            Pause
-                | Run { .. }
-                | Speed { .. }
-                | Step { .. }
-                | Rewind { .. }
-                | Branch
-                | Break { .. }
-                | Url { .. }
-        )
-    }
-
-    /// Whether the command changes neither the cluster nor a file.
-    pub fn is_read_only(&self) -> bool {
-        match self {
-            Command::Console(console) => console.is_read_only(),
-            Command::Consume(ConsumeCommand::Records(consume)) => {
-                consume.membership.group.is_none()
-            }
-            Command::Wait { .. } | Command::Url { .. } => true,
-            other => other.is_query(),
-        }
-    }
-
-    /// Whether the command destroys something that no other command restores. The console asks for
-    /// confirmation.
-    pub fn is_destructive(&self) -> bool {
-        match self {
-            Command::Powerloss { .. } | Command::Wipe { .. } => true,
-            Command::Broker(broker) => matches!(broker, BrokerCommand::Remove { .. }),
-            Command::Disk(disk) => matches!(disk, DiskFaultCommand::Corrupt { .. }),
-            Command::Topic(topic) => {
-                matches!(topic, TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. })
-            }
-            Command::Elect(elect) => matches!(elect, ElectCommand::Unclean { .. }),
-            Command::Group(group) => group.is_mutating(),
-            Command::Transaction(transaction) => {
-                matches!(transaction, TransactionCommand::Abort { .. })
-            }
-            // Clients that work today may be refused from then on.
-            Command::Acl(acl) => matches!(acl, AclCommand::Remove(_)),
-            Command::User(user) => {
-                matches!(user, UserLoginFaultCommand::Scram(ScramUserCommand::Remove { .. }))
-            }
-            Command::Quota(quota) => matches!(quota, QuotaCommand::Remove { .. }),
-            _ => false,
-        }
     }
 
     /// The resource whose settings the command changes, the new values, and the names of the
@@ -569,90 +451,6 @@ impl Command {
                 Command::Resume { who: BrokerSelector::Ids(pending) },
             ) => pending.iter().all(|id| done.contains(id)),
             _ => self == undo,
-        }
-    }
-
-    /// The opposite of this command, if it follows from the command alone. Only the host knows
-    /// earlier settings, replica lists and faults.
-    pub fn undo_command(&self) -> Option<Command> {
-        match self {
-            Command::Stop { who: brokers }
-            | Command::Kill { who: brokers }
-            | Command::Powerloss { who: brokers, .. } => {
-                match brokers {
-                    BrokerSelector::Ids(_) => Some(Command::Start { who: brokers.clone() }),
-                    // The leader or controller has changed since: only the host knows which broker
-                    // to start.
-                    BrokerSelector::LeaderOf(_)
-                    | BrokerSelector::ReplicasOf(..)
-                    | BrokerSelector::Nodes
-                    | BrokerSelector::Controller
-                    | BrokerSelector::Controllers
-                    | BrokerSelector::CoordinatorOf(_)
-                    | BrokerSelector::Rack(_)
-                    | BrokerSelector::Suspended
-                    | BrokerSelector::Killed => None,
-                }
-            }
-            Command::Suspend { who: brokers @ BrokerSelector::Ids(_) } => {
-                Some(Command::Resume { who: brokers.clone() })
-            }
-            Command::Resume { who: brokers @ BrokerSelector::Ids(_) } => {
-                Some(Command::Suspend { who: brokers.clone() })
-            }
-            Command::Pause => Some(Command::Run { far: RunCommandDuration::Unlimited }),
-            Command::Run { far: RunCommandDuration::Unlimited } => Some(Command::Pause),
-            Command::Link(link) => match link {
-                LinkFaultCommand::Heal { .. } => None,
-                LinkFaultCommand::Hold { link } => {
-                    Some(Command::Link(LinkFaultCommand::Release { link: link.clone() }))
-                }
-                other => Some(Command::Link(LinkFaultCommand::Heal {
-                    link: other.link_selector().clone(),
-                })),
-            },
-            Command::Disk(
-                DiskFaultCommand::Slow { who: brokers, .. }
-                | DiskFaultCommand::Full { who: brokers }
-                | DiskFaultCommand::Fail { who: brokers },
-            ) => Some(Command::Disk(DiskFaultCommand::Heal { who: brokers.clone() })),
-            Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers, .. })) => {
-                let skew = values::SkewMillis { millis: 0 };
-                Some(Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs {
-                    brokers: brokers.clone(),
-                    skew,
-                })))
-            }
-            Command::Produce(ProduceOrStopCommand::Records(produce))
-                if produce.records.rate.is_some() =>
-            {
-                let name = produce.workload_name().to_owned();
-                Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }))
-            }
-            Command::Produce(ProduceOrStopCommand::Control {
-                name,
-                action: LoadControlAction::Pause,
-            }) => {
-                let resume = ProduceOrStopCommand::Control {
-                    name: name.clone(),
-                    action: LoadControlAction::Resume,
-                };
-                Some(Command::Produce(resume))
-            }
-            Command::Consume(consume) => consume.undo_command().map(Command::Consume),
-            Command::Demo => {
-                Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some("demo".to_owned()) }))
-            }
-            Command::ClientFault(fault) => fault.undo_command().map(Command::ClientFault),
-            Command::Cert(cert) => cert.undo_command().map(Command::Cert),
-            Command::User(user) => user.undo_command().map(Command::User),
-            Command::Plant { bug: MutantArg(Some(_)) } => {
-                Some(Command::Plant { bug: MutantArg(None) })
-            }
-            Command::Break { api: Some(api), off } => {
-                Some(Command::Break { api: Some(*api), off: !off })
-            }
-            _ => None,
         }
     }
 }

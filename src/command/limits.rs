@@ -15,7 +15,7 @@ use std::time::Duration;
 
 const DAY_S: u64 = 24 * 60 * 60;
 
-/// What a record is counted with besides its key, value and headers, in bytes.
+/// The bytes that each record is assumed to need besides its key, value and headers.
 pub const RECORD_OVERHEAD_BYTES: u64 = 64;
 
 /// What the number of a [`Limit`] counts.
@@ -67,7 +67,7 @@ pub const TRANSACTION_BYTES: Limit =
     limit("the data of `produce --open-transaction`", 256 << 20, Unit::Bytes, &[]);
 pub const REPLY_BYTES: Limit =
     limit("the data in the reply to `consume`", 256 << 20, Unit::Bytes, &[]);
-/// A reader ends at the end of its topic, so any number is harmless.
+/// A consumer stops at the end of its topic, so any number is harmless.
 pub const RECORDS_TO_READ: Limit = limit(
     "the number of records to read",
     i64::MAX.cast_unsigned(),
@@ -87,7 +87,7 @@ pub const BYTE_RATE: Limit = limit(
         "spread --throttle",
     ],
 );
-/// These are only counted down.
+/// Counters are only decremented, so a large one costs nothing.
 pub const COUNTER: Limit = limit(
     "a number of messages, retries or moves",
     u32::MAX as u64,
@@ -203,7 +203,7 @@ impl Limit {
         }
     }
 
-    /// The sentence that refuses a larger value.
+    /// The error message for a larger value.
     pub fn refusal(self) -> String {
         format!("{} is at most {}", self.subject, self.max_text())
     }
@@ -216,7 +216,7 @@ impl Limit {
         if amount <= self.max { Ok(()) } else { Err(self.refusal()) }
     }
 
-    /// The same for a limit of time.
+    /// Checks a duration against a limit of time.
     ///
     /// # Errors
     /// The [`Limit::refusal`].

@@ -92,7 +92,7 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("log-start orders-0 = 0", "the log start offset"),
     (
         "min-isr orders-0 >= 2",
-        "the replicas that a write with `acks=all` needs; unknown on an attached cluster",
+        "the smallest ISR that accepts a write with `acks=all`; unknown on an attached cluster",
     ),
     ("lag billing < 10", "the lag of a consumer group, over all partitions"),
     (

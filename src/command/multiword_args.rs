@@ -19,7 +19,7 @@ use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand};
 use std::fmt;
 use std::str::FromStr;
 
-/// Teaches clap a type that is read from all words of one positional argument.
+/// Implements clap's traits for a type that is parsed from all words of one positional argument.
 macro_rules! impl_multiword_arg {
     ($type:ty, $id:literal, $name:literal, $help:literal) => {
         impl_multiword_arg!($type, $id, $name, $help, true);
@@ -239,7 +239,8 @@ enum ProduceSubcommand {
 impl Args for ProduceOrStopCommand {
     fn augment_args(command: Command) -> Command {
         let mut command = ProduceRecordsCommandArgs::augment_args(command);
-        for (name, help) in LoadControlAction::ALL.map(LoadControlAction::option) {
+        for action in LoadControlAction::ALL {
+            let (name, help) = action.option();
             let options =
                 command.get_arguments().filter(|arg| !arg.is_positional() && !arg.is_global_set());
             let others: Vec<_> = options.map(|arg| arg.get_id().clone()).collect();
@@ -265,7 +266,8 @@ impl FromArgMatches for ProduceOrStopCommand {
             let produce = ProduceRecordsCommandArgs::from_arg_matches(matches)?;
             return Ok(
                 match LoadControlAction::ALL
-                    .into_iter()
+                    .iter()
+                    .copied()
                     .find(|action| matches.get_flag(action.option().0))
                 {
                     Some(action) => ProduceOrStopCommand::Control { name: produce.topic, action },

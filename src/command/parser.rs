@@ -15,7 +15,7 @@ use kafkarium_base::spelling::typo_count;
 use std::str::FromStr;
 use std::sync::{LazyLock, Mutex, PoisonError};
 
-/// Why a line is no command.
+/// Why a line cannot be parsed as a command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CommandParseError {
     /// The line is empty.
@@ -27,7 +27,7 @@ pub enum CommandParseError {
     /// The requested help text.
     #[error("{0}")]
     Help(String),
-    /// No such verb.
+    /// There is no command of this name.
     #[error("no such command `{verb}`: {}", unknown_command_hint(verb, nearest))]
     UnknownCommand {
         /// The typed command.
@@ -35,7 +35,7 @@ pub enum CommandParseError {
         /// The most similar command; empty if there is none.
         nearest: String,
     },
-    /// The verb is known, its arguments are wrong.
+    /// The command exists, and its arguments are wrong.
     #[error("{reason}")]
     Usage {
         /// What is wrong, in a sentence.
@@ -72,8 +72,8 @@ pub fn parse_words(words: &[String]) -> Result<Command, CommandParseError> {
     Ok(command)
 }
 
-/// A line as it may be kept and shown, in a history, a recording or a saved lesson: without a
-/// broker's secrets.
+/// Returns the line without the values of a broker's secret settings, for a history, a recording or
+/// a saved lesson.
 pub fn redact_line(line: &str) -> String {
     let Ok(command) = parse_line(line) else {
         // A line with a mistyped command may still contain a password.
@@ -135,7 +135,7 @@ fn from_clap_error(
     }
 }
 
-/// A reason of several lines in one.
+/// Joins the lines of an error message into one.
 fn join_lines(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -174,12 +174,14 @@ fn unknown_command_hint(verb: &str, nearest: &str) -> String {
 fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> String {
     let typed_last = typed.rsplit(' ').next().unwrap_or(typed);
     let with_next = next.map(|next| format!("{typed} {next}"));
+
     let noun = typed
         .split_once(' ')
         .and_then(|(noun, _)| grammar.find_subcommand(noun))
         .map(clap::Command::get_name);
     let mut names = command_names(grammar);
     names.retain(|name| noun.is_none_or(|noun| name.split(' ').next() == Some(noun)));
+
     let is_meant = |name: &&String| {
         let ours = noun.map_or(name.as_str(), |_| name.rsplit(' ').next().unwrap_or(name));
         SYNONYMS.iter().any(|(verb, others)| *verb == ours && others.contains(&typed_last))
@@ -187,23 +189,26 @@ fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> 
     if let Some(meant) = names.iter().find(is_meant) {
         return meant.clone();
     }
-    let distance = |name: &String| {
-        let last = name.rsplit(' ').next().unwrap_or(name);
-        let longer =
-            with_next.as_ref().and_then(|longer| typo_count(longer, name)).map(|wrong| 2 * wrong);
-        // A near miss of the whole name wins over an equally near one of its last word.
-        [
-            typo_count(typed, name).map(|wrong| 2 * wrong),
-            typo_count(typed_last, last).map(|wrong| 2 * wrong + 1),
-            longer,
-        ]
-        .into_iter()
-        .flatten()
-        .min()
-    };
+
     // Of the nouns that have a verb, `topic` is the most likely.
-    let candidates = names.iter().filter_map(|name| Some((distance(name)?, name)));
+    let candidates = names
+        .iter()
+        .filter_map(|name| Some((typo_distance(typed, with_next.as_deref(), name)?, name)));
     let nearest =
         candidates.min_by_key(|(distance, name)| (*distance, !name.starts_with("topic ")));
     nearest.map_or_else(String::new, |(_, name)| name.clone())
+}
+
+/// How far the typed words are from a command's name; `None` if they are not similar.
+///
+/// `with_next` is `typed` with the word after it, in case that belongs to the name.
+fn typo_distance(typed: &str, with_next: Option<&str>, name: &str) -> Option<usize> {
+    let typed_last = typed.rsplit(' ').next().unwrap_or(typed);
+    let last = name.rsplit(' ').next().unwrap_or(name);
+
+    // A typo in the whole name ranks before the same number of typos in its last word.
+    let whole = typo_count(typed, name).map(|typos| 2 * typos);
+    let last_word = typo_count(typed_last, last).map(|typos| 2 * typos + 1);
+    let longer = with_next.and_then(|longer| typo_count(longer, name)).map(|typos| 2 * typos);
+    [whole, last_word, longer].into_iter().flatten().min()
 }

@@ -30,7 +30,7 @@ pub struct RawRecordFields {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ProduceFormInput {
     pub topic: String,
-    /// A partition, or by key and else in turn.
+    /// The partition. Without one it is chosen by the key, or else round-robin.
     pub partition: Option<i32>,
     pub record: RawRecordFields,
     /// Whether the key is typed text, which a schema file encodes, and not the bytes of a record

@@ -53,7 +53,7 @@ impl Reply {
     pub const USAGE: u8 = 2;
     /// This cluster cannot do it (a simulated one only, a remote one).
     pub const UNAVAILABLE: u8 = 3;
-    /// It was not done in the time given.
+    /// The command did not finish in time.
     pub const TIMED_OUT: u8 = 4;
 
     /// A successful reply with a text and no JSON.
@@ -75,17 +75,17 @@ impl Reply {
         Reply::failed_with_exit_code(Reply::FAILED, reason)
     }
 
-    /// Not something this cluster can do.
+    /// A failure because this kind of cluster does not support the command.
     pub fn unavailable(reason: impl Into<String>) -> Reply {
         Reply::failed_with_exit_code(Reply::UNAVAILABLE, reason)
     }
 
-    /// Not done in time.
+    /// A failure because the command did not finish in time.
     pub fn timed_out(reason: impl Into<String>) -> Reply {
         Reply::failed_with_exit_code(Reply::TIMED_OUT, reason)
     }
 
-    /// As a console shows it: one line is a sentence, several are output.
+    /// Converts the reply for a console, which shows one line as a summary and several as output.
     pub fn into_console_outcome(self) -> ConsoleCommandOutcome {
         match self {
             Reply::Done { text, .. } => {
@@ -107,7 +107,7 @@ impl Reply {
         }
     }
 
-    /// Whether it is done.
+    /// Whether the command succeeded.
     pub fn is_success(&self) -> bool {
         matches!(self, Reply::Done { .. })
     }

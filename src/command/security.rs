@@ -7,18 +7,18 @@ use super::broker_selector::BrokerSelector;
 use super::display::CommandLine;
 use clap::Subcommand;
 
-/// Verbs about certificates.
+/// The subcommands of `cert`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum CertCommand {
     /// Let a broker's certificate expire
     Expire {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
     /// Give a broker a valid certificate
     Renew {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
@@ -26,7 +26,7 @@ pub enum CertCommand {
     Rotate,
 }
 
-/// Verbs about the users of a secured cluster.
+/// The subcommands of `user`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum UserLoginFaultCommand {
     /// Lock a user
@@ -47,7 +47,7 @@ pub enum UserLoginFaultCommand {
         #[arg(value_name = "USER")]
         name: String,
     },
-    /// What can be done with the users of any cluster.
+    /// The subcommands that work on any cluster.
     #[command(flatten)]
     Scram(ScramUserCommand),
 }

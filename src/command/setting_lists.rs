@@ -32,15 +32,17 @@ pub fn split_setting_lists(arguments: &[KeyValueArg]) -> Vec<KeyValueArg> {
 
 /// Settings as arguments from which [`split_setting_lists`] restores them.
 pub(crate) fn to_arguments(settings: &[KeyValueArg]) -> Vec<KeyValueArg> {
-    let to_argument = |setting: &KeyValueArg| {
-        let alone = std::slice::from_ref(setting);
-        if split_setting_lists(alone) == alone {
-            setting.clone()
-        } else {
-            KeyValueArg { key: setting.key.clone(), value: format!("[{}]", setting.value) }
-        }
-    };
-    settings.iter().map(to_argument).collect()
+    settings
+        .iter()
+        .map(|setting| {
+            let alone = std::slice::from_ref(setting);
+            if split_setting_lists(alone) == alone {
+                setting.clone()
+            } else {
+                KeyValueArg { key: setting.key.clone(), value: format!("[{}]", setting.value) }
+            }
+        })
+        .collect()
 }
 
 /// The place in a list where a setting begins.
@@ -77,7 +79,10 @@ fn without_brackets(key: &str, value: &str) -> KeyValueArg {
     let is_list =
         value.contains(',') || find_definition(key).is_some_and(|def| def.kind == ConfigType::List);
     let inner = value.strip_prefix('[').and_then(|value| value.strip_suffix(']'));
-    let value = inner.filter(|_| is_list && !is_free_text(key)).unwrap_or(value);
+    let value = match inner {
+        Some(inner) if is_list && !is_free_text(key) => inner,
+        _ => value,
+    };
     KeyValueArg { key: key.to_owned(), value: value.to_owned() }
 }
 

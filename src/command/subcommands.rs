@@ -18,14 +18,14 @@ use crate::{Acks, ProduceFormInput, limits};
 use clap::{Args, Subcommand, ValueEnum};
 use std::time::Duration;
 
-/// Verbs about brokers.
+/// The subcommands of `broker`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum BrokerCommand {
     /// Add a broker to the cluster
     Add,
     /// Remove a broker from the cluster
     Remove {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
@@ -53,7 +53,7 @@ pub enum RunCommandDuration {
     Until(ClusterPredicate),
 }
 
-/// Verbs about links between brokers.
+/// The subcommands of `link`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum LinkFaultCommand {
     /// Cut a link: no packet passes
@@ -114,7 +114,7 @@ pub enum LinkFaultCommand {
 }
 
 impl LinkFaultCommand {
-    /// The links it is about.
+    /// The links that the command applies to.
     pub fn link_selector(&self) -> &LinkSelector {
         match self {
             LinkFaultCommand::Cut { link }
@@ -141,18 +141,18 @@ pub enum DroppedMessageDirection {
 /// `response of Produce`: a kind of message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ApiMessageSelector {
-    /// Which half of the exchange.
+    /// Whether it is the request or the response.
     pub direction: DroppedMessageDirection,
-    /// Of which request.
+    /// The API of the message.
     pub api: ApiKeyArg,
 }
 
-/// Verbs about single messages.
+/// The subcommands of `drop`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum DropMessageCommand {
     /// Drop the next request or response of an API
     Next {
-        /// Which kind.
+        /// The API and the direction of the message.
         #[command(flatten)]
         traffic: ApiMessageSelector,
         /// Only at this broker; the default is the broker that gets the next one
@@ -164,7 +164,7 @@ pub enum DropMessageCommand {
     },
 }
 
-/// Verbs about messages that are under way.
+/// The subcommands of `message`, for messages in flight.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum InFlightMessageCommand {
     /// Deliver a message in flight now
@@ -190,12 +190,12 @@ pub enum InFlightMessageCommand {
     },
 }
 
-/// Verbs about disks.
+/// The subcommands of `disk`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum DiskFaultCommand {
     /// Delay every write to a disk
     Slow {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
         /// The delay of each write
@@ -204,19 +204,19 @@ pub enum DiskFaultCommand {
     },
     /// Fill a disk: every write fails
     Full {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
     /// Fail every read and write of a disk
     Fail {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
     /// Flip a byte of a stored record batch
     Corrupt {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
         /// The partition; the default is the largest
@@ -228,13 +228,13 @@ pub enum DiskFaultCommand {
     },
     /// Remove the faults of a disk, except corrupt data
     Heal {
-        /// Which brokers.
+        /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
     },
 }
 
-/// Verbs about clocks.
+/// The subcommands of `clock`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum ClockSkewCommand {
     /// Set a broker's wall clock ahead or behind; +0s corrects it
@@ -245,11 +245,11 @@ pub enum ClockSkewCommand {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClockSkewArgs {
     pub brokers: BrokerSelector,
-    /// By how much.
+    /// The offset from the true time.
     pub skew: SkewMillis,
 }
 
-/// Verbs about consumer groups.
+/// The subcommands of `group`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum GroupCommand {
     /// List the consumer groups
@@ -312,7 +312,7 @@ impl GroupCommand {
     }
 }
 
-/// Verbs about transactions.
+/// The subcommands of `transaction`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum TransactionCommand {
     /// List the transactional ids
@@ -339,7 +339,7 @@ pub enum TransactionCommand {
     },
 }
 
-/// Verbs about topics.
+/// The subcommands of `topic`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum TopicCommand {
     /// List the topics
@@ -399,7 +399,7 @@ pub enum TopicCommand {
         /// The new replication factor
         #[arg(value_name = "N", value_parser = limits::REPLICAS.count_parser::<u16>(1))]
         replicas: u16,
-        /// How they are copied.
+        /// The throttle and batch size of the moves.
         #[command(flatten)]
         moving: ReassignOptions,
     },
@@ -420,7 +420,7 @@ pub enum TopicCommand {
     },
 }
 
-/// What has settings: `topic orders`, `group billing`, `broker 2`, `brokers`.
+/// A resource with settings: `topic orders`, `group billing`, `broker 2`, `brokers`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConfigResourceArg {
     Topic(String),
@@ -434,12 +434,12 @@ pub enum ConfigResourceArg {
     Brokers,
 }
 
-/// Verbs about settings.
+/// The subcommands of `config`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum ConfigCommand {
     /// Show settings and where each value is set
     Describe {
-        /// Whose.
+        /// The resource whose settings are shown.
         #[command(flatten)]
         entity: ConfigResourceArg,
         /// Include defaults
@@ -449,7 +449,7 @@ pub enum ConfigCommand {
     /// Change settings
     #[command(group = clap::ArgGroup::new("change").args(["set", "delete"]).required(true).multiple(true))]
     Alter {
-        /// Whose.
+        /// The resource whose settings are changed.
         #[command(flatten)]
         entity: ConfigResourceArg,
         /// Set a value; separate several with commas
@@ -461,7 +461,7 @@ pub enum ConfigCommand {
     },
 }
 
-/// How partitions move: what a command that moves them has in common with the others.
+/// The options of every command that moves partitions.
 #[derive(Debug, Clone, PartialEq, Eq, Args, Default)]
 pub struct ReassignOptions {
     /// Show what would move, how much data is copied and how long that takes; move nothing
@@ -479,7 +479,7 @@ fn parse_partition_arg(text: &str) -> Result<PartitionArg, String> {
     text.parse().map_err(|reason| format!("{reason}, or `reassign topic` for all of a topic"))
 }
 
-/// Verbs about moving partitions.
+/// The subcommands of `reassign`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum ReassignCommand {
     /// Move partitions to the given brokers
@@ -490,7 +490,7 @@ pub enum ReassignCommand {
         /// The new replicas, the preferred leader first: 2,3,1 or 'followers of orders-0,4'
         #[arg(long, value_name = "BROKERS", required = true, value_delimiter = ',')]
         to: Vec<BrokerSelector>,
-        /// How they move.
+        /// The throttle and batch size of the moves.
         #[command(flatten)]
         moving: ReassignOptions,
     },
@@ -502,7 +502,7 @@ pub enum ReassignCommand {
         /// The brokers: 1,2,3,4 or 'outside rack a'
         #[arg(long, value_name = "BROKERS", required = true, value_delimiter = ',')]
         to: Vec<BrokerSelector>,
-        /// How they move.
+        /// The throttle and batch size of the moves.
         #[command(flatten)]
         moving: ReassignOptions,
     },
@@ -517,7 +517,7 @@ pub enum ReassignCommand {
     },
 }
 
-/// Verbs about elections.
+/// The subcommands of `elect`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum ElectCommand {
     /// Elect the preferred leaders
@@ -536,7 +536,7 @@ pub enum ElectCommand {
     },
 }
 
-/// Verbs about the metadata quorum.
+/// The subcommands of `quorum`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum QuorumCommand {
     /// Show the quorum's leader, epoch, high watermark, voters and observers
@@ -576,7 +576,7 @@ pub enum ProduceOrStopCommand {
 
 /// What a command can do to a load, besides stopping it. These are options, because verbs would
 /// take the names of topics.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::VariantArray)]
 pub enum LoadControlAction {
     /// It sends no new records.
     Pause,
@@ -586,8 +586,7 @@ pub enum LoadControlAction {
 }
 
 impl LoadControlAction {
-    pub const ALL: [LoadControlAction; 3] =
-        [LoadControlAction::Pause, LoadControlAction::Resume, LoadControlAction::Kill];
+    pub const ALL: &[LoadControlAction] = <LoadControlAction as strum::VariantArray>::VARIANTS;
 
     /// The name of its option, and the help text.
     pub(crate) fn option(self) -> (&'static str, &'static str) {
@@ -603,7 +602,8 @@ impl LoadControlAction {
     }
 }
 
-/// Records to write. A topic of the name `stop` has to be written to by other means.
+/// The arguments of `produce TOPIC`. A topic with the name `stop` cannot be written with this
+/// command.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct ProduceRecordsCommandArgs {
     /// The topic
@@ -634,12 +634,15 @@ impl ProduceRecordsCommandArgs {
     /// The options for the records of the console's produce form.
     pub fn from_form(draft: &ProduceFormInput) -> ProduceRecordsCommandArgs {
         let RawRecordFields { key, value, headers } = &draft.record;
+
+        // Escapes are needed for bytes that the options would interpret, or cannot hold.
         let is_literal =
             |bytes: &Vec<u8>| std::str::from_utf8(bytes).is_ok_and(|text| !text.contains("%n"));
         let escapes = !key.iter().chain(value).all(is_literal)
             || headers
                 .iter()
                 .any(|(name, value)| name.contains('=') || !value.as_ref().is_some_and(is_literal));
+
         let text = |bytes: &[u8]| {
             if escapes { encode_byte_escapes(bytes) } else { String::from_utf8_lossy(bytes).into() }
         };
@@ -647,6 +650,7 @@ impl ProduceRecordsCommandArgs {
             key: text(name.as_bytes()),
             value: value.as_deref().map_or_else(|| NULL_ESCAPE.to_owned(), text),
         };
+
         ProduceRecordsCommandArgs {
             topic: draft.topic.clone(),
             records: ProduceRecordOptions {
@@ -756,7 +760,7 @@ pub struct ConsumeOptions {
     /// Read from the replica in this rack, if one is in sync (client.rack)
     #[arg(long, value_name = "RACK", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub rack: Option<String>,
-    /// Whether as a member of a group.
+    /// The consumer group to join, if any.
     #[command(flatten)]
     pub membership: GroupMembershipArgs,
 }
@@ -780,13 +784,14 @@ impl ConsumeOptions {
         if needed > 0 && self.membership.group.is_none() { usize::MAX } else { needed }
     }
 
-    /// What the group itself decides, where it is a share group: an option for it would have no
-    /// effect.
+    /// Checks the condition, and rejects the options that have no effect in a share group, whose
+    /// own settings decide.
     ///
     /// # Errors
     /// If such an option is set, or the condition is invalid.
     pub fn validate(&self) -> Result<(), String> {
         self.parse_filter(0)?;
+
         let GroupMembershipArgs {
             group: Some(group),
             reset,
@@ -797,6 +802,7 @@ impl ConsumeOptions {
         else {
             return Ok(());
         };
+
         let options = [
             (self.read_committed, "--read-committed", "share.isolation.level=read_committed"),
             (*reset != AutoOffsetReset::Earliest, "--reset", "share.auto.offset.reset=latest"),
@@ -814,7 +820,7 @@ impl ConsumeOptions {
     }
 }
 
-/// How a reader is a member of a group.
+/// The options of a consumer that joins a group.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[group(skip)]
 pub struct GroupMembershipArgs {
@@ -869,7 +875,7 @@ pub enum AutoOffsetReset {
     None,
 }
 
-/// How members of a group agree on who reads what (`group.protocol`).
+/// The protocol by which a group assigns its partitions (`group.protocol`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub enum GroupProtocolArg {
     /// Classic protocol, eager: every rebalance revokes all partitions

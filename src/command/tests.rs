@@ -758,24 +758,23 @@ fn any_fault() -> impl Strategy<Value = Command> {
         Just(DroppedMessageDirection::Request),
         Just(DroppedMessageDirection::Response)
     ];
-    let link =
-        prop_oneof![
-            any_link().prop_map(|link| LinkFaultCommand::Cut { link }),
-            (any_link(), any_duration(), proptest::option::of(any_duration()))
-                .prop_map(|(link, by, jitter)| LinkFaultCommand::Delay { link, by, jitter }),
-            (any_link(), 0..=1_000_000_u32).prop_map(|(link, per_million)| {
-                LinkFaultCommand::Lose { link, share: Percentage { per_million } }
-            }),
-            (any_link(), 0..=1_000_000_u32).prop_map(|(link, per_million)| {
-                LinkFaultCommand::Reorder { link, share: Percentage { per_million } }
-            }),
-            (any_link(), 1..=crate::limits::BYTE_RATE.max).prop_map(|(link, bytes)| {
-                LinkFaultCommand::Throttle { link, rate: ByteRate(ByteSize(bytes)) }
-            }),
-            any_link().prop_map(|link| LinkFaultCommand::Hold { link }),
-            any_link().prop_map(|link| LinkFaultCommand::Release { link }),
-            any_link().prop_map(|link| LinkFaultCommand::Heal { link }),
-        ];
+    let link = prop_oneof![
+        any_link().prop_map(|link| LinkFaultCommand::Cut { link }),
+        (any_link(), any_duration(), proptest::option::of(any_duration()))
+            .prop_map(|(link, by, jitter)| LinkFaultCommand::Delay { link, by, jitter }),
+        (any_link(), 0..=1_000_000_u32).prop_map(|(link, per_million)| {
+            LinkFaultCommand::Lose { link, share: Percentage { per_million } }
+        }),
+        (any_link(), 0..=1_000_000_u32).prop_map(|(link, per_million)| {
+            LinkFaultCommand::Reorder { link, share: Percentage { per_million } }
+        }),
+        (any_link(), 1..=crate::limits::BYTE_RATE.max).prop_map(|(link, bytes)| {
+            LinkFaultCommand::Throttle { link, rate: ByteRate(ByteSize(bytes)) }
+        }),
+        any_link().prop_map(|link| LinkFaultCommand::Hold { link }),
+        any_link().prop_map(|link| LinkFaultCommand::Release { link }),
+        any_link().prop_map(|link| LinkFaultCommand::Heal { link }),
+    ];
     let disk = prop_oneof![
         (any_selector(), any_duration())
             .prop_map(|(selector, by)| DiskFaultCommand::Slow { who: selector, by }),

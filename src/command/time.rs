@@ -76,6 +76,7 @@ impl TimeArg {
     /// those other meanings.
     pub fn to_epoch_ms(self, now_ms: i64, zone: &LocalTimeZone) -> i64 {
         let today = zone.to_zoned(now_ms).date();
+
         let epoch_ms = match self {
             TimeArg::Ago(ago) => {
                 now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX))
@@ -94,6 +95,7 @@ impl TimeArg {
                 _ => zone.to_epoch_ms(today.yesterday().unwrap_or(today).to_datetime(time)),
             },
         };
+
         epoch_ms.max(0)
     }
 

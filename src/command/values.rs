@@ -19,11 +19,11 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The end of a broker's links to all its clients. In Kafka's protocol the replica id -1 is a
-/// client's too.
+/// The id that stands for all clients of a broker at one end of a link. Kafka's protocol uses the
+/// replica id -1 for clients too.
 pub const CLIENTS: BrokerId = BrokerId(-1);
 
-/// A partition as people write it: `orders-0`.
+/// A partition in the notation `orders-0`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionArg {
     /// The topic's name.
@@ -84,9 +84,9 @@ pub fn format_duration_arg(duration: Duration) -> String {
     humantime::format_duration(duration).to_string().replace(' ', "")
 }
 
-/// Reads a moment as programs write it (ISO 8601): `2026-01-31T12:00:00+02:00`, also with a blank
-/// for the `T` and before the offset from UTC. Without an offset it is UTC. In milliseconds since
-/// 1970 UTC; `None` before that, and if it is no moment.
+/// Parses an ISO 8601 timestamp, such as `2026-01-31T12:00:00+02:00`, into milliseconds since 1970
+/// UTC. A space may replace the `T` and precede the offset. Without an offset the time is UTC.
+/// Returns `None` for an invalid text or a time before 1970.
 pub fn parse_timestamp(text: &str) -> Option<i64> {
     let text = text.trim();
     // `git log --date=iso` has a blank there.
@@ -97,8 +97,8 @@ pub fn parse_timestamp(text: &str) -> Option<i64> {
     Some(at.as_millisecond()).filter(|since| *since >= 0)
 }
 
-/// Text with the escapes that shells leave in it: `\t`, `\n`, `\r`, `\0` and `\\`. Any other
-/// backslash is one.
+/// Replaces the escapes that shells leave in a text: `\t`, `\n`, `\r`, `\0` and `\\`. Any other
+/// backslash stays.
 pub fn unescape(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     let mut rest = text.chars();
@@ -155,6 +155,7 @@ impl RackBrokersArg {
         let brokers = brokers.collect::<Vec<_>>();
         let racks: std::collections::BTreeSet<&str> =
             brokers.iter().filter_map(|(_, rack)| *rack).collect();
+
         if racks.is_empty() {
             return Err(
                 "the brokers have no racks: start the cluster with --racks a,b,c".to_owned()
@@ -166,6 +167,7 @@ impl RackBrokersArg {
                 Vec::from_iter(racks).join(", ")
             ));
         }
+
         let selected = brokers.iter().filter(|(_, own)| (*own == Some(rack)) != self.is_outside);
         let ids: Vec<BrokerId> = selected.map(|(id, _)| *id).collect();
         if ids.is_empty() { Err(format!("every broker is in rack {rack}")) } else { Ok(ids) }
@@ -238,11 +240,13 @@ impl FromStr for LinkSelector {
                  controllers or rack a"
             )
         };
+
         let (from, from_selector, rest) = match (split_named_side(&words), words.as_slice()) {
             (Some((selector, rest)), _) => (Vec::new(), Some(selector), rest),
             (None, [from, rest @ ..]) if !rest.is_empty() => (parse_link_side(from)?, None, rest),
             (None, _) => return Err(invalid()),
         };
+
         let one_way = matches!(rest, [">" | "to", _, ..]);
         let rest = &rest[usize::from(one_way)..];
         let (to, to_selector) = match (split_named_side(rest), rest, &from_selector) {
@@ -258,6 +262,7 @@ impl FromStr for LinkSelector {
             (None, [], Some(_)) => (Vec::new(), Some(BrokerSelector::Nodes)),
             _ => return Err(invalid()),
         };
+
         let link = LinkSelector { from, to, one_way, selectors: [from_selector, to_selector] };
         if link.selectors == [None, None] && link.directed_links().is_empty() {
             let message = if link.from.contains(&CLIENTS) {
@@ -395,7 +400,7 @@ impl fmt::Display for RecordRate {
     }
 }
 
-/// So many bytes a second: `1MiB/s`. The `/s` may be left out.
+/// A throughput in bytes per second: `1MiB/s`. The `/s` may be left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ByteRate(pub ByteSize);
 
@@ -473,7 +478,7 @@ impl MutantArg {
     /// The word for no bug.
     const NONE: &str = "none";
 
-    /// Every word that is one.
+    /// Every valid name.
     pub fn names() -> impl Iterator<Item = &'static str> {
         std::iter::once(MutantArg::NONE).chain(Mutant::all().map(Mutant::name))
     }
@@ -500,7 +505,7 @@ impl fmt::Display for MutantArg {
 /// A share of messages: `20%`, `0.5%`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Percentage {
-    /// Of a million messages, so many.
+    /// The share in parts per million.
     pub per_million: u32,
 }
 
@@ -583,8 +588,8 @@ impl fmt::Display for KeyValueArg {
     }
 }
 
-/// Replicas by hand, as Kafka's own tools write them: `1:2:3,2:3:1` is two partitions, the first
-/// replica preferred.
+/// A replica assignment in the notation of Kafka's tools: `1:2:3,2:3:1` is two partitions, each
+/// with its preferred leader first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaAssignmentArg(pub Vec<Vec<BrokerId>>);
 
@@ -610,18 +615,18 @@ impl fmt::Display for ReplicaAssignmentArg {
     }
 }
 
-/// Where reading begins.
+/// The position at which a consumer starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConsumeStartPosition {
-    /// With the oldest record kept.
+    /// The oldest record that is kept.
     Earliest,
-    /// With what is written from now on.
+    /// The end of the log.
     Latest,
-    /// With an offset of each partition.
+    /// This offset in each partition.
     Offset(i64),
-    /// So many records before the end of each partition: `-10`.
+    /// This number of records before the end of each partition: `-10`.
     Last(u32),
-    /// With the first record whose timestamp is this time or later: `5m`, `2026-01-31T12:00:00Z`.
+    /// The first record with this timestamp or a later one: `5m`, `2026-01-31T12:00:00Z`.
     Time(TimeArg),
 }
 
@@ -672,7 +677,7 @@ impl fmt::Display for ConsumeStartPosition {
 pub enum ResetPosition {
     /// A position in the log, as for `consume --from`.
     Log(ConsumeStartPosition),
-    /// So many offsets after the committed one: `+1`.
+    /// This number of offsets after the committed one: `+1`.
     Forward(u64),
 }
 

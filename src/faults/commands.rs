@@ -14,13 +14,9 @@ use kafkarium_protocol::ids::BrokerId;
 
 /// The edits of a command whose brokers are resolved to ids; `None` if it is another kind of
 /// command. The commands for processes are no edits: a host observes their result.
+#[deny(clippy::wildcard_enum_match_arm)]
 pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
     use FaultEdit::{Heal, Set};
-    let per_broker =
-        |selector: &BrokerSelector, edit: &dyn Fn(BrokerId) -> FaultEdit| match selector {
-            BrokerSelector::Ids(ids) => Some(ids.iter().copied().map(edit).collect()),
-            _ => None,
-        };
 
     match command {
         Command::Link(command) => {
@@ -43,25 +39,25 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
         }
         Command::Disk(command) => match command {
             DiskFaultCommand::Slow { who, by } => {
-                per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Slow(*by))))
+                per_broker(who, |id| Set(Fault::Disk(id, DiskFault::Slow(*by))))
             }
             DiskFaultCommand::Full { who } => {
-                per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Full)))
+                per_broker(who, |id| Set(Fault::Disk(id, DiskFault::Full)))
             }
             DiskFaultCommand::Fail { who } => {
-                per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Failing)))
+                per_broker(who, |id| Set(Fault::Disk(id, DiskFault::Failing)))
             }
-            DiskFaultCommand::Heal { who } => per_broker(who, &|id| Heal(FaultTarget::Disk(id))),
+            DiskFaultCommand::Heal { who } => per_broker(who, |id| Heal(FaultTarget::Disk(id))),
             DiskFaultCommand::Corrupt { .. } => None,
         },
         Command::Clock(command) => match command {
             ClockSkewCommand::Skew(args) => {
-                per_broker(&args.brokers, &|id| Set(Fault::ClockSkew(id, args.skew.millis)))
+                per_broker(&args.brokers, |id| Set(Fault::ClockSkew(id, args.skew.millis)))
             }
         },
         Command::Cert(command) => match command {
-            CertCommand::Expire { who } => per_broker(who, &|id| Set(Fault::CertExpired(id))),
-            CertCommand::Renew { who } => per_broker(who, &|id| Heal(FaultTarget::Certificate(id))),
+            CertCommand::Expire { who } => per_broker(who, |id| Set(Fault::CertExpired(id))),
+            CertCommand::Renew { who } => per_broker(who, |id| Heal(FaultTarget::Certificate(id))),
             CertCommand::Rotate => None,
         },
         Command::User(command) => Some(vec![match command.clone() {
@@ -81,8 +77,58 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
         Command::Consume(ConsumeCommand::Resume { name }) => {
             Some(vec![Heal(FaultTarget::Consumer(name.clone()))])
         }
-        _ => None,
+        Command::Stop { .. }
+        | Command::Kill { .. }
+        | Command::Powerloss { .. }
+        | Command::Wipe { .. }
+        | Command::Suspend { .. }
+        | Command::Resume { .. }
+        | Command::Start { .. }
+        | Command::Restart { .. }
+        | Command::Broker(_)
+        | Command::Pause
+        | Command::Run { .. }
+        | Command::Step { .. }
+        | Command::Rewind { .. }
+        | Command::Branch
+        | Command::Url { .. }
+        | Command::Speed { .. }
+        | Command::Message(_)
+        | Command::Break { .. }
+        | Command::ClientFault(_)
+        | Command::Plant { .. }
+        | Command::Chaos { .. }
+        | Command::Heal
+        | Command::Undo { .. }
+        | Command::Topic(_)
+        | Command::Config(_)
+        | Command::Reassign(_)
+        | Command::Drain { .. }
+        | Command::Spread { .. }
+        | Command::Elect(_)
+        | Command::Quorum(_)
+        | Command::Group(_)
+        | Command::Transaction(_)
+        | Command::Acl(_)
+        | Command::Quota(_)
+        | Command::Produce(_)
+        | Command::Consume(_)
+        | Command::Demo
+        | Command::Status { .. }
+        | Command::Pipelines { .. }
+        | Command::Wait { .. }
+        | Command::Expect { .. }
+        | Command::Console(_) => None,
     }
+}
+
+/// One edit for each broker of a selector; `None` if the selector is not resolved to ids.
+fn per_broker(
+    selector: &BrokerSelector,
+    edit: impl Fn(BrokerId) -> FaultEdit,
+) -> Option<Vec<FaultEdit>> {
+    let BrokerSelector::Ids(ids) = selector else { return None };
+    Some(ids.iter().copied().map(edit).collect())
 }
 
 /// What a command does to one direction of a link.

@@ -354,7 +354,7 @@ fn list_schemas(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> H
 }
 
 fn list_schema_types(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
-    Ok(Json::from_items(SchemaType::ALL.map(SchemaType::name)))
+    Ok(Json::from_items(SchemaType::ALL.iter().map(|kind| kind.name())))
 }
 
 fn get_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
@@ -506,7 +506,7 @@ fn set_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Han
         return Err(registry_error(42205, format!("`{name}` has no effect in this registry")));
     }
     let level = |name: &str| {
-        let names = CompatibilityLevel::ALL.map(|(_, name)| name).join(", ");
+        let names = CompatibilityLevel::NAMES.join(", ");
         CompatibilityLevel::from_name(name).ok_or_else(|| {
             registry_error(42203, format!("Invalid compatibility level: {name} is none of {names}"))
         })

@@ -10,9 +10,8 @@
 use kafkarium_base::format::{capitalize, format_counted_noun};
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    BrokerCommand, BrokerSelector, ClockSkewCommand, Command, ConfigCommand, ConfigResourceArg,
-    ConsumeCommand, DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand,
-    TopicCommand, UserLoginFaultCommand,
+    BrokerSelector, Command, CommandRole, ConfigCommand, ConfigResourceArg, ConsumeCommand,
+    DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand, TopicCommand,
 };
 use kafkarium_view::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use std::collections::BTreeSet;
@@ -29,61 +28,11 @@ const OTHER_TOPICS_MAX: usize = 20;
 /// The placeholder of an output.
 pub const OUTPUT_PLACEHOLDER: &str = "…";
 
-/// The role of a command in a lesson.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum HistoryCommandKind {
-    /// It injects a fault or heals one.
-    Fault,
-    /// Later commands need it, faults or not.
-    SetUp,
-    /// It controls time or display, or only reads.
-    Ignored,
-}
-
-fn command_role(command: &Command) -> HistoryCommandKind {
-    match command {
-        Command::User(UserLoginFaultCommand::Scram(_)) => HistoryCommandKind::Ignored,
-        Command::Stop { .. }
-        | Command::Kill { .. }
-        | Command::Powerloss { .. }
-        | Command::Wipe { .. }
-        | Command::Suspend { .. }
-        | Command::Resume { .. }
-        | Command::Start { .. }
-        | Command::Restart { .. }
-        | Command::Link(_)
-        | Command::Drop(_)
-        | Command::ClientFault(_)
-        | Command::Disk(_)
-        | Command::Clock(ClockSkewCommand::Skew(_))
-        | Command::Cert(_)
-        | Command::User(_)
-        | Command::Plant { .. }
-        | Command::Chaos { .. }
-        | Command::Undo { .. }
-        | Command::Heal => HistoryCommandKind::Fault,
-        // The lesson does not recreate the groups and transactions of these, so it would fail
-        // there.
-        Command::Broker(
-            BrokerCommand::List | BrokerCommand::Metrics | BrokerCommand::Describe { .. },
-        )
-        | Command::Group(_)
-        | Command::Transaction(_) => HistoryCommandKind::Ignored,
-        Command::Broker(_)
-        | Command::Topic(_)
-        | Command::Config(_)
-        | Command::Reassign(_)
-        | Command::Drain { .. }
-        | Command::Spread { .. }
-        | Command::Elect(_)
-        | Command::Produce(_)
-        | Command::Consume(_)
-        | Command::Demo
-            if !command.is_query() =>
-        {
-            HistoryCommandKind::SetUp
-        }
-        _ => HistoryCommandKind::Ignored,
+/// Whether a lesson keeps the command. It omits those that only read, or control time or display.
+fn is_kept(entry: &CommandHistoryEntry) -> bool {
+    match entry.command.role() {
+        CommandRole::Fault | CommandRole::Setup => true,
+        CommandRole::Playback | CommandRole::Other => false,
     }
 }
 
@@ -171,9 +120,9 @@ fn external_topic_create_commands(
 /// fault.
 fn lesson_start_index(entries: &[CommandHistoryEntry]) -> Option<usize> {
     let is_heal = |entry: &CommandHistoryEntry| entry.command == Command::Heal;
-    let last = entries.iter().rposition(|entry| {
-        command_role(&entry.command) == HistoryCommandKind::Fault && !is_heal(entry)
-    })?;
+    let last = entries
+        .iter()
+        .rposition(|entry| entry.command.role() == CommandRole::Fault && !is_heal(entry))?;
     Some(entries[..last].iter().rposition(is_heal).map_or(0, |index| index + 1))
 }
 
@@ -198,26 +147,16 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
     let all = &history.entries;
     let begin = lesson_start_index(all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
-    let first = since
-        .iter()
-        .position(|entry| command_role(&entry.command) == HistoryCommandKind::Fault)
-        .unwrap_or(0);
-    let mut set_up: Vec<CommandHistoryEntry> = before
-        .iter()
-        .filter(|entry| command_role(&entry.command) == HistoryCommandKind::SetUp)
-        .cloned()
-        .collect();
+    let first =
+        since.iter().position(|entry| entry.command.role() == CommandRole::Fault).unwrap_or(0);
+    let mut set_up: Vec<CommandHistoryEntry> =
+        before.iter().filter(|entry| entry.command.role() == CommandRole::Setup).cloned().collect();
 
     set_up.extend(
-        since[..first]
-            .iter()
-            .filter(|entry| command_role(&entry.command) == HistoryCommandKind::SetUp)
-            .cloned(),
+        since[..first].iter().filter(|entry| entry.command.role() == CommandRole::Setup).cloned(),
     );
-    let done: Vec<&CommandHistoryEntry> = since[first..]
-        .iter()
-        .filter(|entry| command_role(&entry.command) != HistoryCommandKind::Ignored)
-        .collect();
+    let done: Vec<&CommandHistoryEntry> =
+        since[first..].iter().filter(|entry| is_kept(entry)).collect();
     let included: Vec<&CommandHistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
     let mut made = external_topic_create_commands(&included, &history.topics);
     made.append(&mut set_up);
@@ -247,11 +186,8 @@ pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
     let since = &all[lesson_start_index(all).unwrap_or(0)..];
     let mut duration = Duration::ZERO;
     let mut until = None;
-    let from_fault =
-        since.iter().skip_while(|entry| command_role(&entry.command) != HistoryCommandKind::Fault);
-    for entry in
-        from_fault.filter(|entry| command_role(&entry.command) != HistoryCommandKind::Ignored)
-    {
+    let from_fault = since.iter().skip_while(|entry| entry.command.role() != CommandRole::Fault);
+    for entry in from_fault.filter(|entry| is_kept(entry)) {
         duration += round_pause(entry.started_at.saturating_sub(until.unwrap_or(entry.started_at)));
         duration += entry.ended_at.saturating_sub(entry.started_at);
         until = Some(entry.ended_at);

@@ -17,7 +17,7 @@ const SUBJECTS_MAX: usize = 26;
 
 /// Parses the value of `checks:`, which is `standard`, or `standard except records, offsets`.
 pub(crate) fn parse_standard_checks(value: &str) -> Result<Vec<StandardCheck>, String> {
-    let names = StandardCheck::ALL.map(StandardCheck::name);
+    let names: Vec<&str> = StandardCheck::ALL.iter().map(|check| check.name()).collect();
     let words: Vec<&str> = value.split([' ', ',']).filter(|word| !word.is_empty()).collect();
     let waived = match &words[..] {
         ["standard"] => &[],
@@ -32,7 +32,7 @@ pub(crate) fn parse_standard_checks(value: &str) -> Result<Vec<StandardCheck>, S
     if let Some(unknown) = waived.iter().find(|word| !names.contains(word)) {
         return Err(format!("`{unknown}` is not a standard check: {}", names.join(", ")));
     }
-    Ok(StandardCheck::ALL.into_iter().filter(|check| !waived.contains(&check.name())).collect())
+    Ok(StandardCheck::ALL.iter().copied().filter(|check| !waived.contains(&check.name())).collect())
 }
 
 /// Adds a block. `role` is the second word of its tag, and `text` is the block with its fence.

@@ -110,7 +110,7 @@ impl SaslAccount {
         match &self.source {
             SaslCredentialSource::Password { user, .. } => format!("{user}, by {}", self.mechanism),
             SaslCredentialSource::Tokens(_) => {
-                format!("whom the token names, by {}", self.mechanism)
+                format!("the user of the token, by {}", self.mechanism)
             }
         }
     }

@@ -31,7 +31,7 @@ impl BrokerAddress {
         let addresses =
             addresses.map(str::parse).collect::<Result<Vec<BrokerAddress>, String>>()?;
         if addresses.is_empty() {
-            Err("where the cluster is, is missing: write HOST:PORT".to_owned())
+            Err("the address of the cluster is missing: write HOST:PORT".to_owned())
         } else {
             Ok(addresses)
         }

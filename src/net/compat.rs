@@ -44,12 +44,16 @@ pub(super) fn downgrade_request(request: &Request, version: i16) -> Option<(Requ
         Request::OffsetFetch(original) if version < BATCHED_GROUPS_VERSION => {
             let [group] = &original.groups[..] else { return None };
             let topics = group.topics.as_ref().map(|topics| {
-                let topic = |topic: &kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopics| {
-                    let known = OffsetFetchRequestTopic::default().with_name(topic.name.clone());
-                    known.with_partition_indexes(topic.partition_indexes.clone())
-                };
-                topics.iter().map(topic).collect()
+                topics
+                    .iter()
+                    .map(|topic| {
+                        OffsetFetchRequestTopic::default()
+                            .with_name(topic.name.clone())
+                            .with_partition_indexes(topic.partition_indexes.clone())
+                    })
+                    .collect()
             });
+
             let request = OffsetFetchRequest::default()
                 .with_group_id(group.group_id.clone())
                 .with_topics(topics);
@@ -118,6 +122,7 @@ pub(super) fn upgrade_response(response: Response, name: StrBytes) -> Response {
                     .with_name(topic.name.clone())
                     .with_partitions(partitions.collect())
             });
+
             let group = OffsetFetchResponseGroup::default()
                 .with_group_id(GroupId(name))
                 .with_error_code(body.error_code);

@@ -55,8 +55,10 @@ impl SchemaRegistryClientConfig {
     /// # Errors
     /// If it is no URL. The error omits the text, which may contain a password.
     pub fn from_url(url: &str) -> Result<SchemaRegistryClientConfig, String> {
-        let wrong =
-            || "the schema registry has no URL of this kind: http://localhost:8081".to_owned();
+        let wrong = || {
+            "the address of the schema registry is not a URL such as http://localhost:8081"
+                .to_owned()
+        };
         let (scheme, rest) =
             url.trim().trim_end_matches('/').split_once("://").ok_or_else(wrong)?;
         if !matches!(scheme, "http" | "https") || rest.is_empty() {

@@ -145,10 +145,12 @@ impl ConnectError {
         } else {
             ConnectionCloseReason::Other
         };
+
         if let Some(cause) = tls::underlying_tls_error(error) {
             let reason = tls::explain_tls_error(cause, "it").unwrap_or_else(|| cause.to_string());
             return ConnectError { step: ConnectionSetupStep::Tls, kind, reason };
         }
+
         match error.kind() {
             io::ErrorKind::UnexpectedEof
             | io::ErrorKind::ConnectionReset
@@ -361,9 +363,11 @@ impl ClientSocketStream {
                 encryption: None,
             });
         };
+
         let stream =
             with_step_timeout(ConnectionSetupStep::Tls, tls.handshake(stream, &address.host))
                 .await?;
+
         let (_, session) = stream.get_ref();
         let version =
             session.protocol_version().map(|version| format!("{version:?}").replace('_', "."));
@@ -399,15 +403,17 @@ impl ClientSocketStream {
         let result =
             with_step_timeout(ConnectionSetupStep::ApiVersions, self.exchange(&frame.to_bytes()))
                 .await;
+
         let frame = match self.encryption {
             Some(_) => result?,
-            // As servers do that expect TLS.
+            // Servers that expect TLS close the connection at this point.
             None => result.map_err(|failure| {
                 failure.with_reason_if_closed(
                     "it closed the connection at the first request: it may speak TLS there",
                 )
             })?,
         };
+
         match codec::decode_response(ApiKey::ApiVersions, 0, frame) {
             Ok((_, Response::ApiVersions(response))) => {
                 let versions: ApiVersionRanges = response
@@ -446,6 +452,7 @@ impl ClientSocketStream {
         let frame = with_step_timeout(step, self.exchange(&frame.to_bytes())).await?;
         let (_, response) = codec::decode_response(api, version, frame)
             .map_err(|error| ConnectError::new(step, error))?;
+
         let kind = ConnectionCloseReason::OtherCluster;
         config.identity.verify(&response).map_err(|reason| ConnectError { step, kind, reason })
     }
@@ -459,6 +466,7 @@ impl ClientSocketStream {
         let Some(mut login) = begin_login(config, versions, &self.tracker).await? else {
             return Ok(None);
         };
+
         for correlation_id in 0.. {
             let frame = with_step_timeout(
                 ConnectionSetupStep::Login,
@@ -500,6 +508,7 @@ async fn begin_login(
             ..ConnectError::new(ConnectionSetupStep::Login, reason)
         });
     }
+
     let credentials = tracker.await_credentials(account).await?;
     let newest = versions.get(&SASL_AUTHENTICATE).map_or(0, |(_, newest)| *newest);
     let login = SaslClientExchange::new(
@@ -514,8 +523,8 @@ async fn begin_login(
 
 async fn on_login_error(config: &ConnectionConfig, login_error: &LoginError) -> ConnectError {
     let failure = ConnectError::from_login_error(login_error);
-    if let Some(account) =
-        config.account.as_ref().filter(|_| failure.kind == ConnectionCloseReason::AuthFailed)
+    if failure.kind == ConnectionCloseReason::AuthFailed
+        && let Some(account) = &config.account
     {
         account.on_login_failure(&failure.reason).await;
     }
@@ -576,6 +585,7 @@ async fn open(
     let mut broker_stream = ClientSocketStream::from_tcp_stream(stream, address, config, tracker)
         .await
         .map_err(|failure| failure.clarify_cert_error(config))?;
+
     let versions = broker_stream
         .request_api_versions(&config.client_id)
         .await
@@ -608,6 +618,7 @@ pub(super) async fn open_first_reachable(
                 (address, outcome)
             });
         }
+
         let ended = match is_last {
             true => attempts.join_next().await,
             false => match tokio::time::timeout(NEXT_ADDRESS_DELAY, attempts.join_next()).await {
@@ -615,6 +626,8 @@ pub(super) async fn open_first_reachable(
                 Err(_) => continue,
             },
         };
+
+        // After a refused login no other address is tried, so that the account is not locked.
         match ended {
             Some(Ok((address, Err(failure))))
                 if failure.kind != ConnectionCloseReason::AuthFailed =>
@@ -659,6 +672,7 @@ pub(super) async fn run_connection(
         correlation_id: 0,
         reauth_at: reauth_deadline(session),
     };
+
     let mut has_response = false;
     let is_bootstrap_server = config.addresses.contains(address);
     let on_result = |result: &ClientRequestResult| {
@@ -671,15 +685,16 @@ pub(super) async fn run_connection(
         result = request_writer.run(requests) => result,
         result = read_responses(reader, &in_flight, events, &tracker, on_result) => result,
     };
-    match !has_response && config.account.is_none() {
-        // Without a login, a listener that requires one answers only ApiVersions.
-        true => outcome.map_err(|failure| {
-            failure.with_reason_if_closed(
-                "it closed the connection before it answered: it may want a login",
-            )
-        }),
-        false => outcome,
+
+    if has_response || config.account.is_some() {
+        return outcome;
     }
+    // Without a login, a listener that requires one answers only ApiVersions.
+    outcome.map_err(|failure| {
+        failure.with_reason_if_closed(
+            "it closed the connection before it answered: it may require a login",
+        )
+    })
 }
 
 fn reauth_deadline(session: Option<SaslSessionLifetime>) -> Option<Instant> {
@@ -731,6 +746,7 @@ impl ConnectionWriteHalf<'_> {
             }
             _ => max_request_version(api),
         };
+
         let version = self.versions.get(&api.key()).and_then(|&(min, max)| {
             let version = max.min(newest);
             (version >= min.max(api.min_version())).then_some(version)
@@ -756,6 +772,7 @@ impl ConnectionWriteHalf<'_> {
                 Err(ClientRequestError::new(ClientRequestErrorKind::UnsupportedApi, message))
             }
         };
+
         match encoded {
             Ok((version, name, frame)) => {
                 if queued.expects_response {
@@ -799,6 +816,7 @@ impl ConnectionWriteHalf<'_> {
                 self.correlation_id,
                 ReceivedResponseDestination::Login(sender),
             );
+
             let future = async {
                 self.writer.write_all(&login.next_request(self.correlation_id)).await?;
                 self.writer.flush().await?;
@@ -808,6 +826,7 @@ impl ConnectionWriteHalf<'_> {
             let frame = future
                 .await
                 .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Login, &error))?;
+
             match login.on_response(frame) {
                 Ok(None) => {}
                 Ok(session) => {
@@ -843,8 +862,9 @@ async fn read_responses(
         let frame = read_frame(&mut reader, tracker)
             .await
             .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))?;
-        let id = codec::response_correlation_id(&frame)
-            .ok_or_else(|| broken("an answer that is cut short"))?;
+        let id =
+            codec::response_correlation_id(&frame).ok_or_else(|| broken("a truncated response"))?;
+
         let pending = in_flight.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let (call, api, version, name) = match pending {
             Some(ReceivedResponseDestination::Request(call, api, version, name)) => {
@@ -856,6 +876,7 @@ async fn read_responses(
             }
             None => return Err(broken("a response with an unknown correlation id")),
         };
+
         let result = match codec::decode_response(api, version, frame) {
             Ok((_, response)) => ClientRequestResult::Response(Box::new(match name {
                 Some(name) => compat::upgrade_response(response, name),
@@ -865,6 +886,7 @@ async fn read_responses(
                 error.to_string(),
             )),
         };
+
         on_result(&result);
         if events.send(ClientTransportEvent::Completed { call, result }).is_err() {
             return Ok(());
@@ -892,6 +914,7 @@ async fn read_frame(
             usize::try_from(i32::from_be_bytes(prefix)).map_err(|_| io::ErrorKind::InvalidData)?
         }
     };
+
     if length > RESPONSE_BYTES_MAX {
         return Err(io::Error::other(format!("a response of {length} bytes")));
     }

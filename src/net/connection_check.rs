@@ -15,6 +15,7 @@ use super::connection::{
     ConnectionSetupStep, connect_tcp, prefetch_token, resolve_broker_address,
 };
 use super::tcp_transport::TcpTransport;
+use kafka_protocol::messages::ApiVersionsResponse;
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::Transport;
@@ -140,6 +141,7 @@ async fn run_steps(
     let found = resolve_broker_address(address).await?;
     let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
     done(ConnectionSetupStep::Resolve, format!("{} is {listed}", address.host));
+
     // The login reports an error, after the steps that work.
     let _ = prefetch_token(config, &ConnectionActivityTracker::without_driver()).await;
     let started_at = Instant::now();
@@ -148,6 +150,7 @@ async fn run_steps(
         ConnectionSetupStep::Connect,
         format!("{} answers after {} ms", address.port, started_at.elapsed().as_millis()),
     );
+
     let mut line = ClientSocketStream::from_tcp_stream(
         stream,
         address,
@@ -165,6 +168,7 @@ async fn run_steps(
             None => "off: everything is sent in plain text".to_owned(),
         },
     );
+
     let versions = line.request_api_versions(&config.client_id).await?;
     let session = line.login(config, &versions).await?;
     let ends = session
@@ -186,12 +190,7 @@ fn check_cluster(
     checks: &mut Vec<ConnectionCheckStep>,
 ) -> io::Result<()> {
     let mut transport = TcpTransport::from_config(config.clone())?;
-    let mut record = |step, outcome: Result<String, String>| {
-        let ok = outcome.is_ok();
-        let text = outcome.unwrap_or_else(|reason| reason);
-        checks.push(ConnectionCheckStep { step, broker: None, ok, text });
-        ok
-    };
+
     let outcome =
         transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(None, false));
     let (brokers, topics) = match outcome {
@@ -202,18 +201,26 @@ fn check_cluster(
         Ok(_) => (Vec::new(), Vec::new()),
         Err(reason) => {
             // A listener that requires a login closes a connection without one.
-            record(if config.account.is_none() { "login" } else { "rights" }, Err(reason.message));
+            record_step(
+                checks,
+                if config.account.is_none() { "login" } else { "rights" },
+                Err(reason.message),
+            );
             return Ok(());
         }
     };
-    record("version", check_api_versions(&mut transport));
+
+    record_step(checks, "version", check_api_versions(&mut transport));
     let hidden = topics.iter().filter(|topic| topic.error_code != 0).count();
     let visible = topics.len() - hidden;
-    record(
+    record_step(
+        checks,
         "rights",
         describe_cluster_permissions(&mut transport)
             .map(|rights| format!("{rights}; {visible} topics are seen")),
     );
+
+    // Clients connect to the advertised addresses after the first response, so each is tried.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let found = runtime.block_on(async {
         let mut tries = tokio::task::JoinSet::new();
@@ -229,6 +236,7 @@ fn check_cluster(
         tries.join_all().await
     });
     runtime.shutdown_background();
+
     let failed: Vec<String> = found
         .iter()
         .filter_map(|(broker, address, failed)| {
@@ -236,7 +244,8 @@ fn check_cluster(
             Some(format!("broker {broker} advertises {address}, and there {step} fails: {text}"))
         })
         .collect();
-    record(
+    record_step(
+        checks,
         "brokers",
         match failed.as_slice() {
             [] => Ok(format!("all {} answer at their advertised addresses", found.len())),
@@ -244,6 +253,17 @@ fn check_cluster(
         },
     );
     Ok(())
+}
+
+/// Adds the result of a step that concerns the whole cluster.
+fn record_step(
+    checks: &mut Vec<ConnectionCheckStep>,
+    step: &'static str,
+    outcome: Result<String, String>,
+) {
+    let ok = outcome.is_ok();
+    let text = outcome.unwrap_or_else(|reason| reason);
+    checks.push(ConnectionCheckStep { step, broker: None, ok, text });
 }
 
 fn check_api_versions(transport: &mut TcpTransport) -> Result<String, String> {
@@ -256,23 +276,20 @@ fn check_api_versions(transport: &mut TcpTransport) -> Result<String, String> {
     else {
         return Err("no ApiVersions".to_owned());
     };
+
     let error = ErrorCode::from_code(response.error_code);
     if !error.is_none() {
         return Err(format!("it does not report its API versions: {error}"));
     }
-    let served = |api: ApiKey| {
-        let range = response.api_keys.iter().find(|served| served.api_key == api.key());
-        range.is_some_and(|range| {
-            range.max_version >= api.min_version() && range.min_version <= api.max_version()
-        })
-    };
+
     let needed = [ApiKey::Metadata, ApiKey::ListOffsets, ApiKey::Fetch, ApiKey::Produce];
-    if let Some(missing) = needed.into_iter().find(|api| !served(*api)) {
+    if let Some(missing) = needed.into_iter().find(|api| !has_common_version(&response, *api)) {
         return Err(format!(
             "it has no version of {} in common with us: it is too old or too new",
             missing.name()
         ));
     }
+
     let level =
         response.finalized_features.iter().find(|feature| &*feature.name == "metadata.version");
     let level = level.map(|feature| feature.max_version_level).filter(|level| *level > 0);
@@ -281,6 +298,13 @@ fn check_api_versions(transport: &mut TcpTransport) -> Result<String, String> {
         None => {
             format!("it serves {} APIs and does not report its release", response.api_keys.len())
         }
+    })
+}
+
+fn has_common_version(response: &ApiVersionsResponse, api: ApiKey) -> bool {
+    let range = response.api_keys.iter().find(|served| served.api_key == api.key());
+    range.is_some_and(|range| {
+        range.max_version >= api.min_version() && range.min_version <= api.max_version()
     })
 }
 
@@ -298,6 +322,7 @@ fn describe_cluster_permissions(transport: &mut TcpTransport) -> Result<String, 
         // Before 2.8, and some services.
         _ => return Ok("it does not report our rights".to_owned()),
     };
+
     Ok(match u32::try_from(response.cluster_authorized_operations) {
         Err(_) => "it does not report our rights".to_owned(),
         Ok(bits) => {

@@ -11,9 +11,8 @@ use crate::tcp_transport::TcpTransport;
 use kafkarium_admin::current_metadata::fetch_current_metadata;
 
 impl ConnectionConfig {
-    /// The same, with the address of a broker first whose metadata of a topic is current. If the
-    /// brokers cannot be compared, it stays as it is, and the reader reports why they do not
-    /// answer.
+    /// The configuration with a broker first whose metadata of a topic is current. If the brokers
+    /// cannot be compared, it stays as it is, and the reader reports why they do not answer.
     pub async fn with_current_broker_first(mut self, topic: &str) -> ConnectionConfig {
         let config = ConnectionConfig { on_stall: None, ..self.clone() };
         let topic = topic.to_owned();

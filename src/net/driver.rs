@@ -218,6 +218,7 @@ impl<M: Client> TcpClientDriver<M> {
         self.record_missing_response();
         let limit =
             if self.config.on_stall.is_some() { limit.min(STALL_CHECK_INTERVAL) } else { limit };
+
         let now_ms = self.now_ms();
         let output = self.client.poll(now_ms);
         for (broker, host, port) in output.addresses {
@@ -232,6 +233,7 @@ impl<M: Client> TcpClientDriver<M> {
             // The machine can continue with the error at once.
             return tokio::task::yield_now().await;
         }
+
         let mut until = Instant::now() + limit;
         if let Some(at_ms) = output.wake_at_ms {
             until = until.min(
@@ -241,6 +243,7 @@ impl<M: Client> TcpClientDriver<M> {
         if let Some(deadline) = self.deadlines.values().map(|deadline| deadline.at).min() {
             until = until.min(deadline);
         }
+
         if let Ok(Some(event)) = tokio::time::timeout_at(until, self.event_receiver.recv()).await {
             self.handle_event(event);
             while let Ok(event) = self.event_receiver.try_recv() {
@@ -291,15 +294,14 @@ impl<M: Client> TcpClientDriver<M> {
         }
         if self.config.is_read_only && config::is_mutating_request(&call.request) {
             let api = call.request.api().name();
-            let message = format!(
-                "the cluster is read-only, says its entry in clusters.toml: {api} was not sent"
-            );
+            let message = format!("the cluster is read-only in clusters.toml: {api} was not sent");
             self.fail_request(
                 call.id,
                 ClientRequestError::new(ClientRequestErrorKind::ReadOnly, message),
             );
             return false;
         }
+
         let destination = self.resolve_target(call.to);
         if !self.connections.contains_key(&destination) {
             let addresses: Vec<BrokerAddress> = match &destination {
@@ -315,13 +317,14 @@ impl<M: Client> TcpClientDriver<M> {
                 self.fail_request(
                     call.id,
                     ClientRequestError::connection_failed(format!(
-                        "the address of {destination:?} is not known"
+                        "the address of {destination:?} is unknown"
                     )),
                 );
                 return false;
             }
             self.connect(destination.clone(), addresses);
         }
+
         let connection = self.connections.get_mut(&destination).expect("just opened");
         if call.expects_response {
             connection.in_flight.push_back(call.id);
@@ -333,6 +336,7 @@ impl<M: Client> TcpClientDriver<M> {
                 RequestDeadline { at: sent_at + timeout, timeout, destination, api, sent_at },
             );
         }
+
         let queued = UnsentClientRequest {
             call: call.id,
             request: call.request,
@@ -353,6 +357,7 @@ impl<M: Client> TcpClientDriver<M> {
         let tracker =
             ConnectionActivityTracker { activity: Arc::default(), started_at: self.started_at };
         let activity = Arc::clone(&tracker.activity);
+
         let task = tokio::spawn(async move {
             let (address, opened) =
                 connection::open_first_reachable(addresses, &config, &tracker).await;
@@ -374,6 +379,7 @@ impl<M: Client> TcpClientDriver<M> {
                 }
                 Err(error) => Err(error),
             };
+
             let was_open = ended
                 .as_ref()
                 .err()
@@ -400,6 +406,7 @@ impl<M: Client> TcpClientDriver<M> {
                 was_open,
             });
         });
+
         self.connections.insert(
             destination,
             ClientConnectionTaskHandle {
@@ -479,6 +486,8 @@ impl<M: Client> TcpClientDriver<M> {
         let now = Instant::now();
         let now_ms = self.now_ms();
         let mut expired = Vec::new();
+        // A deadline counts from the last byte that the broker sent, so a slow response does not
+        // time out.
         for deadline in self.deadlines.values_mut().filter(|deadline| deadline.at <= now) {
             let last_activity_ms = match self.connections.get(&deadline.destination) {
                 // The source of tokens has a timeout of its own.
@@ -492,6 +501,7 @@ impl<M: Client> TcpClientDriver<M> {
                 expired.push(deadline.destination.clone());
             }
         }
+
         for destination in expired {
             self.close_connection(
                 &destination,

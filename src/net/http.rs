@@ -27,6 +27,7 @@ pub fn build_agent(
             roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
         tls = tls.root_certs(RootCerts::Specific(Arc::new(roots)));
     }
+
     let config = ureq::Agent::config_builder()
         .timeout_global(Some(timeout))
         // A redirect could send the secret to another server.

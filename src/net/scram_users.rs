@@ -68,7 +68,9 @@ pub fn describe_credentials(
     let response =
         transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
     let Response::DescribeUserScramCredentials(response) = response else {
-        return Err("the answer to DescribeUserScramCredentials is of another kind".to_owned());
+        return Err(
+            "the response to DescribeUserScramCredentials has an unexpected type".to_owned()
+        );
     };
     check_error(response.error_code, response.error_message.as_ref(), transport)?;
 
@@ -153,7 +155,7 @@ fn alter_credentials(
     let response =
         transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
     let Response::AlterUserScramCredentials(response) = response else {
-        return Err("the answer to AlterUserScramCredentials is of another kind".to_owned());
+        return Err("the response to AlterUserScramCredentials has an unexpected type".to_owned());
     };
 
     let mut results = response.results.iter();

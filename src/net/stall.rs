@@ -47,6 +47,7 @@ impl StallDetector {
         };
         self.series = Some((began_at, now));
         let error = self.last_error.insert(error);
+
         if now < began_at + STALL_TIMEOUT
             || self.reported.len() == REASONS_MAX
             || self.reported.contains(error)

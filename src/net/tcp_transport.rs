@@ -101,13 +101,15 @@ impl Client for SequentialRequestClient {
             });
         }
 
-        let Some((to, request)) = self.pending.as_ref().filter(|_| !self.is_in_flight) else {
+        if self.is_in_flight {
             return output;
-        };
+        }
+        let Some((to, request)) = &self.pending else { return output };
         if now_ms < self.not_before_ms {
             output.wake_at_ms = Some(self.not_before_ms);
             return output;
         }
+
         self.request_id += 1;
         self.is_in_flight = true;
         let request = request.clone();
@@ -234,12 +236,12 @@ impl TcpTransport {
         })
     }
 
-    /// The same, with or without the permission to change users and to remove leftovers.
+    /// This transport, with or without the permission to change users and to remove leftovers.
     pub fn with_changes_allowed(self, may_change: bool) -> TcpTransport {
         TcpTransport { may_change, ..self }
     }
 
-    /// The same, but waits for the replacement of a failed broker, without a time limit.
+    /// This transport, changed to wait without a time limit for the replacement of a failed broker.
     pub fn with_endless_retries(self) -> TcpTransport {
         TcpTransport { timeout: RETRY_TIME_MIN, has_endless_retries: true, ..self }
     }
@@ -302,12 +304,14 @@ impl TcpTransport {
         let reads = is_read_only_api(request.api());
         let now_ms = self.driver.now_ms();
         let retry_ms = u64::try_from(retry_time.as_millis()).expect("seconds");
+
         let client = &mut self.driver.client;
         client.timeout_ms = timeout_ms;
         client.retry_until_ms = if reads { now_ms + retry_ms } else { 0 };
         client.not_before_ms = 0;
         client.pending = Some((to, request));
         client.outcome = None;
+
         let driver = &mut self.driver;
         self.runtime.block_on(async {
             loop {
@@ -333,6 +337,7 @@ impl TcpTransport {
                 known.contains(&broker)
             }
         };
+
         // The controller may have moved since the last time.
         if !found || changes {
             self.request_with_retries(
@@ -340,6 +345,7 @@ impl TcpTransport {
                 ClientMetadataCache::build_request(Some(&[]), false),
             )?;
         }
+
         let client = &self.driver.client;
         match to {
             DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)
@@ -427,6 +433,7 @@ impl Transport for TcpTransport {
     ) -> Result<Response, ClientRequestError> {
         self.last_request = Some(request.clone());
         let changes = to == DestinationBroker::Any && !is_read_only_api(request.api());
+
         loop {
             let found = self.resolve_target(to, request.api())?;
             match self.request_with_retries(found, request.clone()) {

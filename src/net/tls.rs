@@ -164,7 +164,7 @@ fn provider_with_ciphers(names: &[String]) -> Result<CryptoProvider, String> {
             let known: Vec<String> =
                 rustls::crypto::ring::DEFAULT_CIPHER_SUITES.iter().map(name).collect();
             return Err(format!(
-                "none of these cipher suites is spoken here, but {}",
+                "none of these cipher suites is supported: use one of {}",
                 known.join(", ")
             ));
         }
@@ -180,7 +180,7 @@ fn protocol_versions(names: &[String]) -> Result<Vec<&'static SupportedProtocolV
     let enabled: Vec<_> =
         known.into_iter().filter(|(name, _)| is_wanted(name)).map(|(_, version)| version).collect();
     if enabled.is_empty() {
-        return Err(format!("{} is not spoken here: TLSv1.2 and TLSv1.3 are", names.join(", ")));
+        return Err(format!("{} is not supported: use TLSv1.2 or TLSv1.3", names.join(", ")));
     }
     Ok(enabled)
 }
@@ -212,12 +212,14 @@ impl BrokerCertVerifier {
         if verification == CertVerification::Disabled {
             return Ok(verifier);
         }
+
         let mut roots = RootCertStore::empty();
         verifier.trusted = trusted.map_or_else(system_root_certificates, Ok)?;
         roots.add_parsable_certificates(verifier.trusted.iter().cloned());
         if roots.is_empty() {
-            return Err("none of the certificates that are to be trusted can be read".to_owned());
+            return Err("none of the trusted certificates can be read".to_owned());
         }
+
         let chains =
             WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider))
                 .build();
@@ -253,12 +255,14 @@ impl ServerCertVerifier for BrokerCertVerifier {
     ) -> Result<ServerCertVerified, Error> {
         let Some(chains) = &self.chains else { return Ok(ServerCertVerified::assertion()) };
         let is_trusted_itself = self.trusted.iter().any(|trusted| trusted == end_entity);
+
         let verdict = if let Some(certificate) = x509::parse_v1(end_entity) {
             if is_trusted_itself {
                 x509::verify_validity_period(&certificate, now)?;
             } else {
                 x509::verify_v1(&certificate, &self.trusted, now)?;
             }
+            // Version 1 has no `subjectAltName`, so the common name decides below.
             Err(CertificateError::NotValidForNameContext {
                 expected: server_name.to_owned(),
                 presented: Vec::new(),
@@ -276,12 +280,9 @@ impl ServerCertVerifier for BrokerCertVerifier {
         } else {
             Ok(())
         };
-        let has_common_name = || {
-            x509::parse(end_entity).is_some_and(|certificate| {
-                x509::common_name_matches(&certificate, server_name)
-                    && !x509::chain_has_name_constraints(&certificate, intermediates, &self.trusted)
-            })
-        };
+
+        let has_common_name =
+            || matches_by_common_name(end_entity, intermediates, &self.trusted, server_name);
         match verdict {
             // `rustls` checks the name last, and only in `subjectAltName`.
             Err(Error::InvalidCertificate(
@@ -321,6 +322,18 @@ impl ServerCertVerifier for BrokerCertVerifier {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.provider.signature_verification_algorithms.supported_schemes()
     }
+}
+
+/// Whether a certificate is valid for a host by its common name, which `rustls` ignores.
+fn matches_by_common_name(
+    end_entity: &CertificateDer<'_>,
+    intermediates: &[CertificateDer<'_>],
+    trusted: &[CertificateDer<'_>],
+    host: &ServerName<'_>,
+) -> bool {
+    let Some(certificate) = x509::parse(end_entity) else { return false };
+    x509::common_name_matches(&certificate, host)
+        && !x509::chain_has_name_constraints(&certificate, intermediates, trusted)
 }
 
 /// The alerts with which a server rejects a client's certificate.

@@ -131,6 +131,7 @@ impl OAuthTokenProvider {
         if let Some(token) = cached.as_ref().filter(|token| Instant::now() < token.refresh_at) {
             return Ok(token.text.clone());
         }
+
         let output = match &self.source {
             OAuthTokenSource::File(path) => {
                 let text = read_utf8_file(path, FileSizeLimit::SETTINGS)
@@ -149,11 +150,12 @@ impl OAuthTokenProvider {
                     .map_err(|_| "the request to the token endpoint was interrupted".to_owned())??
             }
         };
+
         let token = token_parser::parse_token(&output).ok_or_else(|| match &self.source {
             OAuthTokenSource::TokenEndpoint(_) => {
                 "the token endpoint's answer holds no token".to_owned()
             }
-            _ => "the command for the token printed none".to_owned(),
+            _ => "the token command printed no token".to_owned(),
         })?;
         let FetchedOAuthToken { token: text, lifetime, .. } = self.to_broker_token(token)?;
         let refresh_at =
@@ -184,6 +186,7 @@ async fn run_token_command(command: &str) -> Result<String, String> {
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .kill_on_drop(true);
+
     let output = match tokio::time::timeout(COMMAND_TIMEOUT, shell.output()).await {
         Ok(output) => {
             output.map_err(|error| format!("the command for the token did not start: {error}"))?
@@ -195,6 +198,7 @@ async fn run_token_command(command: &str) -> Result<String, String> {
             ));
         }
     };
+
     if !output.status.success() {
         return Err(format!(
             "the command for the token failed ({}): run it by hand to see why",
@@ -215,6 +219,7 @@ fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
     let account = BASE64_STANDARD.encode(account);
     let mut form = vec![("grant_type", "client_credentials")];
     form.extend(endpoint.scope.as_deref().map(|scope| ("scope", scope)));
+
     let response = agent
         .post(&endpoint.url)
         .header("Authorization", format!("Basic {account}"))
@@ -228,6 +233,7 @@ fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
     if response.status().is_success() {
         return Ok(text);
     }
+
     // The error code (RFC 6749, 5.2); any other part of the response may repeat a secret.
     let output: Option<Value> = serde_json::from_str(&text).ok();
     let output = output

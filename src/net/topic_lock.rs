@@ -79,12 +79,14 @@ impl GroupBackedTopicLock {
         let state = TopicLockHeartbeatState { status: TopicLockStatus::Pending, is_leaving: false };
         let shared =
             Arc::new(TopicLockCondvar { state: Mutex::new(state), changed: Condvar::new() });
+
         let member = TopicLockGroupMember::new(group, partitions);
         let thread_shared = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("claim".to_owned());
         let thread = thread.spawn(move || join_and_heartbeat(member, &config, &thread_shared));
         let thread = thread.map_err(|error| TopicLockAcquireError::Other(error.to_string()))?;
         let lock = GroupBackedTopicLock { shared, thread: Some(thread) };
+
         let is_open =
             |state: &mut TopicLockHeartbeatState| state.status == TopicLockStatus::Pending;
         let waited = lock.shared.changed.wait_while(lock.shared.lock_state(), is_open);
@@ -138,6 +140,7 @@ fn join_and_heartbeat(
                     .set_status(TopicLockStatus::Ended(member.membership, error.to_string()));
             }
         };
+
         let on_held = |membership| shared.set_status(TopicLockStatus::Held(membership));
         match member.run_membership(&mut transport, on_held, |pause| shared.wait_for_release(pause))
         {
@@ -154,6 +157,7 @@ fn join_and_heartbeat(
                 ));
             }
         }
+
         if shared.wait_for_release(RETRY_BACKOFF) {
             return;
         }

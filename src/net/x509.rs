@@ -70,6 +70,7 @@ pub fn verify_v1(
     if [OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA].contains(&algorithm.algorithm) {
         return Err(unsupported_algorithm_error(algorithm));
     }
+
     let issuers = trusted.iter().filter_map(|ca| parse(ca));
     let mut error = CertificateError::UnknownIssuer;
     for ca in issuers.filter(|ca| {
@@ -115,6 +116,7 @@ pub(crate) fn chain_has_name_constraints(
     else {
         return true;
     };
+
     let is_issuer = |ca: &X509Certificate<'_>| {
         intermediates
             .iter()
@@ -140,10 +142,12 @@ pub(crate) fn common_name_matches(
     else {
         return false;
     };
+
     let mut alternatives = alternatives.iter().flat_map(|extension| &extension.value.general_names);
     if alternatives.any(|name| matches!(name, GeneralName::DNSName(_) | GeneralName::Invalid(..))) {
         return false;
     }
+
     let Some(Ok(name)) = certificate.subject().iter_common_name().last().map(|name| name.as_str())
     else {
         return false;
@@ -169,6 +173,7 @@ pub fn verify_tls12_signature(
     let Some(parsed) = parse_v1(certificate) else {
         return crypto::verify_tls12_signature(message, certificate, signed, algorithms);
     };
+
     let (_, candidates) = (algorithms.mapping.iter().find(|(scheme, _)| *scheme == signed.scheme))
         .ok_or(PeerMisbehaved::SignedHandshakeWithUnadvertisedSigScheme)?;
     let info = parsed.public_key().raw;

@@ -59,7 +59,7 @@ thread_local! {
 }
 
 /// How a batch's records are compressed (bits 0 to 2 of the attributes).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, strum::VariantArray)]
 #[expect(missing_docs, reason = "the names are the codecs' own")]
 pub enum Compression {
     #[default]
@@ -72,17 +72,11 @@ pub enum Compression {
 
 impl Compression {
     /// Every codec, in order of number.
-    pub const ALL: [Compression; 5] = [
-        Compression::None,
-        Compression::Gzip,
-        Compression::Snappy,
-        Compression::Lz4,
-        Compression::Zstd,
-    ];
+    pub const ALL: &[Compression] = <Compression as strum::VariantArray>::VARIANTS;
 
     /// The codec with a number; `None` if it does not exist.
     pub fn from_number(number: i16) -> Option<Compression> {
-        Compression::ALL.into_iter().find(|codec| codec.number() == number)
+        Compression::ALL.iter().copied().find(|codec| codec.number() == number)
     }
 
     /// Its number in the attributes.
@@ -299,7 +293,7 @@ mod tests {
         let plain = Bytes::from(
             (0..100_000_u32).map(|at| (at / 1000).to_be_bytes()[3]).collect::<Vec<_>>(),
         );
-        for codec in Compression::ALL {
+        for &codec in Compression::ALL {
             let compressed = codec.compress(plain.clone()).expect("packs");
             assert_eq!(
                 decompressed(codec, &compressed, plain.len()),

@@ -18,7 +18,19 @@ use std::str::FromStr;
 pub const ITERATIONS_MIN: u32 = 4_096;
 
 /// How a client proves which user it is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    strum::VariantArray,
+)]
 pub enum SaslMechanism {
     /// Name and password as they are.
     Plain,
@@ -46,12 +58,7 @@ pub fn mechanism_code(mechanism: SaslMechanism) -> Option<i8> {
 
 impl SaslMechanism {
     /// All supported mechanisms.
-    pub const ALL: [SaslMechanism; 4] = [
-        SaslMechanism::Plain,
-        SaslMechanism::ScramSha256,
-        SaslMechanism::ScramSha512,
-        SaslMechanism::OauthBearer,
-    ];
+    pub const ALL: &[SaslMechanism] = <SaslMechanism as strum::VariantArray>::VARIANTS;
 
     /// Its registered name.
     pub fn name(self) -> &'static str {
@@ -94,11 +101,12 @@ impl FromStr for SaslMechanism {
     type Err = String;
     fn from_str(text: &str) -> Result<SaslMechanism, String> {
         let found = SaslMechanism::ALL
-            .into_iter()
+            .iter()
+            .copied()
             .find(|known| known.name().eq_ignore_ascii_case(text.trim()));
         found.ok_or_else(|| {
-            let known = SaslMechanism::ALL.map(SaslMechanism::name).join(", ");
-            format!("the mechanism {text} is not spoken here: {known} are")
+            let known = Vec::from_iter(SaslMechanism::ALL.iter().map(|known| known.name()));
+            format!("the mechanism {text} is not supported: use {}", known.join(", "))
         })
     }
 }

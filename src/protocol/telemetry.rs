@@ -307,7 +307,7 @@ mod tests {
             commit_latency_us: Some(4_000),
             ..ClientMetrics::default()
         };
-        for codec in Compression::ALL {
+        for &codec in Compression::ALL {
             let compressed = codec.compress(pushed.clone()).expect("packed");
             assert_eq!(ClientMetrics::decode(codec, &compressed), Ok(expected), "{codec:?}");
         }

@@ -47,7 +47,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 /// The languages of schemas.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::VariantArray)]
 pub enum SchemaType {
     Avro,
     /// JSON Schema
@@ -56,7 +56,7 @@ pub enum SchemaType {
 }
 
 impl SchemaType {
-    pub const ALL: [SchemaType; 3] = [SchemaType::Avro, SchemaType::Json, SchemaType::Protobuf];
+    pub const ALL: &[SchemaType] = <SchemaType as strum::VariantArray>::VARIANTS;
 
     /// Its name in the registry.
     pub fn name(self) -> &'static str {
@@ -68,7 +68,7 @@ impl SchemaType {
     }
 
     pub fn from_name(name: &str) -> Option<SchemaType> {
-        SchemaType::ALL.into_iter().find(|kind| kind.name() == name)
+        SchemaType::ALL.iter().copied().find(|kind| kind.name() == name)
     }
 }
 
@@ -424,7 +424,10 @@ impl fmt::Display for SchemaIncompatibility {
 }
 
 /// Which older schemas the next one of a subject has to be compatible with.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr, strum::VariantNames,
+)]
+#[strum(serialize_all = "SCREAMING_SNAKE_CASE", ascii_case_insensitive)]
 pub enum CompatibilityLevel {
     /// None
     None,
@@ -443,28 +446,17 @@ pub enum CompatibilityLevel {
 }
 
 impl CompatibilityLevel {
-    /// All levels, with their names in the registry.
-    pub const ALL: [(CompatibilityLevel, &str); 7] = [
-        (CompatibilityLevel::None, "NONE"),
-        (CompatibilityLevel::Backward, "BACKWARD"),
-        (CompatibilityLevel::BackwardTransitive, "BACKWARD_TRANSITIVE"),
-        (CompatibilityLevel::Forward, "FORWARD"),
-        (CompatibilityLevel::ForwardTransitive, "FORWARD_TRANSITIVE"),
-        (CompatibilityLevel::Full, "FULL"),
-        (CompatibilityLevel::FullTransitive, "FULL_TRANSITIVE"),
-    ];
+    /// The names of all levels in the registry.
+    pub const NAMES: &[&str] = <CompatibilityLevel as strum::VariantNames>::VARIANTS;
 
     /// Its name in the registry.
     pub fn name(self) -> &'static str {
-        CompatibilityLevel::ALL.iter().find(|(level, _)| *level == self).expect("all have a name").1
+        self.into()
     }
 
     /// The level with a name, in upper or lower case.
     pub fn from_name(name: &str) -> Option<CompatibilityLevel> {
-        CompatibilityLevel::ALL
-            .iter()
-            .find(|(_, other)| other.eq_ignore_ascii_case(name))
-            .map(|(level, _)| *level)
+        name.parse().ok()
     }
 
     /// Whether all older versions count, not only the last one.

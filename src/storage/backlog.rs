@@ -33,12 +33,12 @@ use std::time::{Duration, Instant};
 
 /// Small spare files that a broker keeps for reuse without a load.
 const SPARE_SEGMENTS: usize = 3;
-/// Writes that are already synced in the journal wait so many times longer for their flush: nothing
-/// depends on it, and an idle broker does no work.
+/// Writes that are already synced in the journal wait this many times longer for their flush,
+/// because nothing depends on it and an idle broker should do no work.
 const SYNCED_FLUSH_FACTOR: u32 = 30;
-/// Spare files can use one in so many free bytes of the disk, which all brokers share.
+/// Spare files can use the free bytes of the disk, which all brokers share, divided by this.
 const SPARE_DISK_DIVISOR: u64 = 16;
-/// So many waiting segments are open for readers. A reader opens others itself.
+/// The number of waiting segments that stay open for readers. A reader opens others itself.
 const OPEN_SEGMENTS: usize = 48;
 /// The most segments in one flush.
 const FLUSH_SEGMENTS: usize = 32;
@@ -78,7 +78,7 @@ enum FlushThreadTaskKind {
     Flush,
     Sync,
     Remove,
-    /// To check again.
+    /// No task, but the load has to be checked again.
     Nothing,
 }
 
@@ -174,6 +174,7 @@ impl WriteAheadJournal {
             // removal would hide that one.
             return self.sync(sync, shared);
         }
+
         if self.bytes >= options.flush_bytes {
             if self.full_bytes >= options.backlog_bytes {
                 // No more than is still free: flushes need disk space before they free any.
@@ -183,6 +184,7 @@ impl WriteAheadJournal {
             }
             self.rotate(options, shared)?;
         }
+
         self.current.append(&ops, &mut self.encoder)?;
         shared.locations.add_payload_positions(
             self.current.first_op_number(),
@@ -190,6 +192,7 @@ impl WriteAheadJournal {
             self.encoder.payload_positions(),
         );
         self.last_op += ops.len() as u64;
+
         let bytes = ops.iter().map(op_batch_size).sum::<u64>();
         let now = Instant::now();
         self.load_meter.record_bytes(now, bytes);
@@ -199,6 +202,7 @@ impl WriteAheadJournal {
         shared.disk_space.record_write(bytes);
         shared.journaled_bytes.fetch_add(bytes, Ordering::SeqCst);
         shared.journaled_op.store(self.last_op, Ordering::Release);
+
         self.sync(sync, shared)?;
         self.first_write_at.get_or_insert(now);
         Ok(())
@@ -299,16 +303,15 @@ impl WriteAheadJournal {
         shared: &DiskStoreShared,
         now: Instant,
     ) -> Option<(Instant, FlushThreadTaskKind)> {
-        let since = self
-            .full_segments
-            .front()
-            .map(|waiting| waiting.first_write_at)
-            .or(self.first_write_at)?;
+        let oldest = self.full_segments.front().map(|waiting| waiting.first_write_at);
+        let since = oldest.or(self.first_write_at)?;
+
         self.load_meter.record_bytes(now, shared.hot_read_bytes.swap(0, Ordering::Relaxed));
         self.load_meter.record_cold_reads(now, options.cold_read_bytes.load(Ordering::Relaxed));
         let load = self.load_meter.level(options.peak_load_bytes);
         shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
         let flush_requested = shared.flush_requested.load(Ordering::Acquire);
+
         // Half the interval, so that the task ends within it.
         let half = options.busy_interval / 2;
         let is_old = load != ClientLoadLevel::Idle && now >= since + half;
@@ -320,9 +323,13 @@ impl WriteAheadJournal {
         if shared.unsynced_bytes.load(Ordering::SeqCst) > options.unsynced_bytes / 8 * 7 {
             return Some((now, FlushThreadTaskKind::Sync));
         }
+
         let (ended, elapsed) = self.last_flush;
         let rested = load.pause_after_flush(elapsed).and_then(|rest| ended.checked_add(rest));
-        let flush = rested.filter(|_| self.is_draining).map(|at| (at, FlushThreadTaskKind::Flush));
+        let flush = match rested {
+            Some(at) if self.is_draining => Some((at, FlushThreadTaskKind::Flush)),
+            _ => None,
+        };
         let sync = match load {
             ClientLoadLevel::Idle => {
                 // The space of deleted records is free only after their flush.
@@ -338,6 +345,7 @@ impl WriteAheadJournal {
             ClientLoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
             ClientLoadLevel::Peak => self.unsynced_since().map(|since| since + half),
         };
+
         let tasks = sync
             .map(|at| (at, FlushThreadTaskKind::Sync))
             .into_iter()
@@ -397,7 +405,7 @@ impl WriteAheadJournal {
 
     /// When the oldest segment with unsynced writes got its first one.
     fn unsynced_since(&self) -> Option<Instant> {
-        let current = self.first_write_at.filter(|_| !self.current.is_synced());
+        let current = if self.current.is_synced() { None } else { self.first_write_at };
         self.first_unsynced_segment().map(|waiting| waiting.first_write_at).or(current)
     }
 
@@ -460,9 +468,11 @@ impl WriteAheadJournal {
             self.sync(FsyncScope::Votes, shared)?;
             first_unsynced_start();
         }
+
         if self.full_segments.is_empty() && self.first_write_at.is_some() {
             self.rotate(options, shared)?;
         }
+
         let mut flush = JournalFlushBatch::default();
         let mut cost = 0;
         while flush.segments.len() < FLUSH_SEGMENTS
@@ -474,12 +484,14 @@ impl WriteAheadJournal {
                 self.full_segments.push_front(next);
                 break;
             }
+
             match self.synced_count.checked_sub(1) {
                 Some(synced) => self.synced_count = synced,
                 None => self.deduct_unsynced_bytes(&next, shared),
             }
             flush.add_segment(next, sparse.is_some());
         }
+
         self.advance_synced_segments(shared);
         self.full_bytes -= flush.bytes;
         self.is_draining &= !self.full_segments.is_empty();
@@ -492,7 +504,9 @@ impl WriteAheadJournal {
         let reuse = self.spare_files.pop();
         if self.bytes >= options.flush_bytes.min(GROWTH_BYTES) {
             self.filled_at = Instant::now();
-        } else if let Some(path) = reuse.as_ref().filter(|_| self.has_large_spare) {
+        } else if self.has_large_spare
+            && let Some(path) = &reuse
+        {
             // The load is over, and an idle broker would keep this file for ever.
             DataFile::open(path)?.set_len(GROWTH_BYTES)?;
         }
@@ -502,6 +516,7 @@ impl WriteAheadJournal {
             self.last_op + 1,
             reuse.as_deref(),
         )?;
+
         let ops = std::mem::take(&mut self.ops);
         let since = self.first_write_at.take().unwrap_or_else(Instant::now);
         let mut waiting = SealedJournalSegment::new(
@@ -514,6 +529,7 @@ impl WriteAheadJournal {
         if self.full_segments.is_empty() {
             waiting.writes = JournalSegmentOpsSource::InMemory(ops);
         }
+
         self.full_bytes += std::mem::take(&mut self.bytes);
         shared.unsynced_bytes.fetch_add(waiting.bytes, Ordering::SeqCst);
         self.full_segments.push_back(waiting);
@@ -540,6 +556,7 @@ impl WriteAheadJournal {
                 Err(_) => drop(files::remove_file(&path)),
             }
         }
+
         if self.spare_files.len() > SPARE_SEGMENTS {
             let capacity =
                 shared.disk_space.measure() / SPARE_DISK_DIVISOR / u64::from(options.log_dirs);

@@ -127,8 +127,10 @@ pub(crate) fn write_checksums(database: &Path) -> io::Result<()> {
         offset += chunk.len() as u64;
         chunk.clear();
     }
+
     // The first block changes in place, and has its copies instead.
     sums.by_block[0] = 0;
+
     let path = checksums_path(database);
     let next_path = files::with_suffix(&checksums_path(database), ".next");
     let next = DataFile::create(&next_path)?;
@@ -218,11 +220,13 @@ impl BlockChecksums {
         if end > COPY_MAX {
             return Ok(());
         }
+
         if self.first_block.len() < end {
             self.first_block.resize(end, 0);
         }
         self.first_block[offset..end].copy_from_slice(data);
         self.copy_number += 1;
+
         let mut bytes = Vec::with_capacity(BLOCK_BYTES);
         bytes.extend(MAGIC);
         bytes.extend(self.copy_number.to_le_bytes());
@@ -232,6 +236,7 @@ impl BlockChecksums {
         bytes
             .extend(crc32c::crc32c_append(crc32c::crc32c(&bytes), &self.first_block).to_le_bytes());
         bytes.extend(&self.first_block);
+
         let slot = usize::try_from(self.copy_number % COPIES as u64).expect("one of two");
         self.is_unsynced = true;
         to.write_all_at(&bytes, (slot * BLOCK_BYTES) as u64)

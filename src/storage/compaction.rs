@@ -32,6 +32,7 @@ pub fn compact_log_dir(directory: &Path, options: &StoreOptions) -> Result<(), S
         was_clean,
         ..
     } = recovery::recover(directory, options)?;
+
     let in_directory = |error| StoreError::Io { path: directory.to_owned(), error };
     for sealed in waiting {
         // Each file is removed before the next flush, so a nearly full disk is enough.
@@ -39,10 +40,12 @@ pub fn compact_log_dir(directory: &Path, options: &StoreOptions) -> Result<(), S
             recovery::flush_segment(directory, sealed, &tables, &mut rows, &mut flushed_op)?;
         files::remove_file(&flushed).map_err(in_directory)?;
     }
+
     tables
         .compact()
         .map_err(|error| StoreError::Database { path: directory.join(DATABASE_FILE), error })?;
     drop(tables);
+
     if was_clean {
         files::remove_file(current.path()).map_err(in_directory)?;
         recovery::write_clean_marker(directory, last_op).map_err(in_directory)?;

@@ -104,6 +104,7 @@ impl MultiDirStore {
         let progress = Arc::new(Mutex::new(progress));
         let mut stores =
             MultiDirStore { stores: Vec::new(), written: vec![false; count], progress };
+
         // They may share a disk, and do share the memory.
         let part = u64::from(options.log_dirs);
         let max_unflushed_bytes = options.max_unflushed_bytes / part;
@@ -114,13 +115,16 @@ impl MultiDirStore {
             cached_bytes: options.cached_bytes / part,
             ..options.clone()
         };
+
         for dir in LogDirNumber::first_n(options.log_dirs) {
             let folder = log_dir_path(directory, dir);
+            // An empty directory that existed at the last start has lost its disk.
             let is_new = dir != LogDirNumber::FIRST && is_empty_dir(&folder);
             let is_missing = is_new && dir.0 <= stores.previous_dir_count();
             if is_missing {
                 stores.mark_dir_lost(dir, &folder)?;
             }
+
             let mut store = DiskStore::open(
                 &folder,
                 options.clone(),
@@ -131,6 +135,7 @@ impl MultiDirStore {
             }
             stores.stores.push(store);
         }
+
         if stores.previous_dir_count() != options.log_dirs {
             stores.write(StorageOp::PutMeta {
                 key: DIR_COUNT_KEY.to_owned(),

@@ -38,8 +38,8 @@ use std::thread::JoinHandle;
 
 /// Groups up to this size may be journaled on the broker's thread.
 const INLINE_BYTES: u64 = 32 * 1024;
-/// ... while no more than this waits for a flush: with more, the disk is busy and a write may have
-/// to wait for it.
+/// Groups are journaled on the broker's thread only while at most this many bytes wait for a flush.
+/// With more, the disk is busy and a write may have to wait for it.
 const INLINE_BACKLOG_BYTES: u64 = 2 * 1024 * 1024;
 /// The most capacity that is reserved for followers while clients wait, in bytes.
 const FOLLOWER_RESERVE_BYTES: u64 = 288 * 1024 * 1024;
@@ -85,12 +85,14 @@ impl DiskStore {
             ..
         } = recovered;
         let RecoveredStore { last_op, current, generation, was_clean, .. } = recovered;
+
         let shared =
             Arc::new(DiskStoreShared::new(locations, DiskSpaceMonitor::new(directory, &options)));
         shared.flushed_op.store(flushed_op, Ordering::Release);
         // Recovery has synced what may have been acknowledged.
         shared.synced_op.store(last_op, Ordering::Release);
         shared.journaled_op.store(last_op, Ordering::Release);
+
         let database = Arc::new(database);
         let written_bytes = waiting.iter().map(|waiting| waiting.bytes).sum();
         shared.journaled_bytes.store(written_bytes, Ordering::Release);
@@ -103,6 +105,7 @@ impl DiskStore {
             last_op_by_log,
         );
         let journal = Arc::new(Mutex::new(journal));
+
         let (jobs, jobs_receiver) = channel();
         let (tasks, tasks_receiver) = channel();
         let storage = JournalThread {
@@ -123,23 +126,11 @@ impl DiskStore {
             shared: Arc::clone(&shared),
             notify: Arc::clone(&notify),
         };
-        let start = |name: &'static str, body: Box<dyn FnOnce() + Send>| {
-            let shared = Arc::clone(&shared);
-            let notify = Arc::clone(&notify);
-            let jobs = jobs.clone();
-            let guarded = move || {
-                if let Err(panic) = catch_unwind(AssertUnwindSafe(body)) {
-                    shared.mark_failed(
-                        &format!("{name}: {}", panic_message(panic.as_ref())),
-                        &notify,
-                    );
-                    // This ends the wait for a flush.
-                    drop(jobs.send(JournalJob::Flushed(Vec::new())));
-                }
-            };
-            let thread = std::thread::Builder::new().name(name.to_owned()).spawn(guarded);
-            thread.map_err(|error| StoreError::Io { path: directory.to_owned(), error })
+        let start = |name, body| {
+            spawn_store_thread(name, body, &shared, &notify, &jobs)
+                .map_err(|error| StoreError::Io { path: directory.to_owned(), error })
         };
+
         let threads = vec![
             start("journal", Box::new(move || storage.run()))?,
             start("flush", Box::new(move || flusher.run()))?,
@@ -174,6 +165,7 @@ impl DiskStore {
         if self.cache.needs_flush() {
             self.shared.flush_requested.store(true, Ordering::Release);
         }
+
         let ops = match self.try_persist_inline(ops, sync) {
             Ok(is_safe) => return is_safe,
             Err(ops) => ops,
@@ -184,8 +176,8 @@ impl DiskStore {
         false
     }
 
-    /// Writes to the journal on this thread if that cannot take long; returns the writes if it
-    /// could.
+    /// Writes to the journal on this thread if that cannot take long, and returns whether the
+    /// writes are safe. Otherwise the error has the writes, for the journal's thread.
     fn try_persist_inline(&self, ops: Vec<StorageOp>, sync: bool) -> Result<bool, Vec<StorageOp>> {
         let must_wait =
             sync || self.options.durability == Durability::Sync || self.shared.has_injected_delay();
@@ -196,10 +188,12 @@ impl DiskStore {
         {
             return Err(ops);
         }
+
         let Ok(mut journal) = self.journal.try_lock() else { return Err(ops) };
         if journal.unflushed_bytes() > INLINE_BACKLOG_BYTES {
             return Err(ops);
         }
+
         let begins = journal.is_empty_or_synced();
         let written = journal.append(ops, FsyncScope::Nothing, &self.options, &self.shared);
         let is_due = journal.unflushed_bytes() >= self.options.backlog_bytes;
@@ -265,6 +259,7 @@ impl DiskStore {
         self.shared.simulate_kill();
         drop(self.jobs.send(JournalJob::Stop { orderly: false }));
         self.join_threads();
+
         let left = match kind {
             CrashKind::Kill => self.shared.journaled_op.load(Ordering::Acquire),
             CrashKind::PowerLoss => {
@@ -369,6 +364,7 @@ impl DiskStore {
         if !flushed.is_empty() && !self.database.read(log, flushed, max_bytes, into)? {
             return Ok(false);
         }
+
         let mut taken: usize = into.iter().map(Batch::size).sum();
         for spilled in cached.evicted_batches_in(range) {
             let size = usize::try_from(spilled.size).expect("a size in memory");
@@ -408,6 +404,7 @@ impl DiskStore {
         if !flushed.is_empty() && self.database.scan_headers(log, flushed, visit)?.is_break() {
             return Ok(ControlFlow::Break(()));
         }
+
         for spilled in cached.evicted_batches_in(range) {
             let broke = match self
                 .shared
@@ -435,6 +432,26 @@ impl DiskStore {
     }
 }
 
+/// Starts a thread of the store. If it panics, the store counts as failed.
+fn spawn_store_thread(
+    name: &'static str,
+    body: Box<dyn FnOnce() + Send>,
+    shared: &Arc<DiskStoreShared>,
+    notify: &StoreEventCallback,
+    jobs: &Sender<JournalJob>,
+) -> std::io::Result<JoinHandle<()>> {
+    let shared = Arc::clone(shared);
+    let notify = Arc::clone(notify);
+    let jobs = jobs.clone();
+    std::thread::Builder::new().name(name.to_owned()).spawn(move || {
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(body)) {
+            shared.mark_failed(&format!("{name}: {}", panic_message(panic.as_ref())), &notify);
+            // This ends the wait for a flush.
+            drop(jobs.send(JournalJob::Flushed(Vec::new())));
+        }
+    })
+}
+
 impl Drop for DiskStore {
     /// As the end of the process: what is journaled stays, nothing more is written.
     fn drop(&mut self) {
@@ -456,6 +473,7 @@ impl DiskStore {
         let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
         let from = from.max(found.bounds.start);
         let mut batches = Vec::new();
+
         if found.has_uncached_from(from) {
             self.shared
                 .check_read_fault()
@@ -474,6 +492,7 @@ impl DiskStore {
                 }
             }
         }
+
         collect_within_max_bytes(found.cached_batches_from(from), max_bytes, &mut batches);
         Ok(batches)
     }
@@ -501,6 +520,7 @@ impl LogReader for DiskStore {
     ) -> Result<(), LogReadError> {
         let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
         let from = from.max(found.bounds.start);
+
         if found.has_uncached_from(from) {
             self.shared
                 .check_read_fault()
@@ -517,6 +537,7 @@ impl LogReader for DiskStore {
                 }
             }
         }
+
         let _ = visit_headers(found.cached_batches_from(from), visit);
         Ok(())
     }

@@ -20,13 +20,13 @@ use std::sync::{Mutex, MutexGuard, TryLockError};
 /// The reserve for each broker on a disk, in bytes: a segment of the journal, and its copy in the
 /// database.
 const RESERVE_BYTES_PER_BROKER: u64 = 12 * 1024 * 1024;
-/// A reserve takes at most one in so many bytes of a disk.
+/// A reserve takes at most the size of a disk divided by this.
 const RESERVE_DISK_DIVISOR: u64 = 4;
-/// Space is scarce below so many reserves.
+/// Space is scarce if fewer than this many reserves are free.
 const SCARCE_RESERVES: u64 = 3;
 /// A disk with more free bytes gets no reserve file.
 const RESERVE_FILE_BELOW_BYTES: u64 = 4 * 1024 * 1024 * 1024;
-/// The free space is measured again after so many written bytes.
+/// The free space is measured again after this many written bytes.
 const MEASURE_EVERY_BYTES: u64 = 256 * 1024;
 
 /// Held by the one store of this process that may use the last free space, or copy its database.
@@ -100,7 +100,8 @@ impl DiskSpaceMonitor {
         }
     }
 
-    /// More than the reserve, so that the state does not change with every flush.
+    /// The free bytes from which a full disk accepts records again. They are more than the reserve,
+    /// so that the state does not change with every flush.
     fn resume_bytes(&self) -> u64 {
         self.reserve_bytes / 8 * 9
     }

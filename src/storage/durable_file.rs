@@ -101,10 +101,12 @@ impl<T: DeserializeOwned> ChecksummedFileReadOutcome<T> {
             }
             Err(error) => return Err(error),
         };
+
         let text = String::from_utf8_lossy(&bytes);
         let Ok(value) = serde_json::from_str(&text) else {
             return Ok(ChecksummedFileReadOutcome::Damaged);
         };
+
         let checked =
             text.strip_prefix(CHECKSUM_PREFIX).and_then(|rest| rest.split_once(CHECKSUM_SUFFIX));
         Ok(match checked {

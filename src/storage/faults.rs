@@ -266,6 +266,7 @@ fn corrupt_batch_in_dir(
     let failed = |error| StoreError::Database { path: path.clone(), error };
     let tables = LogDatabase::open(&path, StoreOptions::default().cache_bytes).map_err(failed)?;
     let rows = tables.load_metadata().map_err(failed)?.rows;
+
     let is_target = |row: &StoredLogMetadata| match partition {
         Some(partition) => row.partition == partition,
         None => row.partition.topic != TopicId::METADATA,
@@ -273,6 +274,7 @@ fn corrupt_batch_in_dir(
     let target =
         rows.into_iter().filter(|(_, row)| is_target(row)).max_by_key(|(_, row)| row.end_position);
     let Some((log, row)) = target else { return Ok(None) };
+
     let damaged = tables.corrupt_batch(log, offset).map_err(failed)?;
     Ok(damaged.map(|base_offset| CorruptedBatch {
         topic: row.topic,

@@ -101,18 +101,23 @@ pub(super) fn run_observed_change<T>(
     path: &Path,
     mut call: impl FnMut() -> io::Result<T>,
 ) -> io::Result<T> {
-    let mut attempt = || match hook_of(path) {
-        Some(TestHook::Disk(measure)) if measure().free_bytes == 0 => {
-            Err(io::ErrorKind::StorageFull.into())
-        }
-        hook => run_with_hook(hook, &mut call),
-    };
+    let mut attempt = || run_if_space(path, &mut call);
     match attempt() {
         Err(error) if is_disk_full(&error) => {
             release_reserve_file(path);
             attempt()
         }
         result => result,
+    }
+}
+
+/// Runs a call, unless a simulated disk has no free byte.
+fn run_if_space<T>(path: &Path, call: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    match hook_of(path) {
+        Some(TestHook::Disk(measure)) if measure().free_bytes == 0 => {
+            Err(io::ErrorKind::StorageFull.into())
+        }
+        hook => run_with_hook(hook, call),
     }
 }
 

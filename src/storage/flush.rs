@@ -176,16 +176,8 @@ impl StorageFlushChanges {
 
     /// The most bytes that the database's file grows by, roughly.
     pub(crate) fn needed_disk_bytes(&self) -> u64 {
-        let of_log = |change: &UnflushedLogChanges| {
-            let appended: u64 = change.appends.iter().map(batch_size).sum();
-            let rewritten: u64 =
-                change.rewrites.iter().flat_map(|rewrite| &rewrite.batches).map(batch_size).sum();
-            // A page has up to twice the size of its value, unless that is a full one of the
-            // stream.
-            appended + appended.min(VALUE_SIZE as u64) + rewritten * 2 + LOG_PAGE_BYTES
-        };
         let values: u64 = self.meta.values().flatten().map(|value| value.len() as u64).sum();
-        self.logs.values().map(of_log).sum::<u64>() + values * 2
+        self.logs.values().map(needed_bytes_for_log).sum::<u64>() + values * 2
     }
 
     /// The changes of a log, which begin empty. `None` if there is no such log.
@@ -202,6 +194,15 @@ impl StorageFlushChanges {
             }
         }
     }
+}
+
+fn needed_bytes_for_log(change: &UnflushedLogChanges) -> u64 {
+    let appended: u64 = change.appends.iter().map(batch_size).sum();
+    let rewritten: u64 =
+        change.rewrites.iter().flat_map(|rewrite| &rewrite.batches).map(batch_size).sum();
+    // A page has up to twice the size of its value, unless that is a full one of the
+    // stream.
+    appended + appended.min(VALUE_SIZE as u64) + rewritten * 2 + LOG_PAGE_BYTES
 }
 
 impl UnflushedLogChanges {

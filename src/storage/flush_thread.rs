@@ -74,6 +74,7 @@ impl FlushThread {
                     }
                 }
             };
+
             self.shared.is_flush_blocked.store(false, Ordering::Release);
             drop(self.jobs.send(job));
         }
@@ -84,7 +85,8 @@ impl FlushThread {
         JournalJob::Flushed(Vec::new())
     }
 
-    /// Without success the segments stay in `flushing`, where a sync and a power loss find them.
+    /// Writes segments to the database. If that fails they stay in `flushing`, where a sync and a
+    /// power loss find them.
     fn run_flush(&mut self, flush: JournalFlushBatch) -> JournalJob {
         let last_op = flush.last_op;
         let bytes = flush.bytes;
@@ -103,11 +105,13 @@ impl FlushThread {
         self.shared.check_write_fault()?;
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
         let mut starts = self.shared.start_offsets.take_for_flush(flush.last_op);
+
         let mut ops = Vec::new();
         for of_segment in flush.writes {
             ops.append(&mut of_segment.read_unflushed_ops(flushed, &starts)?);
         }
         let mut changes = StorageFlushChanges::from_ops(ops, flush.last_op, &self.rows);
+
         loop {
             starts.drop_deleted_batches(&mut changes, &self.rows);
             if self.commit_if_it_fits(&changes)? {
@@ -116,6 +120,8 @@ impl FlushThread {
             if self.shared.is_stopping() {
                 return Err(FlushError::Abandoned);
             }
+
+            // The disk has no space for this flush, so it frees what it can and tries again.
             self.shared.is_flush_blocked.store(true, Ordering::Release);
             self.free_deleted_batches(&starts)?;
             std::thread::sleep(SPACE_POLL_INTERVAL);

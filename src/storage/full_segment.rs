@@ -13,9 +13,9 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Instant;
 
-/// Reading the head of one write costs as much as so many bytes of a whole file.
+/// Reading the head of one write costs as much as reading this many bytes of a whole file.
 const HEAD_BYTES: u64 = 256;
-/// A segment is read write by write if that costs at most one in so many of its bytes.
+/// A segment is read write by write if that costs at most its size divided by this.
 const SPARSE_DIVISOR: u64 = 4;
 
 /// Where the writes of a segment are.
@@ -47,12 +47,14 @@ impl JournalSegmentOpsSource {
                 path,
             ),
         };
+
         let replay = match sparse {
             Some(replay) => Some(replay),
             None => ParsedJournalSegment::read_unchecked(&path)
                 .map_err(io::Error::other)?
                 .filter(|replay| replay.damage.is_empty()),
         };
+
         let damaged =
             || io::Error::new(io::ErrorKind::InvalidData, format!("{} is damaged", path.display()));
         let records = replay.ok_or_else(damaged)?.records.into_iter();

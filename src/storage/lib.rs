@@ -85,7 +85,7 @@ pub enum Durability {
 }
 
 impl Durability {
-    /// Its word on the command line.
+    /// Its name on the command line.
     pub fn word(self) -> &'static str {
         match self {
             Durability::Process => "process",
@@ -516,13 +516,16 @@ impl StoreFaultControl {
 
     /// Bytes of the store: of its database and what only the journal has, or in memory.
     pub fn store_size_bytes(&self) -> u64 {
-        let on_disk = |disk: &DiskFaultControl| {
-            let flushed = disk.shared.flushed_bytes.load(Ordering::Acquire);
-            let journaled = disk.shared.journaled_bytes.load(Ordering::Acquire);
-            disk.tables.space_usage().file_bytes + journaled.saturating_sub(flushed)
-        };
         match self.disks.is_empty() {
-            false => self.disks.iter().map(on_disk).sum(),
+            false => self
+                .disks
+                .iter()
+                .map(|disk| {
+                    let flushed = disk.shared.flushed_bytes.load(Ordering::Acquire);
+                    let journaled = disk.shared.journaled_bytes.load(Ordering::Acquire);
+                    disk.tables.space_usage().file_bytes + journaled.saturating_sub(flushed)
+                })
+                .sum(),
             true => self.memory_bytes.load(Ordering::Relaxed),
         }
     }

@@ -101,6 +101,7 @@ impl MemoryStore {
     fn undo_op_for(&self, op: &StorageOp) -> StorageUndoOp {
         let restore_log =
             |log: &LogId| StorageUndoOp::Log(*log, self.cache.log(*log).cloned().map(Box::new));
+
         match op {
             StorageOp::Append { log, .. } => match self.cache.log(*log) {
                 Some(found) => StorageUndoOp::End(*log, found.bounds.end),

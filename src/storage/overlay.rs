@@ -51,7 +51,9 @@ impl UnflushedCompactedRanges {
             .range(..range.end)
             .filter(|(_, run)| run.end > range.start)
             .map(|(first, _)| *first);
+
         for first in touched.collect::<Vec<_>>() {
+            // The parts of an older range that lie outside the new one stay.
             let mut run = self.runs.remove(&first).expect("just found");
             let before =
                 run.batches.partition_point(|batch| batch.header.base_offset < range.start);
@@ -69,6 +71,7 @@ impl UnflushedCompactedRanges {
                 self.runs.insert(first, run);
             }
         }
+
         self.runs.insert(range.start, UnflushedCompactedRange { end: range.end, op, batches });
     }
 

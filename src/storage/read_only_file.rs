@@ -68,6 +68,7 @@ impl StorageBackend for ReadOnlyFile {
         if out.len() > distance(offset, changes.length) {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
+
         let (stored, extended) =
             out.split_at_mut(out.len().min(distance(offset, changes.file_length)));
         self.file.read(offset, stored)?;
@@ -75,6 +76,7 @@ impl StorageBackend for ReadOnlyFile {
         if offset.is_multiple_of(BLOCK_BYTES as u64) && !self.sums.matches(offset, stored) {
             stored.fill(0);
         }
+
         for (position, bytes) in &changes.writes {
             let to = out.get_mut(distance(offset, *position)..).unwrap_or_default();
             let from = bytes.get(distance(*position, offset)..).unwrap_or_default();

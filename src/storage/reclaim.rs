@@ -15,7 +15,7 @@ use crate::redb::{DatabaseError, LogDatabase};
 
 /// Less is not worth a transaction: an empty database takes about as much.
 const UNUSED_MIN_BYTES: u64 = 1024 * 1024;
-/// The space of deleted logs returns if it is at least one in so many bytes of the file.
+/// The space of deleted logs is returned if it is at least the size of the file divided by this.
 const DELETED_LOG_DIVISOR: u64 = 16;
 /// The same for retention, whose space the next records of the same logs are likely to reuse.
 const RETENTION_DIVISOR: u64 = 2;
@@ -41,6 +41,7 @@ pub(crate) fn reclaim_space(
     let space = &shared.disk_space;
     let usage = database.space_usage();
     space.measure();
+
     let reclaimed = if space.is_scarce_after(usage.file_bytes.saturating_sub(usage.unused_bytes)) {
         database.compact()
     } else {
@@ -49,6 +50,7 @@ pub(crate) fn reclaim_space(
             shared.is_stopping() || space.is_full()
         })
     };
+
     space.measure();
     match reclaimed {
         // A reader of the damaged page reports it, and the flush that has to change it repairs the

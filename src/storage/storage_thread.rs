@@ -149,6 +149,7 @@ impl JournalThread {
             }
             self.start_due_reclaim(now);
         }
+
         let is_full = self.shared.disk_space.is_full();
         let has_changed =
             std::mem::replace(&mut self.progress.is_reported_full, is_full) != is_full;
@@ -221,6 +222,7 @@ impl JournalThread {
                 Err(_) => break,
             }
         }
+
         if !self.shared.has_failed() && !self.shared.is_killed() {
             self.shared.sleep_injected_delay();
             let written = self.lock_journal().append(ops, sync, &self.options, &self.shared);
@@ -235,6 +237,7 @@ impl JournalThread {
                 Err(error) => self.mark_disk_failed(&format!("journal: {error}")),
             }
         }
+
         other.is_none_or(|job| self.handle_job(job))
     }
 
@@ -312,6 +315,7 @@ impl JournalThread {
             if self.shared.has_failed() {
                 return;
             }
+
             let mut journal = self.lock_journal();
             if self.progress.is_flush_abandoned
                 || journal.unflushed_bytes() > self.options.flush_bytes / STOP_FLUSH_DIVISOR
@@ -324,6 +328,7 @@ impl JournalThread {
             if journal.is_empty() {
                 return journal.remove_unused_files();
             }
+
             let next = journal.take_next_flush(&self.options, &self.shared);
             drop(journal);
             self.start_task(next.map(|next| next.map(FlushThreadTask::Flush)));

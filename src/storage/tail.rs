@@ -439,6 +439,7 @@ impl LogStoreCache {
     ) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.size_bytes();
+
         // Replacements of hot batches get the number of the last one, so that the numbers keep
         // rising.
         let op = found.cached_batches_in(range).last().map(|hot| hot.op);
@@ -446,19 +447,22 @@ impl LogStoreCache {
         let cold = batches.iter().take_while(is_cold).cloned().collect::<Vec<_>>();
         if let Some(op) = op {
             let hot = batches[cold.len()..].iter();
-            let made = |batch: &Batch| CachedLogBatch {
-                batch: batch.clone(),
-                op,
-                rewritten: number,
-                is_compacted: true,
-            };
-            let hot = hot.map(made).collect();
+            let hot = hot
+                .map(|batch| CachedLogBatch {
+                    batch: batch.clone(),
+                    op,
+                    rewritten: number,
+                    is_compacted: true,
+                })
+                .collect();
             found.replace_cached(range, hot);
         }
+
         let next = found.cached_indexes(range).end;
         if let Some(next) = found.hot.get_mut(next) {
             next.rewritten = number;
         }
+
         if range.start < found.hot_start {
             found.overlay.replace_range(range.start..range.end.min(found.hot_start), cold, number);
             self.unflushed.insert(log);
@@ -514,6 +518,7 @@ impl LogStoreCache {
                     if must_stay || (self.evicted_count >= EVICTED_MAX && first.op > flushed) {
                         return;
                     }
+
                     self.hot_bytes -= batch_size(&first.batch);
                     let before = found.evicted.len();
                     found.evict_first(flushed);

@@ -113,6 +113,7 @@ impl WorkloadLauncher for &WorkloadTasks {
             // The caller may have given up.
             let _ = done.send(written.await);
         });
+
         match outcome.recv_timeout(produce.within.unwrap_or(COMMAND_TIMEOUT + REPORT_TIMEOUT)) {
             Ok(Ok(written)) => written.to_reply(&produce.topic),
             Ok(Err(error)) => error.to_reply(&produce.topic),
@@ -128,6 +129,7 @@ impl WorkloadLauncher for &WorkloadTasks {
         if readers.get(&join.name).is_some_and(BackgroundConsumerTask::is_running) {
             return false;
         }
+
         let ConsumeOptions { read_committed, rack, .. } = &join.consume;
         let options = ConsumerOptions {
             read_committed: *read_committed,
@@ -136,6 +138,7 @@ impl WorkloadLauncher for &WorkloadTasks {
         };
         let consumer = AnyConsumer::new(&join.consume, options, new_member_id);
         let reader = RateLimitedConsumer::from_command(join, consumer, Instant::ZERO);
+
         super::drop_ended_if_full(&mut readers, BackgroundConsumerTask::is_running);
         readers.insert(
             join.name.clone(),
@@ -185,6 +188,7 @@ impl WorkloadLauncher for &WorkloadTasks {
         self.spawn_one_shot(async move {
             let _ = done.send(read.await);
         });
+
         // The reader has its own timeout, counted from the last record.
         match outcome.recv() {
             Ok(Ok(records)) => {

@@ -32,7 +32,7 @@ pub const SIM_ONLY_COMMANDS: [&str; 8] = [
     "break",
 ];
 
-/// Returns the events of the cluster with this id, an object each; or why not.
+/// Returns the events of the cluster with this id as JSON objects, or an error.
 pub type EventRowsFn = Arc<dyn Fn(Option<&str>) -> Result<Vec<Value>, String> + Send + Sync>;
 
 /// Starts a query that repeats at an interval. The crate `sql` has the implementation, so that
@@ -101,6 +101,7 @@ impl ConsoleClientTasks {
             // The console may be gone.
             drop(sender.send(ConsoleCommandReply { id, line: owned_line, outcome }));
         });
+
         if let Err(error) = thread {
             let outcome =
                 ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() };
@@ -109,7 +110,7 @@ impl ConsoleClientTasks {
         id
     }
 
-    /// Writes records; `error`: why that is not allowed.
+    /// Writes the records of the produce form, or fails with `error` if that is not allowed.
     pub fn produce(
         &mut self,
         workload: &WorkloadTasks,
@@ -121,6 +122,7 @@ impl ConsoleClientTasks {
             return self
                 .reply_now(&line, ConsoleCommandOutcome::Failed { reason, hint: String::new() });
         }
+
         let id = self.next_id();
         let sender = self.replies.0.clone();
         workload.produce_from_form(draft, move |sent| {

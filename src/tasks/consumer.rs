@@ -81,9 +81,12 @@ impl BackgroundConsumerTask {
         }
     }
 
-    /// Its group, and the generation of it that it is in.
+    /// Its group and its generation in that group, while it is a member.
     pub(crate) fn group_and_generation(&self) -> Option<(&str, i32)> {
-        Some((&self.group, (*self.generation.borrow()).filter(|_| self.is_running())?))
+        if !self.is_running() {
+            return None;
+        }
+        Some((&self.group, (*self.generation.borrow())?))
     }
 
     /// Whether it is in its group, or on the way into it or out of it.
@@ -136,6 +139,7 @@ async fn run_consumer(
             }
             continue;
         }
+
         let now = Instant::from_millis(driver.now_ms());
         if control.should_leave && driver.client.is_running() {
             driver.client.leave(now);
@@ -147,11 +151,13 @@ async fn run_consumer(
         if let Some(acknowledgement) = control.acknowledgement {
             driver.client.set_acknowledgement(acknowledgement);
         }
+
         let is_leaving = !driver.client.is_running();
         tokio::select! {
             () = driver.step(POLL_TIMEOUT) => {}
             changed = control_receiver.changed(), if !is_leaving => if changed.is_err() { return },
         }
+
         let now = Instant::from_millis(driver.now_ms());
         driver.client.process_due_records(
             now,

@@ -45,6 +45,7 @@ pub(super) async fn read_existing_records(
         Consumer::new(std::slice::from_ref(&request.topic), options),
         config,
     );
+
     let mut records = Vec::new();
     let mut last_received = Instant::now();
     while records.len() < max && !driver.client.is_at_end() {
@@ -54,6 +55,7 @@ pub(super) async fn read_existing_records(
             last_received = Instant::now();
         }
         records.extend(new);
+
         if let Some(error) = driver.client.take_errors().into_iter().next() {
             return Err(error.message);
         }
@@ -66,6 +68,7 @@ pub(super) async fn read_existing_records(
             break;
         }
     }
+
     records.truncate(max);
     let decoded = decode_records(records, schemas.as_ref()).await;
     Ok(decoded.into_iter().filter(|record| request.query.matches(record)).collect())

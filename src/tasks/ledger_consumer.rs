@@ -25,6 +25,7 @@ pub(super) async fn run_ledger_consumer(
 ) {
     let consumer = LedgerConsumer::new(topics, partitions, start, client_id.clone());
     let mut driver = TcpClientDriver::from_config(consumer, shared.connection_config(&client_id));
+
     loop {
         driver.step(POLL_TIMEOUT).await;
         let clock_ms = *lock_ignoring_poison(&shared.clock_ms);

@@ -312,6 +312,7 @@ impl WorkloadTasks {
             typed.into_iter().filter_map(|(part, is_typed)| is_typed.then_some(part)).collect(),
             |_| (),
         );
+
         let topic = draft.topic.clone();
         let task = self.runtime.spawn(async move {
             done(written.await.map(|written| written.to_text(&topic)).map_err(|error| error.reason))

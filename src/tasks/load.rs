@@ -67,6 +67,7 @@ impl LoadProducerTask {
             is_running: true,
             ..BackgroundProducerStatus::default()
         }));
+
         lock_ignoring_poison(&shared.ledger).start_workload(id, source.acks());
         let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
         let client_id = load.client_id.clone();
@@ -160,7 +161,7 @@ impl LoadTaskRunner {
     /// Creates the topics. Returns where readers have to start to miss no record of this load.
     async fn create_topics(&mut self) -> StartOffset {
         let topics = self.source.topics();
-        let are_there = loop {
+        let existed = loop {
             match self.send_request(ClientMetadataCache::build_request(Some(&topics), false)).await
             {
                 Some(Response::Metadata(response)) => {
@@ -172,6 +173,7 @@ impl LoadTaskRunner {
                 _ => tokio::time::sleep(RETRY_BACKOFF).await,
             }
         };
+
         if let LoadRecordSource::Demo(mut scope) = self.source.clone() {
             scope.topics = loop {
                 match self.create_demo_topics(&topics).await {
@@ -182,8 +184,9 @@ impl LoadTaskRunner {
             };
             self.source = LoadRecordSource::Demo(scope);
         }
+
         // Existing records are not ours. In new topics all records are, from the first on.
-        if are_there { StartOffset::Latest } else { StartOffset::Earliest }
+        if existed { StartOffset::Latest } else { StartOffset::Earliest }
     }
 
     /// Returns the topics without those that another client has created first; `None` if the
@@ -194,6 +197,7 @@ impl LoadTaskRunner {
         else {
             return None;
         };
+
         let mut own = Vec::new();
         for topic in
             response.topics.iter().filter(|topic| topics.iter().any(|name| **name == **topic.name))
@@ -251,6 +255,7 @@ impl LoadTaskRunner {
         if *self.stopped.borrow() {
             return;
         }
+
         for name in (1..=demo::CONSUMER_COUNT).map(demo::consumer_name) {
             let consumer = demo::new_consumer(
                 scope,
@@ -275,6 +280,7 @@ impl LoadTaskRunner {
             if *self.stopped.borrow() {
                 driver.client.stop(now);
             }
+
             let speed = *lock_ignoring_poison(&self.shared.speed);
             driver.client.send_due_records(
                 now,
@@ -285,6 +291,7 @@ impl LoadTaskRunner {
             if driver.client.is_done(now) {
                 return;
             }
+
             let wait = driver.client.next_poll_at().duration_since(now).min(POLL_TIMEOUT);
             driver.step(wait).await;
             let now = Instant::from_millis(driver.now_ms());

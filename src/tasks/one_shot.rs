@@ -34,28 +34,23 @@ pub(super) async fn produce_once(
 ) -> Result<ProduceSummary, OneShotError> {
     let is_acks_none = job.acks == Acks::None;
     let mut driver = TcpClientDriver::from_config(OneShotProducer::new(job), config);
-    let encode = |mut record: ProducerRecord| {
-        for (part, bytes) in
-            [(KeyOrValue::Key, &mut record.key), (KeyOrValue::Value, &mut record.value)]
-        {
-            if let Some(schemas) = schemas.as_ref().filter(|_| parts.contains(&part)) {
-                schemas
-                    .encode_in_place(&record.topic, part, bytes)
-                    .map_err(OneShotError::without_code)?;
-            }
-        }
-        Ok(record)
-    };
+    let encode = |record| encode_record(record, schemas.as_deref(), &parts);
+
     loop {
         let now_ms = driver.now_ms();
         driver.client.queue_encoded_records(now_ms, wall_ms(), encode)?;
         driver.step(POLL_TIMEOUT).await;
         driver.last_error().inspect(|error| on_error(error));
+
         driver.client.collect_deliveries().map_err(|error| {
-            let last_error = driver.last_error().filter(|_| error == DeliveryError::TimedOut(None));
-            let last_error = last_error.map(|error| format!(" ({error})")).unwrap_or_default();
-            OneShotError { reason: format!("{error}{last_error}"), code: error.code() }
+            // A timeout without a broker's error names the last error of a connection.
+            let reason = match (&error, driver.last_error()) {
+                (DeliveryError::TimedOut(None), Some(cause)) => format!("{error} ({cause})"),
+                _ => error.to_string(),
+            };
+            OneShotError { reason, code: error.code() }
         })?;
+
         if let Some(written) = driver.client.summary().cloned() {
             if is_acks_none {
                 driver.flush_and_close().await;
@@ -63,6 +58,25 @@ pub(super) async fn produce_once(
             return Ok(written);
         }
     }
+}
+
+/// Encodes these parts of a record with the schema files of its topic.
+fn encode_record(
+    mut record: ProducerRecord,
+    schemas: Option<&TopicSchemas>,
+    parts: &[KeyOrValue],
+) -> Result<ProducerRecord, OneShotError> {
+    let Some(schemas) = schemas else { return Ok(record) };
+    for (part, bytes) in
+        [(KeyOrValue::Key, &mut record.key), (KeyOrValue::Value, &mut record.value)]
+    {
+        if parts.contains(&part) {
+            schemas
+                .encode_in_place(&record.topic, part, bytes)
+                .map_err(OneShotError::without_code)?;
+        }
+    }
+    Ok(record)
 }
 
 /// Reads the records that a command selects.
@@ -82,12 +96,13 @@ pub(super) async fn consume_until_done(
         ..ConsumerOptions::default()
     };
     let config = config.with_current_broker_first(&consume.topic).await;
-    let filter_schemas = schemas.as_ref().filter(|_| consume.condition.is_some());
+    let filter_schemas = if consume.condition.is_some() { schemas.as_ref() } else { None };
     let reader = AnyConsumer::new(&consume, options, new_member_id);
     let mut driver = TcpClientDriver::from_config(
         OneShotConsumer::new(reader, consume, Instant::ZERO, wall_ms()),
         config,
     );
+
     while !driver.client.is_done() {
         let now = Instant::from_millis(driver.now_ms());
         driver.step(driver.client.next_poll_at().duration_since(now).min(POLL_TIMEOUT)).await;
@@ -101,6 +116,7 @@ pub(super) async fn consume_until_done(
         }
         driver.client.update_outcome(now, failure.as_deref());
     }
+
     let outcome = driver.client.outcome().expect("a reader that is done");
     let records = outcome.map(<[ConsumerRecord]>::to_vec).map_err(OneShotError::clone)?;
     Ok(decode_records(records, schemas.as_ref()).await)

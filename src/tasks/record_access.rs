@@ -105,6 +105,7 @@ async fn produce(
     let delivery_timeout_ms = u64::try_from(COMMAND_TIMEOUT.as_millis()).expect("seconds");
     let options = ProducerOptions { delivery_timeout_ms, ..ProducerOptions::default() };
     let mut driver = TcpClientDriver::from_config(Producer::new(options), config);
+
     let count = records.len();
     let now_ms = driver.now_ms();
     for RecordToProduce { fields, partition, timestamp_ms } in records {
@@ -122,6 +123,7 @@ async fn produce(
         };
         driver.client.send(now_ms, record);
     }
+
     let mut positions = BTreeMap::new();
     while positions.len() < count {
         driver.step(POLL_TIMEOUT).await;
@@ -159,6 +161,7 @@ async fn consume(
     let config = config.with_current_broker_first(topic).await;
     let mut driver =
         TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
+
     let started_at = Instant::now();
     let mut matching = Vec::new();
     let mut read = 0;
@@ -169,6 +172,7 @@ async fn consume(
         if let Some(error) = driver.client.take_errors().into_iter().next() {
             return Err(Refused(error.message));
         }
+
         let fetched = decode_records(driver.client.take_records(), schemas.as_ref()).await;
         read += fetched.len();
         for record in fetched.into_iter().filter(|record| filter.matches(record)) {
@@ -181,6 +185,7 @@ async fn consume(
                 "more than {limit} of {topic} match: select fewer with a condition"
             )));
         }
+
         has_reached_end |= driver.client.is_at_end();
         let limit = if has_reached_end { *timeout } else { FIRST_READ_TIMEOUT.max(*timeout) };
         let is_late = started_at.elapsed() >= limit;
@@ -215,6 +220,7 @@ fn describe_timeout(
         None if consumer.is_at_end() => format!("{topic} has {read} in all"),
         None => "no broker answers".to_owned(),
     };
+
     let after = format_duration_arg(*timeout);
     match (count, condition.is_empty()) {
         (0, _) => format!("{topic} is not read after {after}: {state}"),

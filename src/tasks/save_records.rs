@@ -130,6 +130,7 @@ pub fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSchemas>) -
         "topic": record.partition.topic, "partition": record.partition.partition, "offset": record.record.offset,
         "timestamp": record.record.timestamp, "leader_epoch": record.leader_epoch,
     });
+
     for (part, bytes) in
         [(KeyOrValue::Key, &record.record.key), (KeyOrValue::Value, &record.record.value)]
     {
@@ -151,18 +152,19 @@ pub fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSchemas>) -
             None => object[format!("{name}_hex")] = json!(hex::encode(bytes.unwrap_or_default())),
         }
     }
+
     if !record.record.headers.is_empty() {
-        let pair = |(name, value): &(String, Option<Bytes>)| match value
-            .as_deref()
-            .map(std::str::from_utf8)
-        {
-            None => json!([name, null]),
-            Some(Ok(text)) => json!([name, text]),
-            Some(Err(_)) => {
-                json!([name, {"hex": hex::encode(value.as_deref().unwrap_or_default())}])
-            }
-        };
-        object["headers"] = record.record.headers.iter().map(pair).collect();
+        object["headers"] = record.record.headers.iter().map(header_to_json).collect();
     }
     object
+}
+
+fn header_to_json((name, value): &(String, Option<Bytes>)) -> Value {
+    match value.as_deref().map(std::str::from_utf8) {
+        None => json!([name, null]),
+        Some(Ok(text)) => json!([name, text]),
+        Some(Err(_)) => {
+            json!([name, {"hex": hex::encode(value.as_deref().unwrap_or_default())}])
+        }
+    }
 }

@@ -184,17 +184,23 @@ async fn decode_and_filter(
     request: &Arc<TopicTailRequest>,
 ) -> Vec<BufferedItem> {
     let request = Arc::clone(request);
-    let convert = move |item| match item {
-        ScanItem::Record(read, transaction) => {
-            let record =
-                DisplayRecord { transaction, ..to_decoded_record(&read, schemas.as_deref()) };
-            request.matches(&record).then_some(BufferedItem::Record(record))
-        }
-        ScanItem::Marker(marker) => Some(BufferedItem::Marker(marker)),
-    };
 
     // A search, and a request to a schema registry, would delay the loads on this runtime.
-    let matching =
-        tokio::task::spawn_blocking(move || items.into_iter().filter_map(convert).collect()).await;
+    let matching = tokio::task::spawn_blocking(move || {
+        items
+            .into_iter()
+            .filter_map(move |item| match item {
+                ScanItem::Record(read, transaction) => {
+                    let record = DisplayRecord {
+                        transaction,
+                        ..to_decoded_record(&read, schemas.as_deref())
+                    };
+                    request.matches(&record).then_some(BufferedItem::Record(record))
+                }
+                ScanItem::Marker(marker) => Some(BufferedItem::Marker(marker)),
+            })
+            .collect()
+    })
+    .await;
     matching.unwrap_or_default()
 }

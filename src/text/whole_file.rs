@@ -1,4 +1,5 @@
-//! Reads a file or a pipe into memory, up to a limit. `docs/troubleshooting.md` states the limits.
+//! Reads a file or a pipe into memory, up to a limit. `docs/reference/troubleshooting.md` states
+//! the limits.
 //!
 //! Invariant: [`read_whole`] is the only function that reads an input to its end. It counts the
 //! bytes that arrive, because pipes and devices have no size.

@@ -298,7 +298,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     fn tables() -> impl Iterator<Item = &'static ScreenSpec> {
-        Screen::ALL.into_iter().map(Screen::spec).chain([
+        Screen::ALL.iter().copied().map(Screen::spec).chain([
             &records::SPEC,
             &records::RECORD_SPEC,
             &crate::screens::broker::SPEC,

@@ -242,8 +242,10 @@ impl Model {
     /// Opens the screen that a link names. Returns whether there is one with this name.
     pub fn open_named_screen(&mut self, name: &str) -> bool {
         self.cluster.shows_scene = [SCENE_NAME, START_NAME].contains(&name);
-        let named =
-            Screen::ALL.into_iter().find(|screen| screen.spec().name.eq_ignore_ascii_case(name));
+        let named = Screen::ALL
+            .iter()
+            .copied()
+            .find(|screen| screen.spec().name.eq_ignore_ascii_case(name));
         let screen = named.or(self.cluster.shows_scene.then_some(Screen::Cluster));
         self.screen = screen.unwrap_or(self.screen);
         screen.is_some()

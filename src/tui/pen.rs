@@ -128,12 +128,12 @@ fn kept_byte_len(text: &str, cells: u16) -> Option<usize> {
         return Some(room);
     }
 
-    // A word with a hyphen is one word too.
+    // A word with a hyphen is one word too, and so is `acks=all`.
     let mut kept = text[..start].trim_end();
-    let is_at_hyphen = kept.ends_with('-') || text[kept.len()..].starts_with('-');
+    let is_inside_word = kept.ends_with(['-', '=']) || text[kept.len()..].starts_with(['-', '=']);
     if let Some((before, _)) = kept
         .rsplit_once(' ')
-        .filter(|(before, _)| is_at_hyphen && before.contains(char::is_alphanumeric))
+        .filter(|(before, _)| is_inside_word && before.contains(char::is_alphanumeric))
     {
         kept = before.trim_end();
     }

@@ -1,7 +1,7 @@
 //! The names of the screens. `screens` has their state, keys and drawing.
 
 /// What the body shows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, strum::VariantArray)]
 pub enum Screen {
     /// Brokers and partitions.
     #[default]
@@ -28,10 +28,5 @@ pub enum Screen {
 
 impl Screen {
     /// Every screen, in the order of the tabs.
-    pub const ALL: [Screen; 10] = {
-        use Screen::{
-            Access, Cluster, Faults, Groups, Learn, Partition, Pipelines, Quorum, Topics, Wire,
-        };
-        [Cluster, Partition, Wire, Groups, Topics, Quorum, Faults, Pipelines, Learn, Access]
-    };
+    pub const ALL: &[Screen] = <Screen as strum::VariantArray>::VARIANTS;
 }

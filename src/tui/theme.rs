@@ -67,7 +67,7 @@ pub enum ThemeBackgroundRole {
 }
 
 /// The theme that the user chose.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, strum::VariantArray)]
 pub enum ThemeName {
     /// For dark rooms; the default unless the terminal reports a light background.
     #[default]
@@ -82,8 +82,7 @@ pub enum ThemeName {
 
 impl ThemeName {
     /// All themes, in the order `:theme` lists them.
-    pub const ALL: [ThemeName; 4] =
-        [ThemeName::Dark, ThemeName::Light, ThemeName::HighContrast, ThemeName::Mono];
+    pub const ALL: &[ThemeName] = <ThemeName as strum::VariantArray>::VARIANTS;
 
     /// Its name on the command line.
     pub fn name(self) -> &'static str {
@@ -96,7 +95,7 @@ impl ThemeName {
     }
 
     pub fn parse(name: &str) -> Option<ThemeName> {
-        ThemeName::ALL.into_iter().find(|theme| theme.name() == name)
+        ThemeName::ALL.iter().copied().find(|theme| theme.name() == name)
     }
 }
 

@@ -5,7 +5,7 @@
 use crate::lesson_model::Paragraph;
 
 /// A check for harm, which needs no commands in the incident's file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::VariantArray)]
 pub enum StandardCheck {
     /// No acknowledged record is lost, or deleted with its topic.
     Records,
@@ -22,14 +22,7 @@ pub enum StandardCheck {
 }
 
 impl StandardCheck {
-    pub const ALL: [StandardCheck; 6] = [
-        StandardCheck::Records,
-        StandardCheck::Retention,
-        StandardCheck::Offsets,
-        StandardCheck::Applications,
-        StandardCheck::Replicas,
-        StandardCheck::Settings,
-    ];
+    pub const ALL: &[StandardCheck] = <StandardCheck as strum::VariantArray>::VARIANTS;
 
     /// Its name in a file's header.
     pub fn name(self) -> &'static str {

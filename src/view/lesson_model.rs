@@ -102,7 +102,7 @@ pub struct IncidentRepairRequirement {
 }
 
 /// The audience of a lesson, in the order of learning.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
 pub enum LessonAudience {
     /// Developers of programs that use Kafka, and people new to Kafka.
     Beginners,
@@ -114,8 +114,7 @@ pub enum LessonAudience {
 
 impl LessonAudience {
     /// Every level, the first one first.
-    pub const ALL: [LessonAudience; 3] =
-        [LessonAudience::Beginners, LessonAudience::Operators, LessonAudience::Experts];
+    pub const ALL: &[LessonAudience] = <LessonAudience as strum::VariantArray>::VARIANTS;
 
     /// Its name, in files and after “for”.
     pub fn name(self) -> &'static str {
@@ -131,7 +130,7 @@ impl FromStr for LessonAudience {
     type Err = String;
 
     fn from_str(text: &str) -> Result<LessonAudience, String> {
-        let found = LessonAudience::ALL.into_iter().find(|level| level.name() == text);
+        let found = LessonAudience::ALL.iter().copied().find(|level| level.name() == text);
         found.ok_or_else(|| format!("level is beginners, operators or experts, not `{text}`"))
     }
 }
@@ -364,9 +363,10 @@ fn parse_scene_focus(text: &str) -> Result<LessonFocus, String> {
     let mut words = text.split_whitespace();
     let topic = words.next().ok_or("focus on which topic? `focus scene orders`")?;
     let layer = |word: &str| {
-        let known = SceneLayer::ALL.into_iter().find(|layer| layer.name() == word);
+        let known = SceneLayer::ALL.iter().copied().find(|layer| layer.name() == word);
         known.ok_or_else(|| {
-            format!("`{word}` is no layer: {}", SceneLayer::ALL.map(SceneLayer::name).join(", "))
+            let names: Vec<&str> = SceneLayer::ALL.iter().map(|layer| layer.name()).collect();
+            format!("`{word}` is no layer: {}", names.join(", "))
         })
     };
     Ok(LessonFocus::Scene(topic.into(), words.map(layer).collect::<Result<_, _>>()?))

@@ -62,7 +62,7 @@ pub enum SceneRecordState {
 }
 
 /// A term that the scene shows only on request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
 pub enum SceneLayer {
     Offsets,
     Isr,
@@ -72,8 +72,7 @@ pub enum SceneLayer {
 
 impl SceneLayer {
     /// In the order in which a beginner learns them.
-    pub const ALL: [SceneLayer; 4] =
-        [SceneLayer::Offsets, SceneLayer::Isr, SceneLayer::HighWatermark, SceneLayer::Epoch];
+    pub const ALL: &[SceneLayer] = <SceneLayer as strum::VariantArray>::VARIANTS;
 
     /// Its word after `focus scene TOPIC`.
     pub fn name(self) -> &'static str {

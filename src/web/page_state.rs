@@ -62,7 +62,7 @@ pub(crate) fn page_state(
         is_modal: !model.overlays.is_empty() || is_counting,
         reply: reply.map(text_of),
         keys,
-        screens: Screen::ALL.map(tab).into(),
+        screens: Screen::ALL.iter().copied().map(tab).collect(),
         status: model.toasts.last().map_or_else(|| cluster_headline(&model.view).chip, text_of),
         scores: model.learn.scores.clone(),
     }

@@ -30,7 +30,7 @@ pub struct WorkloadShareConsumer {
 }
 
 impl WorkloadShareConsumer {
-    /// The member that a command describes.
+    /// Creates the member for the options of a `consume` command.
     pub fn new(
         command: &ConsumeOptions,
         group: &str,
@@ -55,7 +55,7 @@ impl WorkloadShareConsumer {
         }
     }
 
-    /// How it acknowledges records from now on.
+    /// Sets how it acknowledges records from now on.
     pub fn set_acknowledgement(&mut self, acknowledgement: AcknowledgeTypeArg) {
         self.ack_type = match acknowledgement {
             AcknowledgeTypeArg::Accept => AcknowledgeType::Accept,
@@ -70,7 +70,7 @@ impl WorkloadShareConsumer {
         self.consumer.set_max_records(most.unwrap_or(MAX_RECORDS).clamp(1, MAX_RECORDS));
     }
 
-    /// At most `limit` records, the oldest first.
+    /// Takes at most `limit` records, the oldest first.
     pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
         let mut records = Vec::new();
         let mut held: Vec<AcquiredOffsetRange> = self.consumer.unacknowledged_ranges().to_vec();
@@ -102,7 +102,8 @@ impl WorkloadShareConsumer {
         let is_unconfirmed = |outcome: ShareAckOutcome| outcome != ShareAckOutcome::Stored;
         self.has_unconfirmed |=
             self.consumer.take_ack_results().iter().any(|settled| is_unconfirmed(settled.outcome));
-        // What it was given is in what it holds.
+        // The consumer also lists these ranges as unacknowledged, so this second list is only
+        // emptied.
         self.consumer.take_acquired_ranges();
     }
 
@@ -121,7 +122,7 @@ impl WorkloadShareConsumer {
         self.consumer.take_unexpected_errors()
     }
 
-    /// Acknowledges what was processed, gives back the rest, and leaves its group.
+    /// Acknowledges the processed records, releases the others, and leaves its group.
     pub fn leave(&mut self) {
         self.consumer.leave();
     }

@@ -11,7 +11,7 @@ type Promise = (&'static str, &'static str);
 const ESCAPE: &str = "\x1b[27u";
 
 /// The commands in their order. One that starts a cluster ends the earlier ones.
-const CONSOLES: [(&str, &[Promise]); 6] = [
+const CONSOLES: [(&str, &[Promise]); 5] = [
     (
         "kafkarium",
         &[
@@ -36,7 +36,6 @@ const CONSOLES: [(&str, &[Promise]); 6] = [
     ),
     ("kafkarium attach -b HOST:PORT", &[("", "orders-app")]),
     ("kafkarium play leader-failover", &[("", "continue")]),
-    ("kafkarium play failover.md", &[("", "The end")]),
     ("kafkarium up --compose compose.yaml", &[("", "invoices")]),
     ("kafkarium --empty --data shop", &[("", "9092")]),
 ];

@@ -2,7 +2,7 @@
 //! other cluster may run.
 //!
 //! `README.md` and then `docs/start.md` run in one home folder, where `cargo run` stands for the
-//! program. Every other page of `docs` runs from its top in a new home folder. If a page has the
+//! program. Every other page below `docs` runs from its top in a new home folder. If a page has the
 //! line `<!-- test: shop -->`, the cluster and the shop of `docs/start.md` start first. The info
 //! string of a block selects what happens with it (`Action`).
 //!
@@ -77,10 +77,12 @@ impl Page {
 
 /// The selected pages, in groups that share a home folder.
 fn selected_pages() -> Vec<Vec<String>> {
-    let files = fs::read_dir(root().join("docs"))
-        .expect("a folder")
-        .map(|entry| entry.expect("an entry").file_name());
-    let names = files.map(|file| format!("docs/{}", file.display()));
+    let names = ["docs", "docs/reference", "docs/contributing"].into_iter().flat_map(|folder| {
+        let entries = fs::read_dir(root().join(folder)).expect("a folder");
+        entries.map(move |entry| {
+            format!("{folder}/{}", entry.expect("an entry").file_name().display())
+        })
+    });
     let mut groups: Vec<_> = names
         .filter(|name| name.ends_with(".md") && name != START)
         .map(|name| vec![name])

@@ -1,8 +1,8 @@
 //! The documentation: generated parts are fresh, links lead somewhere, and commands parse, also
 //! those that are marked with `needs=`.
 //!
-//! Not here: whether the commands work (`tests/manual`), whether a lesson's text is true
-//! (`play --check`), and the pictures (`console::pictures`).
+//! Not here: whether the commands work (`tests/manual`), and whether a lesson's text is true
+//! (`play --check`).
 
 use clap::error::ErrorKind;
 use kafkarium::cli::{self, manual};
@@ -27,8 +27,18 @@ fn pages() -> Vec<(PathBuf, String)> {
         let entries = fs::read_dir(folder).expect("a folder");
         entries.map(|entry| entry.expect("an entry").path()).filter(is_page).collect()
     };
-    let mut paths =
-        [files(root()), files(&root().join("docs")), files(&root().join("tests/clients"))].concat();
+    let folders = [
+        "",
+        "docs",
+        "docs/reference",
+        "docs/contributing",
+        "tests/clients",
+        "kits/go",
+        "kits/java",
+        "kits/node",
+        "kits/python",
+    ];
+    let mut paths = folders.map(|folder| files(&root().join(folder))).concat();
     paths.sort();
     assert!(paths.len() > 10, "{paths:?}");
     paths
@@ -148,12 +158,35 @@ fn every_file_that_a_page_names_exists() {
 
 #[test]
 fn every_lesson_that_ships_is_in_the_list() {
-    let page = fs::read_to_string(root().join("docs/lessons.md")).expect("a page");
+    let page = fs::read_to_string(root().join("docs/reference/lesson-list.md")).expect("a page");
     let missing = BUILTIN_LESSONS
         .iter()
         .map(|(name, _)| *name)
-        .filter(|name| !page.contains(&format!("(../demos/{name}.md)")));
-    assert_eq!(missing.collect::<Vec<_>>(), Vec::<&str>::new(), "docs/lessons.md lacks lessons");
+        .filter(|name| !page.contains(&format!("(../../demos/{name}.md)")));
+    assert_eq!(missing.collect::<Vec<_>>(), Vec::<&str>::new(), "the list lacks lessons");
+}
+
+/// The names of the files in a folder of `docs`.
+fn file_names(folder: &str) -> Vec<String> {
+    let entries = fs::read_dir(root().join("docs").join(folder)).expect("a folder");
+    entries.map(|entry| entry.expect("an entry").file_name().display().to_string()).collect()
+}
+
+#[test]
+fn the_index_has_every_page_of_the_reference() {
+    let index = fs::read_to_string(root().join("docs/reference/README.md")).expect("a page");
+    let mut missing = file_names("reference");
+    missing.retain(|name| name != "README.md" && !index.contains(&format!("({name})")));
+    assert_eq!(missing, Vec::<String>::new());
+}
+
+#[test]
+fn every_picture_is_on_a_page() {
+    let pages = pages();
+    let mut unused = file_names("pictures");
+    unused
+        .retain(|name| !pages.iter().any(|(_, text)| text.contains(&format!("pictures/{name})"))));
+    assert_eq!(unused, Vec::<String>::new());
 }
 
 /// The command lines of the program in a line of shell, each as its words.

@@ -238,8 +238,13 @@ impl ClusterUnderTest {
         // If no broker answers, it does not report partitions.
         if let Some(partitions) = data["partitions"].as_object() {
             reported.insert("leaderless".to_owned(), partitions["leaderless"].to_string());
-            reported
-                .insert("under-replicated".to_owned(), partitions["under_replicated"].to_string());
+
+            // Without a controller, `status` also counts the dead replicas that the ISRs still list.
+            // The other interfaces report the metadata, whose count it then has in a second field.
+            let counted = &partitions["under_replicated"];
+            let in_metadata = partitions.get("under_replicated_in_metadata").unwrap_or(counted);
+            assert!(counted.as_u64() >= in_metadata.as_u64(), "{partitions:?}");
+            reported.insert("under-replicated".to_owned(), in_metadata.to_string());
         }
         reported
     }

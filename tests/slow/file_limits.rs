@@ -9,7 +9,7 @@ use std::process::Stdio;
 /// The calls that read an input to its end.
 const WHOLE_READS: [&str; 3] = ["fs::read(", "read_to_string(", "read_to_end("];
 
-/// What shows on the same line that a read is bounded: a count, a file of the kernel, or a body of
+/// What shows in the same statement that a read is bounded: a count, a file of the kernel, or a body of
 /// HTTP, which `ureq` limits.
 const BOUNDS: [&str; 3] = [".take(", "\"/proc/", ".body_mut()"];
 
@@ -32,18 +32,26 @@ fn source_files(folder: &Path) -> Vec<PathBuf> {
     files.filter(|path| path.extension().is_some_and(|ending| ending == "rs")).collect()
 }
 
-/// The lines above a file's tests that read without a limit.
-fn unbounded_reads(source: &str) -> Vec<&str> {
+/// The lines above a file's tests that read without a limit. A chain of calls counts as one line.
+fn unbounded_reads(source: &str) -> Vec<String> {
     let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    let mut lines: Vec<String> = Vec::new();
+    for line in code.lines().map(str::trim).filter(|line| !line.starts_with("//")) {
+        match lines.last_mut() {
+            Some(chain) if line.starts_with('.') => chain.push_str(line),
+            _ => lines.push(line.to_owned()),
+        }
+    }
+
     let has_any = |line: &str, parts: &[&str]| parts.iter().any(|part| line.contains(part));
-    let lines = code.lines().map(str::trim).filter(|line| !line.starts_with("//"));
-    lines.filter(|line| has_any(line, &WHOLE_READS) && !has_any(line, &BOUNDS)).collect()
+    lines.retain(|line| has_any(line, &WHOLE_READS) && !has_any(line, &BOUNDS));
+    lines
 }
 
 #[test]
 fn no_code_reads_a_whole_file_without_a_limit() {
     assert_eq!(
-        unbounded_reads("fs::read(path)?;\nfile.take(9).read_to_end(&mut bytes)?;"),
+        unbounded_reads("fs::read(path)?;\nfile.take(9)\n    .read_to_end(&mut bytes)?;"),
         ["fs::read(path)?;"]
     );
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));

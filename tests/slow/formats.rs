@@ -1,7 +1,7 @@
 //! The data of earlier versions opens completely: `tests/formats` has a folder of each format, with
 //! a list of its contents.
 //!
-//! `docs/extending.md` has the command that adds a format.
+//! `docs/contributing/extending.md` has the command that adds a format.
 
 use crate::crash_points::{record_crash_points, sample_crash_points};
 use crate::live::crash_points::{reports_damage, start};

@@ -1,6 +1,7 @@
 //! The simulator finds planted bugs, each by the checker that ought to, on the seed that
-//! `docs/mutants.md` records: here a fixed sample. `.ci/full` looks for all of them, and on new
-//! seeds too, with an optimised program; so does `MUTANT_SEEDS=50` here, on so many new ones.
+//! `docs/contributing/mutants.md` records: here a fixed sample. `.ci/full` looks for all of them,
+//! and on new seeds too, with an optimised program; so does `MUTANT_SEEDS=50` here, on so many new
+//! ones.
 //!
 //! A run ends at the first rule that breaks, and a hunt with the first run that shows its mutant.
 
@@ -52,7 +53,7 @@ fn representative_mutants(table: &str, recorded: &BTreeMap<Mutant, MutantTableRo
             *first = (*first).min((found.seeds, *mutant));
         }
     }
-    assert!(of_rule.len() > 10, "docs/mutants.md names the rules: {of_rule:?}");
+    assert!(of_rule.len() > 10, "docs/contributing/mutants.md names the rules: {of_rule:?}");
     of_rule.into_values().step_by(5).map(|(_, mutant)| mutant).collect()
 }
 
@@ -83,14 +84,14 @@ fn plan_searches(
 
 #[test]
 fn the_simulator_finds_mutants_by_their_checkers() {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("docs/mutants.md");
-    let table = fs::read_to_string(path).expect("docs/mutants.md can be read");
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("docs/contributing/mutants.md");
+    let table = fs::read_to_string(path).expect("docs/contributing/mutants.md can be read");
     let recorded = parse_table(&table);
     let unknown: Vec<&str> = Mutant::all()
         .filter(|mutant| !recorded.contains_key(mutant))
         .map(|mutant| mutant.name())
         .collect();
-    assert!(unknown.is_empty(), "docs/mutants.md does not know {unknown:?}");
+    assert!(unknown.is_empty(), "docs/contributing/mutants.md does not know {unknown:?}");
     let missed = Mutex::new(Vec::new());
     on_all_cores(&plan_searches(&recorded, &representative_mutants(&table, &recorded)), |errand| {
         let result = find_detecting_seed(
@@ -111,7 +112,7 @@ fn the_simulator_finds_mutants_by_their_checkers() {
     println!("not found on new seeds, where that is rare: {:?}", of(SearchKind::Rare));
     assert!(
         on_recorded.is_empty(),
-        "kafkarium sim --mutants --write docs/mutants.md records new seeds; not found: {on_recorded:?}"
+        "kafkarium sim --mutants --write docs/contributing/mutants.md records new seeds; not found: {on_recorded:?}"
     );
     assert!(on_new.len() <= MISSED_MAX, "not found on new seeds: {on_new:?}");
 }

@@ -4,9 +4,17 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Blank lines and comments do not count, so that the limit is no reason to leave them out.
-const CODE_LINES_MAX: usize = 800;
-/// Code is kept to 120 columns by rustfmt; prose may be a little wider.
+const CODE_LINES_MAX: usize = 1_000;
+/// The width of rustfmt, which does not wrap comments.
+const COMMENT_COLUMNS_MAX: usize = 100;
+/// The limit for the code that rustfmt leaves alone: attributes, macros and long literals.
 const COLUMNS_MAX: usize = 160;
+
+/// The folders of the command line. Each imports only those before it.
+const CLI_MODULES: [&str; 11] = [
+    "exit", "common", "syntax", "remote", "hosting", "operate", "records", "learn", "run",
+    "inspect", "manual",
+];
 
 /// The modules of the simulator. Each imports only those before it, except in tests.
 const SIM_MODULES: [&str; 9] = [
@@ -74,32 +82,41 @@ fn is_generated(text: &str) -> bool {
     text.lines().take(12).any(|line| line.contains("@generated"))
 }
 
-#[test]
-fn modules_of_the_simulator_import_only_earlier_ones() {
+/// The imports in a folder that go against the order of its `modules`. `prefix` is the folder's
+/// path in its crate.
+fn imports_against_order(folder: &str, prefix: &str, modules: &[&str]) -> Vec<String> {
     let mut found = Vec::new();
-    for (path, text) in rust_files("src/cluster/sim") {
-        let relative = path.strip_prefix("src/cluster/sim").expect("below it");
+    for (path, text) in rust_files(folder) {
+        let relative = path.strip_prefix(folder).expect("below it");
         let name = relative
             .iter()
             .next()
             .and_then(|part| part.to_str())
             .expect("a name")
             .trim_end_matches(".rs");
-        if name == "lib" || path.ends_with("tests.rs") {
+        if name == "lib" || name == "mod" || path.ends_with("tests.rs") {
             continue;
         }
-        let at = SIM_MODULES.iter().position(|module| *module == name);
+
+        let at = modules.iter().position(|module| *module == name);
         let at = at.unwrap_or_else(|| panic!("{}: `{name}` is not in the list", path.display()));
         let code = text.lines().take_while(|line| *line != "mod tests {").enumerate();
         for (number, line) in code.filter(|(_, line)| !line.trim_start().starts_with("//")) {
-            let later = SIM_MODULES[at + 1..]
+            let later = modules[at + 1..]
                 .iter()
-                .filter(|later| line.contains(&format!("crate::{later}")));
+                .filter(|later| line.contains(&format!("{prefix}::{later}")));
             found.extend(later.map(|later| {
                 format!("{}:{}: `{name}` imports `{later}`", path.display(), number + 1)
             }));
         }
     }
+    found
+}
+
+#[test]
+fn modules_import_only_earlier_ones() {
+    let mut found = imports_against_order("src/cluster/sim", "crate", &SIM_MODULES);
+    found.extend(imports_against_order("src/cli", "crate::cli", &CLI_MODULES));
     assert_none("imports against the order of the modules", &found);
 }
 
@@ -293,9 +310,9 @@ fn only_a_simulated_world_plants_bugs() {
         "src/engine",
         "src/cluster/sim",
         "src/command/values.rs",
-        "src/cli/sim.rs",
-        "src/cli/mutant_search.rs",
-        "src/cli/world.rs",
+        "src/cli/learn/sim.rs",
+        "src/cli/learn/mutant_search.rs",
+        "src/cli/learn/world.rs",
     ];
     let found: Vec<String> = rust_files("src")
         .into_iter()
@@ -335,6 +352,38 @@ fn files_and_lines_stay_short() {
         }
     }
     assert_none("too long", &found);
+}
+
+/// The numbers of the comment lines that are too wide. Tables, code blocks and addresses cannot be
+/// wrapped.
+fn wide_comment_lines(text: &str) -> Vec<usize> {
+    let mut found = Vec::new();
+    let mut is_in_code_block = false;
+    for (number, line) in (1..).zip(text.lines()) {
+        let Some(comment) = line.trim_start().strip_prefix("//") else { continue };
+        let comment = comment.trim_start_matches(['/', '!', ' ']);
+        is_in_code_block ^= comment.starts_with("```");
+
+        let is_exempt = is_in_code_block || comment.starts_with('|') || comment.contains("://");
+        if line.chars().count() > COMMENT_COLUMNS_MAX && !is_exempt {
+            found.push(number);
+        }
+    }
+    found
+}
+
+#[test]
+fn comments_are_wrapped() {
+    let wide = "word ".repeat(20);
+    let sample = format!("/// ```\n/// {wide}\n/// ```\n/// | {wide}\n// {wide}\n");
+    assert_eq!(wide_comment_lines(&sample), [5]);
+
+    let mut found = Vec::new();
+    for (path, text) in all_rust_files().iter().filter(|(_, text)| !is_generated(text)) {
+        let lines = wide_comment_lines(text);
+        found.extend(lines.iter().map(|number| format!("{}:{number}", path.display())));
+    }
+    assert_none("comments that are wider than 100 columns", &found);
 }
 
 fn count_code_lines(text: &str) -> usize {

@@ -401,7 +401,7 @@ proptest! {
         // The codecs' own state is what there is to hold: a few hundred kilobytes, but for zstd,
         // whose frame names its window.
         prop_assert!(peak <= if codec == 4 { 160 << 20 } else { 4 << 20 }, "{peak} bytes held for codec {codec}");
-        for compression in Compression::ALL {
+        for &compression in Compression::ALL {
             let mut builder = BatchBuilder::new().with_compression(compression);
             builder.push(1, Some(b"key"), Some(&[9; 200]), &[]);
             let good = builder.build().expect("a batch");

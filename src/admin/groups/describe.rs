@@ -47,20 +47,17 @@ pub(super) fn describe_group(
         .into_iter()
         .next()
         .ok_or_else(|| AdminError::new("the group is not described"))?;
+
     match ErrorCode::from_code(found.error_code) {
         ErrorCode::None if found.group_state.as_str() != DEAD => Ok(from_classic_group(found)),
         ErrorCode::None | ErrorCode::GroupIdNotFound => {
-            let found = describe_consumer_group(group, coordinator, transport)?;
-            let found = if found.is_none() {
-                describe_streams_group(group, coordinator, transport)?
-            } else {
-                found
-            };
-            let found = if found.is_none() {
-                describe_from_listing(group, coordinator, transport)?
-            } else {
-                found
-            };
+            let mut found = describe_consumer_group(group, coordinator, transport)?;
+            if found.is_none() {
+                found = describe_streams_group(group, coordinator, transport)?;
+            }
+            if found.is_none() {
+                found = describe_from_listing(group, coordinator, transport)?;
+            }
             found.ok_or_else(|| {
                 AdminError::from_code_and_reason(
                     ErrorCode::GroupIdNotFound,
@@ -89,6 +86,7 @@ fn describe_consumer_group(
         return Ok(None);
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
+
     match ErrorCode::from_code(found.error_code) {
         // A cluster lists the API even while its protocol is turned off, as that of consumer groups
         // is in Kafka 3.9.
@@ -108,7 +106,7 @@ fn describe_streams_group(
         group_ids: vec![StrBytes::from_string(group.to_owned())],
         include_authorized_operations: false,
     };
-    // As above.
+    // A cluster without this API has no such groups.
     let Ok(response) = send_request!(
         transport,
         DestinationBroker::Broker(coordinator),
@@ -118,6 +116,7 @@ fn describe_streams_group(
         return Ok(None);
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
+
     match ErrorCode::from_code(found.error_code) {
         ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion => Ok(None),
         _ => check_error(group, found.error_code, found.error_message.as_ref())
@@ -129,43 +128,53 @@ fn describe_streams_group(
 fn from_streams_group(found: streams::DescribedGroup) -> GroupDescription {
     let subtopologies =
         found.topology.and_then(|topology| topology.subtopologies).unwrap_or_default();
-    let reads = |tasks: &streams::TaskIds| -> Vec<(String, i32)> {
-        let of = subtopologies.iter().filter(|one| one.subtopology_id == tasks.subtopology_id);
-        let topics = of.flat_map(|one| {
-            one.source_topics
-                .iter()
-                .chain(one.repartition_source_topics.iter().map(|info| &info.name))
-        });
-        topics
-            .flat_map(|topic| tasks.partitions.iter().map(|number| (topic.to_string(), *number)))
-            .collect()
-    };
-    let named = |tasks: &[streams::TaskIds], role: &str| -> Vec<String> {
-        let of = |ids: &streams::TaskIds| {
-            let id = ids.subtopology_id.to_string();
-            ids.partitions.iter().map(|number| format!("{id}_{number}{role}")).collect::<Vec<_>>()
-        };
-        tasks.iter().flat_map(of).collect()
-    };
-    let member = |member: streams::DescribedMember| {
-        let streams::Assignment { active_tasks, standby_tasks, warmup_tasks } = &member.assignment;
-        let others = [named(standby_tasks, " standby"), named(warmup_tasks, " warm-up")];
-        MemberDescription {
-            assigned: active_tasks.iter().flat_map(&reads).collect(),
-            tasks: [vec![named(active_tasks, "")], others.into()].concat().concat(),
-            id: member.member_id.to_string(),
-            instance_id: member.instance_id.map(|id| id.to_string()),
-            client_id: member.client_id.to_string(),
-            host: member.client_host.to_string(),
-            epoch: Some(member.member_epoch),
-        }
-    };
+    let members =
+        found.members.into_iter().map(|member| from_streams_member(member, &subtopologies));
+
     GroupDescription {
         state: found.group_state.to_string(),
         protocol_type: STREAMS_GROUP_TYPE.to_owned(),
         protocol: STREAMS_GROUP_TYPE.to_owned(),
         epochs: Some((found.group_epoch, found.assignment_epoch)),
-        members: found.members.into_iter().map(member).collect(),
+        members: members.collect(),
+    }
+}
+
+fn from_streams_member(
+    member: streams::DescribedMember,
+    subtopologies: &[streams::DescribedSubtopology],
+) -> MemberDescription {
+    let streams::Assignment { active_tasks, standby_tasks, warmup_tasks } = &member.assignment;
+
+    // A task reads the partition with its number in each source topic of its subtopology.
+    let mut assigned = Vec::new();
+    for ids in active_tasks {
+        for one in subtopologies.iter().filter(|one| one.subtopology_id == ids.subtopology_id) {
+            let repartition = one.repartition_source_topics.iter().map(|info| &info.name);
+            for topic in one.source_topics.iter().chain(repartition) {
+                assigned.extend(ids.partitions.iter().map(|number| (topic.to_string(), *number)));
+            }
+        }
+    }
+
+    let mut tasks = Vec::new();
+    for (of_role, role) in
+        [(active_tasks, ""), (standby_tasks, " standby"), (warmup_tasks, " warm-up")]
+    {
+        for ids in of_role {
+            let id = &ids.subtopology_id;
+            tasks.extend(ids.partitions.iter().map(|number| format!("{id}_{number}{role}")));
+        }
+    }
+
+    MemberDescription {
+        assigned,
+        tasks,
+        id: member.member_id.to_string(),
+        instance_id: member.instance_id.map(|id| id.to_string()),
+        client_id: member.client_id.to_string(),
+        host: member.client_host.to_string(),
+        epoch: Some(member.member_epoch),
     }
 }
 
@@ -184,11 +193,12 @@ fn describe_from_listing(
     )?;
     let found = response.groups.into_iter().find(|found| found.group_id.as_str() == group);
     if found.as_ref().is_some_and(|found| found.group_type.as_str() == SHARE_GROUP_TYPE)
-        && let Some(to_description) =
+        && let Some(description) =
             share_groups::describe_share_group(group, coordinator, transport)?
     {
-        return Ok(Some(to_description));
+        return Ok(Some(description));
     }
+
     Ok(found.filter(|found| NON_CONSUMER_GROUP_TYPES.contains(&found.group_type.as_str())).map(
         |found| GroupDescription {
             state: found.group_state.to_string(),
@@ -202,7 +212,24 @@ fn describe_from_listing(
 
 fn from_classic_group(found: classic::DescribedGroup) -> GroupDescription {
     let is_consumers = found.protocol_type.as_str() == CONSUMER;
-    let member = |member: classic::DescribedGroupMember| MemberDescription {
+    GroupDescription {
+        state: found.group_state.to_string(),
+        protocol_type: found.protocol_type.to_string(),
+        protocol: found.protocol_data.to_string(),
+        epochs: None,
+        members: found
+            .members
+            .into_iter()
+            .map(|member| from_classic_member(member, is_consumers))
+            .collect(),
+    }
+}
+
+fn from_classic_member(
+    member: classic::DescribedGroupMember,
+    is_consumers: bool,
+) -> MemberDescription {
+    MemberDescription {
         id: member.member_id.to_string(),
         instance_id: member.group_instance_id.map(|id| id.to_string()),
         client_id: member.client_id.to_string(),
@@ -214,39 +241,34 @@ fn from_classic_group(found: classic::DescribedGroup) -> GroupDescription {
         } else {
             Vec::new()
         },
-    };
-    GroupDescription {
-        state: found.group_state.to_string(),
-        protocol_type: found.protocol_type.to_string(),
-        protocol: found.protocol_data.to_string(),
-        epochs: None,
-        members: found.members.into_iter().map(member).collect(),
     }
 }
 
 fn from_consumer_group(found: newer::DescribedGroup) -> GroupDescription {
-    let assigned = |assignment: &newer::Assignment| {
-        let of = |topic: &newer::TopicPartitions| {
-            let name = topic.topic_name.0.to_string();
-            topic.partitions.iter().map(|partition| (name.clone(), *partition)).collect::<Vec<_>>()
-        };
-        assignment.topic_partitions.iter().flat_map(of).collect()
-    };
-    let member = |member: newer::Member| MemberDescription {
-        assigned: assigned(&member.assignment),
+    GroupDescription {
+        state: found.group_state.to_string(),
+        protocol_type: CONSUMER.to_owned(),
+        protocol: found.assignor_name.to_string(),
+        epochs: Some((found.group_epoch, found.assignment_epoch)),
+        members: found.members.into_iter().map(from_consumer_member).collect(),
+    }
+}
+
+fn from_consumer_member(member: newer::Member) -> MemberDescription {
+    let mut assigned = Vec::new();
+    for topic in &member.assignment.topic_partitions {
+        assigned.extend(
+            topic.partitions.iter().map(|number| (topic.topic_name.0.to_string(), *number)),
+        );
+    }
+    MemberDescription {
+        assigned,
         id: member.member_id.to_string(),
         instance_id: member.instance_id.map(|id| id.to_string()),
         client_id: member.client_id.to_string(),
         host: member.client_host.to_string(),
         epoch: Some(member.member_epoch),
         tasks: Vec::new(),
-    };
-    GroupDescription {
-        state: found.group_state.to_string(),
-        protocol_type: CONSUMER.to_owned(),
-        protocol: found.assignor_name.to_string(),
-        epochs: Some((found.group_epoch, found.assignment_epoch)),
-        members: found.members.into_iter().map(member).collect(),
     }
 }
 
@@ -256,22 +278,25 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
     if group.protocol_type == SHARE_GROUP_TYPE && group.epochs.is_some() {
         return share_groups::describe(name, &group, coordinator, transport);
     }
+
     if NON_CONSUMER_GROUP_TYPES.contains(&group.protocol_type.as_str()) && group.epochs.is_none() {
         let kind = &group.protocol_type;
         let state = &group.state;
         let text = format!(
-            "{name}: {state} · a {kind} group, of which no more is known here · coordinator \
+            "{name}: {state} · a {kind} group, without further details · coordinator \
              {coordinator}"
         );
         let data = json!({ "group": name, "state": state, "protocol_type": kind, "coordinator": coordinator });
         return Ok(Reply::success_with_data(text, data));
     }
+
     let offsets = fetch_committed(name, coordinator, transport)?;
     let names = member_display_names(&group.members);
     let mut owners: BTreeMap<(String, i32), &MemberDescription> = BTreeMap::new();
     for member in &group.members {
         owners.extend(member.assigned.iter().map(|partition| (partition.clone(), member)));
     }
+
     let mut ends = OffsetsByPartition::new();
     let topics: BTreeSet<&String> =
         offsets.keys().chain(owners.keys()).map(|(topic, _)| topic).collect();
@@ -284,6 +309,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
                 .map(|(part, end)| ((topic.clone(), part), end)),
         );
     }
+
     let partitions: BTreeSet<&(String, i32)> = offsets.keys().chain(owners.keys()).collect();
     let mut rows = Vec::new();
     let mut data = Vec::new();
@@ -308,13 +334,14 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
             "member": owner.map(|owner| owner.id.as_str()),
         }));
     }
-    let render = match rows.is_empty() {
+
+    let table = match rows.is_empty() {
         true => "nothing committed".to_owned(),
         false => format_table(&["PARTITION", "COMMITTED", "END", "LAG", "MEMBER"], &rows),
     };
     let lines = [
         Some(format_heading(name, &group, coordinator)),
-        Some(render),
+        Some(table),
         format_idle_members(&group, &names),
         format_tasks(&group, &names),
     ];

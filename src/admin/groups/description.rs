@@ -40,15 +40,15 @@ impl MemberDescription {
 /// The name of each member, by its id: its instance or client id, with the end of its member id if
 /// another has the same name.
 pub(super) fn member_display_names(members: &[MemberDescription]) -> BTreeMap<&str, String> {
-    let alike = |name: &str| members.iter().filter(|member| member.name() == name).count();
-    let name = |member: &MemberDescription| match alike(member.name()) {
-        1 => member.name().to_owned(),
-        _ => {
-            let from = member.id.char_indices().rev().nth(ID_CHARS - 1).map_or(0, |(at, _)| at);
-            format!("{} …{}", member.name(), &member.id[from..])
-        }
-    };
-    members.iter().map(|member| (member.id.as_str(), name(member))).collect()
+    members.iter().map(|member| (member.id.as_str(), display_name(member, members))).collect()
+}
+
+fn display_name(member: &MemberDescription, members: &[MemberDescription]) -> String {
+    if members.iter().filter(|other| other.name() == member.name()).count() == 1 {
+        return member.name().to_owned();
+    }
+    let from = member.id.char_indices().rev().nth(ID_CHARS - 1).map_or(0, |(at, _)| at);
+    format!("{} …{}", member.name(), &member.id[from..])
 }
 
 pub(super) fn format_heading(

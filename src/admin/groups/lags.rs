@@ -183,13 +183,17 @@ fn fetch_offsets(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> BTreeMap<String, OffsetsByPartition> {
-    let group = |name: &&str| {
-        OffsetFetchRequestGroup::default()
-            .with_group_id(to_group_id(name))
-            .with_member_epoch(-1)
-            .with_topics(None)
-    };
-    let request = OffsetFetchRequest::default().with_groups(names.iter().map(group).collect());
+    let request = OffsetFetchRequest::default().with_groups(
+        names
+            .iter()
+            .map(|name| {
+                OffsetFetchRequestGroup::default()
+                    .with_group_id(to_group_id(name))
+                    .with_member_epoch(-1)
+                    .with_topics(None)
+            })
+            .collect(),
+    );
 
     let groups = match send_request!(
         transport,

@@ -67,6 +67,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
         found.extend(response.groups.into_iter().map(|group| (group, broker.node_id.0)));
     }
     found.sort_by(|(a, _), (b, _)| a.group_id.cmp(&b.group_id));
+
     let rows: Vec<Vec<String>> = found
         .iter()
         .map(|(group, coordinator)| {
@@ -88,6 +89,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
             .to_vec()
         })
         .collect();
+
     let data = found.iter().map(|(group, coordinator)| {
         json!({
             "group": group.group_id.as_str(), "state": group.group_state.as_str(), "type": group.group_type.as_str(),
@@ -100,6 +102,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     } else {
         format_table(&["GROUP", "STATE", "KIND", "PROTOCOL", "COORDINATOR"], &rows)
     };
+
     let offsets_topic = metadata.topics.iter().filter(|topic| {
         topic.name.as_ref().is_some_and(|name| name.as_str() == "__consumer_offsets")
     });
@@ -147,6 +150,7 @@ pub(crate) fn fetch_committed(
     let request = OffsetFetchRequest::default().with_groups(vec![request_group]);
     let response =
         send_request!(transport, DestinationBroker::Broker(coordinator), OffsetFetch, request)?;
+
     let mut offsets = OffsetsByPartition::new();
     for found in response.groups {
         check_error(group, found.error_code, None)?;
@@ -191,20 +195,26 @@ fn commit_with_metadata<'a>(
             .with_committed_metadata(Some(str_bytes(metadata)));
         topics.entry(topic).or_default().push(partition);
     }
-    let topic = |(name, partitions): (&str, _)| {
-        OffsetCommitRequestTopic::default()
-            .with_name(to_topic_name(name))
-            .with_partitions(partitions)
-    };
+
     let request = OffsetCommitRequest::default()
         .with_group_id(to_group_id(name))
         .with_generation_id_or_member_epoch(
             membership.map_or(-1, |membership| membership.generation),
         )
         .with_member_id(str_bytes(membership.map_or("", |membership| &membership.member_id)))
-        .with_topics(topics.into_iter().map(topic).collect());
+        .with_topics(
+            topics
+                .into_iter()
+                .map(|(name, partitions)| {
+                    OffsetCommitRequestTopic::default()
+                        .with_name(to_topic_name(name))
+                        .with_partitions(partitions)
+                })
+                .collect(),
+        );
     let response =
         send_request!(transport, DestinationBroker::Broker(coordinator), OffsetCommit, request)?;
+
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
     partitions.try_for_each(|partition| match ErrorCode::from_code(partition.error_code) {
         // The member joins the next generation meanwhile.
@@ -223,6 +233,7 @@ fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError
     let response =
         send_request!(transport, DestinationBroker::Broker(coordinator), DeleteGroups, request)?;
     let error = response.results.first().map_or(0, |result| result.error_code);
+
     match ErrorCode::from_code(error) {
         ErrorCode::GroupIdNotFound => Err(AdminError::from_code_and_reason(
             ErrorCode::GroupIdNotFound,

@@ -83,19 +83,25 @@ fn try_fetch_stable_offsets(
     for at in partitions {
         topics.entry(&at.topic).or_default().push(at.partition);
     }
-    let topic = |(name, partitions): (&str, Vec<i32>)| {
-        OffsetFetchRequestTopics::default()
-            .with_name(to_topic_name(name))
-            .with_partition_indexes(partitions)
-    };
+
     let request_group = OffsetFetchRequestGroup::default()
         .with_group_id(to_group_id(group))
         .with_member_epoch(-1)
-        .with_topics(Some(topics.into_iter().map(topic).collect()));
+        .with_topics(Some(
+            topics
+                .into_iter()
+                .map(|(name, partitions)| {
+                    OffsetFetchRequestTopics::default()
+                        .with_name(to_topic_name(name))
+                        .with_partition_indexes(partitions)
+                })
+                .collect(),
+        ));
     let request =
         OffsetFetchRequest::default().with_groups(vec![request_group]).with_require_stable(true);
     let response =
         send_request!(transport, DestinationBroker::Broker(coordinator), OffsetFetch, request)?;
+
     let mut offsets = BTreeMap::new();
     for found in response.groups {
         check_error(group, found.error_code, None)?;

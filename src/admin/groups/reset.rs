@@ -257,6 +257,7 @@ fn offset_reset_reply(
         vec![format!("{}-{}", at.0, at.1), render(before.get(at)), offset.to_string()]
     };
     let rows: Vec<Vec<String>> = after.iter().map(row).collect();
+
     let last = if execute { "Committed." } else { "Nothing has changed: --execute does it." };
     let notice = notice.map(|notice| format!("{notice}\n")).unwrap_or_default();
     let text =
@@ -290,13 +291,15 @@ fn resolve_log_position(
             );
         }
     }
+
     let timestamp_ms = match to.time() {
         Some(TimeArg::Timestamp(at_ms)) => Some(at_ms),
         time => time.zip(transport.wall_ms()).map(|(time, now_ms)| time.to_epoch_ms_in_utc(now_ms)),
     };
     let at_timestamp =
         timestamp_ms.map(|at_ms| topics::list_offsets(topic, at_ms, transport)).unwrap_or_default();
-    let target = |(part, end): (i32, i64)| {
+
+    let targets = ends.into_iter().filter_map(|(part, end)| {
         let start = starts.get(&part).copied()?;
         let wanted = match to {
             ConsumeStartPosition::Earliest => start,
@@ -312,6 +315,6 @@ fn resolve_log_position(
             }
         };
         Some((part, wanted.clamp(start, end)))
-    };
-    Ok(ends.into_iter().filter_map(target).collect())
+    });
+    Ok(targets.collect())
 }

@@ -21,7 +21,7 @@ use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::Reply;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::newer_versions::LAG;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A share group; `None` if the cluster cannot describe it.
@@ -41,30 +41,32 @@ pub(super) fn describe_share_group(
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
     check_error(group, found.error_code, found.error_message.as_ref())?;
-    let owns = |assignment: &share_group_describe_response::Assignment| {
-        let topics = assignment.topic_partitions.iter();
-        let of = |topic: &share_group_describe_response::TopicPartitions| {
-            let name = topic.topic_name.0.to_string();
-            topic.partitions.iter().map(|partition| (name.clone(), *partition)).collect::<Vec<_>>()
-        };
-        topics.flat_map(of).collect()
-    };
-    let member = |member: share_group_describe_response::Member| MemberDescription {
-        tasks: Vec::new(),
-        assigned: owns(&member.assignment),
-        id: member.member_id.to_string(),
-        instance_id: None,
-        client_id: member.client_id.to_string(),
-        host: member.client_host.to_string(),
-        epoch: Some(member.member_epoch),
-    };
+
     Ok(Some(GroupDescription {
         state: found.group_state.to_string(),
         protocol_type: SHARE_GROUP_TYPE.to_owned(),
         protocol: found.assignor_name.to_string(),
         epochs: Some((found.group_epoch, found.assignment_epoch)),
-        members: found.members.into_iter().map(member).collect(),
+        members: found.members.into_iter().map(from_share_member).collect(),
     }))
+}
+
+fn from_share_member(member: share_group_describe_response::Member) -> MemberDescription {
+    let mut assigned = Vec::new();
+    for topic in &member.assignment.topic_partitions {
+        assigned.extend(
+            topic.partitions.iter().map(|number| (topic.topic_name.0.to_string(), *number)),
+        );
+    }
+    MemberDescription {
+        tasks: Vec::new(),
+        assigned,
+        id: member.member_id.to_string(),
+        instance_id: None,
+        client_id: member.client_id.to_string(),
+        host: member.client_host.to_string(),
+        epoch: Some(member.member_epoch),
+    }
 }
 
 /// The start offset of each partition, if it has one.
@@ -92,6 +94,7 @@ fn fetch_offsets_and_lags(
         DescribeShareGroupOffsets,
         request
     )?;
+
     let mut offsets = OffsetsByPartition::new();
     let mut lags = OffsetsByPartition::new();
     for found in response.groups {
@@ -126,20 +129,25 @@ pub(super) fn alter_start_offsets(
             .with_start_offset(*offset);
         topics.entry(topic.as_str()).or_default().push(partition);
     }
-    let topic = |(name, partitions): (&str, Vec<_>)| {
-        alter::AlterShareGroupOffsetsRequestTopic::default()
-            .with_topic_name(to_topic_name(name))
-            .with_partitions(partitions)
-    };
-    let request = AlterShareGroupOffsetsRequest::default()
-        .with_group_id(to_group_id(group))
-        .with_topics(topics.into_iter().map(topic).collect());
+
+    let request =
+        AlterShareGroupOffsetsRequest::default().with_group_id(to_group_id(group)).with_topics(
+            topics
+                .into_iter()
+                .map(|(name, partitions)| {
+                    alter::AlterShareGroupOffsetsRequestTopic::default()
+                        .with_topic_name(to_topic_name(name))
+                        .with_partitions(partitions)
+                })
+                .collect(),
+        );
     let response = send_request!(
         transport,
         DestinationBroker::Broker(coordinator),
         AlterShareGroupOffsets,
         request
     )?;
+
     check_error(group, response.error_code, response.error_message.as_ref())?;
     let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
     partitions.try_for_each(|one| check_error(group, one.error_code, one.error_message.as_ref()))
@@ -160,6 +168,7 @@ pub(super) fn describe(
             readers.entry(partition.clone()).or_default().push(member);
         }
     }
+
     let keys: BTreeSet<&(String, i32)> = starts.keys().chain(readers.keys()).collect();
     let mut ends = OffsetsByPartition::new();
     for topic in keys.iter().map(|(topic, _)| topic).collect::<BTreeSet<&String>>() {
@@ -168,6 +177,7 @@ pub(super) fn describe(
         let latest = topics::list_offsets(&found, topics::LATEST, transport);
         ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
     }
+
     let mut rows = Vec::new();
     let mut data = Vec::new();
     for partition in keys {
@@ -194,11 +204,11 @@ pub(super) fn describe(
             "members": members.iter().map(|member| member.id.as_str()).collect::<Vec<_>>(),
         }));
     }
+
     let partitions = match rows.is_empty() {
         true => "nothing read".to_owned(),
         false => format_table(&["PARTITION", "START", "END", "LAG", "MEMBERS"], &rows),
     };
     let text = format!("{}\n{partitions}", format_heading(name, group, coordinator));
-    let data: Vec<Value> = data;
     Ok(Reply::success_with_data(text, group_json(name, group, coordinator, data)))
 }

@@ -125,6 +125,7 @@ impl TopicLockGroupMember {
                 }
                 Err(_) => continue,
             };
+
             match self.sync(&members, to, transport)? {
                 Ok(true) => on_held(self.membership.clone()),
                 Ok(false) => {
@@ -133,6 +134,7 @@ impl TopicLockGroupMember {
                 }
                 Err(_) => continue,
             }
+
             self.is_held = true;
             loop {
                 if wait_for_release(HEARTBEAT_INTERVAL) {
@@ -184,6 +186,7 @@ impl TopicLockGroupMember {
             JoinGroup,
             request
         )?;
+
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {}
             // KIP-394: so that a lost response does not leave an unused member behind.
@@ -203,6 +206,7 @@ impl TopicLockGroupMember {
             }
             error => return Err(AdminError::from_code(&self.group, error, None)),
         }
+
         self.membership = MemberIdAndGeneration {
             member_id: response.member_id.to_string(),
             generation: response.generation_id,
@@ -222,24 +226,29 @@ impl TopicLockGroupMember {
         coordinator: BrokerId,
         transport: &mut dyn Transport,
     ) -> Result<Result<bool, CoordinatorRequestOutcome>, AdminError> {
-        let assignment = |(member, assigned): (&str, TopicPartitionList)| {
-            let assignment =
-                SyncGroupRequestAssignment::default().with_member_id(str_bytes(member));
-            assignment.with_assignment(encode_assignment(&assigned))
-        };
         let request = SyncGroupRequest::default()
             .with_group_id(to_group_id(&self.group))
             .with_generation_id(self.membership.generation)
             .with_member_id(str_bytes(&self.membership.member_id))
             .with_protocol_type(Some(str_bytes(PROTOCOL_TYPE)))
             .with_protocol_name(Some(str_bytes(PROTOCOL)))
-            .with_assignments(assign_all_or_none(members).into_iter().map(assignment).collect());
+            .with_assignments(
+                assign_all_or_none(members)
+                    .into_iter()
+                    .map(|(member, assigned)| {
+                        let assignment =
+                            SyncGroupRequestAssignment::default().with_member_id(str_bytes(member));
+                        assignment.with_assignment(encode_assignment(&assigned))
+                    })
+                    .collect(),
+            );
         let response = send_request!(
             transport,
             DestinationBroker::Coordinator(coordinator),
             SyncGroup,
             request
         )?;
+
         Ok(match self.classify_error(response.error_code)? {
             CoordinatorRequestOutcome::Done => {
                 Ok(decode_assignment(response.assignment)
@@ -263,7 +272,7 @@ impl TopicLockGroupMember {
             Request::Heartbeat(request),
         ) {
             Ok(Response::Heartbeat(response)) => self.classify_error(response.error_code),
-            Ok(_) => Err(AdminError::new("the answer to Heartbeat is of another kind")),
+            Ok(_) => Err(AdminError::new("the response to Heartbeat has an unexpected type")),
             Err(reason) => Err(AdminError::no_response(reason)),
         }
     }

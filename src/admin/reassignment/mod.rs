@@ -59,7 +59,8 @@ pub fn start_command(
         _ => {
             let (request, moving) = ReassignmentGoal::from_command(command)?;
             let is_plain = moving.throttle.is_none() && moving.batch.is_none();
-            // They would slow the new moves, and perhaps no later command finds them.
+            // The throttles of an earlier move would slow the new ones, and perhaps no later
+            // command finds them.
             let left = if moving.plan { None } else { remove_stale_throttles(transport) };
             let started = with_retries(transport, |transport| match &request {
                 _ if moving.plan => {
@@ -94,6 +95,7 @@ pub fn start_command(
                     Ok((started_reply(&request, &plan), reassigner))
                 }
             });
+
             started.map(|(reply, reassigner)| match (reply, left) {
                 (Reply::Done { text, data, .. }, Some(left)) => {
                     (Reply::success_with_data(format!("{text} {left}"), data), reassigner)
@@ -110,13 +112,15 @@ fn append_warnings((reply, reassigner): StartedReassignment) -> StartedReassignm
     let Some(known) = &reassigner else { return (reply, reassigner) };
     let throttle = match known.permanently_throttled_topics() {
         [] => None,
-        topics => {
-            Some(format!("The brokers' throttle for {} holds for this, too.", topics.join(", ")))
-        }
+        topics => Some(format!(
+            "The brokers' throttle for {} also applies to this move.",
+            topics.join(", ")
+        )),
     };
     let rejections = known.rejection_summary();
     let warnings: Vec<&str> =
         known.obstacles().iter().chain(&throttle).chain(&rejections).map(String::as_str).collect();
+
     let reply = match reply {
         reply if warnings.is_empty() => reply,
         Reply::Done { text, .. } if rejections.is_some() => {
@@ -143,33 +147,14 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacem
             );
         }
     }
+
     let found = fetch_metadata(None, transport)?;
-    let placed = |name: &str, part: MetadataResponsePartition| {
-        let partition = PartitionArg { topic: name.to_owned(), partition: part.partition_index };
-        let leaves = leaving.get(&partition).map_or(&[][..], Vec::as_slice);
-        let replica_ids = part
-            .replica_nodes
-            .into_iter()
-            .map(from_wire_broker_id)
-            .filter(|replica| !leaves.contains(replica));
-        let in_sync = part
-            .isr_nodes
-            .into_iter()
-            .map(from_wire_broker_id)
-            .filter(|replica| !leaves.contains(replica));
-        let leader = Some(from_wire_broker_id(part.leader_id)).filter(|leader| leader.0 >= 0);
-        CurrentPartitionPlacement {
-            replicas: replica_ids.collect(),
-            in_sync: in_sync.collect(),
-            leader,
-            size_bytes: None,
-            partition,
-        }
-    };
+
     let mut partitions: Vec<CurrentPartitionPlacement> = Vec::new();
     for topic in found.topics {
         let name = topic.name.map(|name| name.0.to_string()).unwrap_or_default();
-        partitions.extend(topic.partitions.into_iter().map(|part| placed(&name, part)));
+        partitions
+            .extend(topic.partitions.into_iter().map(|part| to_placement(&name, part, &leaving)));
     }
     partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
     let brokers = found.brokers.into_iter();
@@ -177,6 +162,34 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacem
         (from_wire_broker_id(broker.node_id), broker.rack.map(|rack| rack.to_string()))
     });
     Ok(ClusterReplicaPlacement { brokers: brokers.collect(), partitions })
+}
+
+/// The placement of a partition, without the replicas that a move in progress removes.
+fn to_placement(
+    name: &str,
+    part: MetadataResponsePartition,
+    leaving: &BTreeMap<PartitionArg, Vec<BrokerId>>,
+) -> CurrentPartitionPlacement {
+    let partition = PartitionArg { topic: name.to_owned(), partition: part.partition_index };
+    let leaves = leaving.get(&partition).map_or(&[][..], Vec::as_slice);
+    let replica_ids = part
+        .replica_nodes
+        .into_iter()
+        .map(from_wire_broker_id)
+        .filter(|replica| !leaves.contains(replica));
+    let in_sync = part
+        .isr_nodes
+        .into_iter()
+        .map(from_wire_broker_id)
+        .filter(|replica| !leaves.contains(replica));
+    let leader = Some(from_wire_broker_id(part.leader_id)).filter(|leader| leader.0 >= 0);
+    CurrentPartitionPlacement {
+        replicas: replica_ids.collect(),
+        in_sync: in_sync.collect(),
+        leader,
+        size_bytes: None,
+        partition,
+    }
 }
 
 /// The moves for a command, with the sizes of the partitions if requested.
@@ -246,18 +259,24 @@ fn elect_preferred_leaders(
     topics: &[String],
     transport: &mut dyn Transport,
 ) {
-    let is_misplaced = |held: &&CurrentPartitionPlacement| {
-        let preferred = held.replicas.first();
-        held.leader.is_some()
-            && held.leader.as_ref() != preferred
-            && preferred.is_some_and(|preferred| held.in_sync.contains(preferred))
-            && (topics.is_empty() || topics.contains(&held.partition.topic))
-    };
-    let misplaced: Vec<PartitionArg> =
-        layout.partitions.iter().filter(is_misplaced).map(|held| held.partition.clone()).collect();
+    let misplaced: Vec<PartitionArg> = layout
+        .partitions
+        .iter()
+        .filter(|held| topics.is_empty() || topics.contains(&held.partition.topic))
+        .filter(|held| has_other_leader(held))
+        .map(|held| held.partition.clone())
+        .collect();
     if !misplaced.is_empty() {
         let _ = partitions::elect_leaders(&misplaced, partitions::PREFERRED, transport);
     }
+}
+
+/// Whether the preferred replica of a partition is in sync, and another one leads.
+fn has_other_leader(held: &CurrentPartitionPlacement) -> bool {
+    let preferred = held.replicas.first();
+    held.leader.is_some()
+        && held.leader.as_ref() != preferred
+        && preferred.is_some_and(|preferred| held.in_sync.contains(preferred))
 }
 
 /// The reply after moves have begun.
@@ -281,6 +300,7 @@ fn started_reply(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> Reply 
             json!({"topics": topics, "to": to, "moving": moving}),
         );
     }
+
     let sentence = match (moving, goal) {
         (0, ReassignmentGoal::Spread { .. }) => {
             "Spread evenly already: nothing has to move.".to_owned()
@@ -310,6 +330,7 @@ fn cancel(
     } else {
         named
     };
+
     let reply = match selected {
         [] => Reply::success_with_data(
             "no reassignment in progress",
@@ -350,12 +371,14 @@ impl BrokerDrainOptions<'_> {
             }
             self.move_leaders_away(layout, transport);
         }
+
         let mut reassigner = if plan.moves.is_empty() {
             None
         } else {
             Some(ReassignmentStateMachine::new(&plan).try_poll(transport)?)
         };
         self.move_leaders_away(layout, transport);
+
         let is_touched = |held: &&CurrentPartitionPlacement| {
             held.replicas.iter().any(|replica| self.brokers.contains(replica))
         };
@@ -363,7 +386,7 @@ impl BrokerDrainOptions<'_> {
         let leaves = |to: &[BrokerId]| !to.iter().any(|replica| self.brokers.contains(replica));
         let moved = plan.moves.iter().filter(|planned| leaves(&planned.to)).count();
         let (reply, is_over) = self.wait_until_drained((moved, touched - moved), transport)?;
-        // A mover with throttles has to stay until they are removed.
+        // A reassigner with throttles has to stay until they are removed.
         reassigner.take_if(|reassigner| {
             is_over && reassigner.rejection_summary().is_none() && !reassigner.has_set_throttles()
         });
@@ -412,6 +435,7 @@ impl BrokerDrainOptions<'_> {
                 break (leads, if self.waits { copies } else { moved });
             }
         };
+
         let subject = if drained.len() == 1 { "Broker" } else { "Brokers" };
         let verb =
             |one: &'static str, many: &'static str| if drained.len() == 1 { one } else { many };
@@ -438,6 +462,7 @@ impl BrokerDrainOptions<'_> {
                 format_partitions_keep(kept)
             ));
         }
+
         let brokers: Vec<i32> = drained.iter().map(|id| id.0).collect();
         let data = json!({"brokers": brokers, "leads": leads, "copying": copies, "moved": moved - copies.min(moved), "kept": kept});
         Ok((Reply::success_with_data(text, data), copies == 0))

@@ -44,6 +44,7 @@ pub(super) fn fetch_replica_sizes(
             .or_default()
             .push(partition.partition);
     }
+
     let mut found = BTreeMap::new();
     for (broker, topics) in of_broker {
         let topics = topics.into_iter().map(|(name, numbers)| {
@@ -123,6 +124,7 @@ fn fetch_ongoing_reassignments(
             });
         }
     }
+
     let names: BTreeSet<String> = all.iter().map(|moving| moving.partition.topic.clone()).collect();
     if !names.is_empty() {
         let leaders = topics::fetch_leaders(&names.into_iter().collect::<Vec<_>>(), transport)?;
@@ -172,6 +174,7 @@ pub(crate) fn list_ongoing_reassignments(
             return Ok(clean_up_idle_throttles(&left, transport));
         }
     }
+
     let replicas = all.iter().flat_map(|moving| {
         moving
             .adding
@@ -185,6 +188,7 @@ pub(crate) fn list_ongoing_reassignments(
         let copied = all.iter().filter_map(|moving| moving.copied_and_total_bytes(sizes));
         copied.fold((0, 0), |(done, of), (copied, total_bytes)| (done + copied, of + total_bytes))
     };
+
     let before = fetch_replica_sizes(&replicas, transport);
     let now = if total(&before).1 > 0 && transport.wait_before_retry(MEASUREMENT_WINDOW) {
         fetch_replica_sizes(&replicas, transport)
@@ -196,6 +200,7 @@ pub(crate) fn list_ongoing_reassignments(
     let left = total_bytes.saturating_sub(copied);
     let rate = copied.saturating_sub(was);
     let left_ms = (rate > 0).then(|| left.saturating_mul(1_000) / rate);
+
     let mut lines = Vec::new();
     let mut data = Vec::new();
     let running = throttle::fetch_running_brokers(transport)?;
@@ -220,6 +225,7 @@ pub(crate) fn list_ongoing_reassignments(
         fields["bytes_left"] = json!(known.map(|(copied, total_bytes)| total_bytes - copied));
         data.push(fields);
     }
+
     if total_bytes > 0 {
         let estimate = left_ms.map(|left_ms| {
             format!(

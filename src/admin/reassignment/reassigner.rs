@@ -50,7 +50,7 @@ enum PartitionMoveState {
 pub enum ReassignmentOutcome {
     /// Everything has moved.
     Done,
-    /// Somebody cancelled it.
+    /// A user has cancelled it.
     Cancelled,
     /// Why it cannot continue.
     Failed(String),
@@ -106,7 +106,7 @@ impl ReassignmentStateMachine {
     pub fn new(plan: &ReassignmentPlan) -> ReassignmentStateMachine {
         // If only leaders change, there is no copying to throttle.
         let plan = ReassignmentPlan {
-            throttle: plan.throttle.filter(|_| plan.new_replica_count() > 0),
+            throttle: if plan.new_replica_count() > 0 { plan.throttle } else { None },
             ..plan.clone()
         };
         let idle_polls_required = plan.throttle.map(|_| 0);
@@ -139,7 +139,8 @@ impl ReassignmentStateMachine {
         }
     }
 
-    /// The same for a process that does not know whether others are about to start moves.
+    /// A reassigner without moves, for a process that does not know whether others are about to
+    /// start some.
     pub fn new_watch_only() -> ReassignmentStateMachine {
         ReassignmentStateMachine {
             idle_polls_required: Some(IDLE_POLLS),
@@ -176,7 +177,10 @@ impl ReassignmentStateMachine {
 
     /// Brokers that were down when throttles were removed, and still have one.
     pub fn still_throttled_brokers(&self) -> &[BrokerId] {
-        self.throttled.as_ref().filter(|_| self.outcome.is_some()).map_or(&[], |set| &set.brokers)
+        match (&self.throttled, &self.outcome) {
+            (Some(throttles), Some(_)) => &throttles.brokers,
+            _ => &[],
+        }
     }
 
     /// Whether it has set throttles.
@@ -227,6 +231,7 @@ impl ReassignmentStateMachine {
         let mut next = ReassignmentStateMachine { failures: 0, ..self.clone() };
         let in_progress = partitions::fetch_moving_partitions(transport)?;
         next.record_ended_moves(&in_progress, transport)?;
+
         let moving = next.progress().moving;
         let chosen: Vec<usize> = next
             .move_indexes_in_state(PartitionMoveState::Pending)
@@ -263,9 +268,12 @@ impl ReassignmentStateMachine {
         if ended.is_empty() {
             return Ok(());
         }
+
         let now = self.fetch_current_replicas(&ended, transport)?;
         for index in ended {
             let replicas = now.get(self.partition_of_move(index));
+            // The metadata can lag behind the end of a move, so only the second check decides that
+            // it was cancelled.
             self.states[index] = match self.states[index] {
                 _ if replicas
                     .is_some_and(|replicas| same_brokers(replicas, &self.plan.moves[index].to)) =>
@@ -277,6 +285,7 @@ impl ReassignmentStateMachine {
                 _ => PartitionMoveState::Cancelled,
             };
         }
+
         if !started.is_empty()
             && started.iter().all(|index| self.states[*index] == PartitionMoveState::Cancelled)
         {
@@ -310,6 +319,7 @@ impl ReassignmentStateMachine {
         if chosen.is_empty() {
             return Ok(());
         }
+
         if let Some(rate) = self.plan.throttle {
             let is_throttled = |state: &PartitionMoveState| {
                 matches!(
@@ -335,6 +345,7 @@ impl ReassignmentStateMachine {
                 transport,
             )?);
         }
+
         let moves: Vec<_> = chosen
             .iter()
             .map(|index| {
@@ -347,6 +358,7 @@ impl ReassignmentStateMachine {
             let _ =
                 throttle::fetch(transport).and_then(|found| throttle::remove(&found, transport));
         }
+
         let rejected = rejected?;
         for index in chosen {
             let is_refused = rejected.contains_key(self.partition_of_move(index));
@@ -388,6 +400,7 @@ impl ReassignmentStateMachine {
             throttle::remove(&found, transport)?;
             self.removed_stale_throttles = self.throttled.is_none() && !found.is_empty();
         }
+
         let done: Vec<PartitionArg> = self
             .move_indexes_in_state(PartitionMoveState::Done)
             .into_iter()
@@ -397,6 +410,7 @@ impl ReassignmentStateMachine {
             // Kafka elects the others later, when it checks for an imbalance.
             let _ = partitions::elect_leaders(&done, partitions::PREFERRED, transport);
         }
+
         let was_cancelled = self.states.contains(&PartitionMoveState::Cancelled);
         self.outcome = Some(match self.rejection_summary() {
             Some(rejection_summary) => ReassignmentOutcome::Failed(rejection_summary),
@@ -482,11 +496,13 @@ impl Client for ReassignmentRunner {
                 now_ms + POLL_TIMEOUT_MS,
             ));
         }
+
         let Some(runner) = &mut self.runner else {
             let mut output = ClientStateMachineOutput::default();
             output.wake_at(self.next_poll_ms);
             return output;
         };
+
         let mut output = runner.poll(now_ms);
         self.collect_poll_result(now_ms);
         if let Some(next_ms) = self.next_poll_ms() {

@@ -408,7 +408,10 @@ fn a_permanent_throttle_applies_to_moves_and_stays() {
     ]);
     let before = fake.throttles();
     let (text, rest) = fake.start_command("topic replicate orders 3 --throttle 2MB/s --batch 1");
-    assert!(text.ends_with("The brokers' throttle for orders holds for this, too."), "{text}");
+    assert!(
+        text.ends_with("The brokers' throttle for orders also applies to this move."),
+        "{text}"
+    );
     assert_eq!(fake.throttles(), before);
     fake.complete_first_move();
     let mut reassigner = rest.expect("it moves");
@@ -457,7 +460,7 @@ fn a_plan_reports_what_blocks_it() {
         ("reassign start orders-0 --to 1,9 --plan", "there is no broker 9"),
         (
             "reassign start orders-0 --to 1,1 --plan",
-            "broker 1 is named twice: it can hold one copy",
+            "broker 1 is named twice, but can have only one replica of a partition",
         ),
     ] {
         assert_eq!(expect_failure(&mut fake, line).0, reason);

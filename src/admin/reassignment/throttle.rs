@@ -87,6 +87,7 @@ pub(super) fn set(
         None => fetch(transport).unwrap_or_default().permanent,
     };
     let brokers = if permanent.is_empty() { brokers } else { Vec::new() };
+
     let mut topics: BTreeMap<&str, [Vec<String>; 2]> = BTreeMap::new();
     for ThrottledMove { partition, from, to } in moving {
         let named = |broker: &BrokerId| format!("{}:{broker}", partition.partition);
@@ -94,6 +95,7 @@ pub(super) fn set(
         leaders.extend(from.iter().map(named));
         followers.extend(to.iter().filter(|broker| !from.contains(broker)).map(named));
     }
+
     let names: Vec<String> = topics.keys().map(|topic| (*topic).to_owned()).collect();
     let own = fetch_dynamic_configs(
         (configs::TOPIC, &names),
@@ -116,6 +118,7 @@ pub(super) fn set(
             (ConfigResourceArg::Topic(topic.to_owned()), set, Vec::new())
         })
         .collect();
+
     let listed = changes.iter().filter_map(|(entity, ..)| match entity {
         ConfigResourceArg::Topic(topic) => Some(topic.clone()),
         _ => None,
@@ -140,6 +143,7 @@ pub(super) fn set(
             Ok(())
         })
     });
+
     if let Err(error) = rated {
         if alone {
             let _ = remove(&found, transport);
@@ -157,15 +161,19 @@ fn fetch_dynamic_configs(
     transport: &mut dyn Transport,
 ) -> Result<Vec<(String, String, String)>, AdminError> {
     let text = |text: &str| StrBytes::from_string(text.to_owned());
-    let resource = |name: &String| {
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(kind)
-            .with_resource_name(text(name));
-        resource.with_configuration_keys(Some(keys.iter().map(|key| text(key)).collect()))
-    };
-    let request =
-        DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
+    let request = DescribeConfigsRequest::default().with_resources(
+        names
+            .iter()
+            .map(|name| {
+                let resource = DescribeConfigsResource::default()
+                    .with_resource_type(kind)
+                    .with_resource_name(text(name));
+                resource.with_configuration_keys(Some(keys.iter().map(|key| text(key)).collect()))
+            })
+            .collect(),
+    );
     let response = send_request!(transport, to, DescribeConfigs, request)?;
+
     let mut found = Vec::new();
     for result in &response.results {
         // Kafka's `ConfigSource`: 1 is a topic's own, 2 a broker's own.
@@ -194,6 +202,7 @@ pub(super) fn fetch(
         )?;
         brokers.extend((!rates.is_empty()).then_some(broker));
     }
+
     let (topics, mut permanent) = fetch_throttled_topics(&cluster, transport)?;
     if brokers.is_empty() {
         // Without rates they have no effect.
@@ -211,6 +220,7 @@ fn fetch_throttled_topics(
 ) -> Result<(Vec<String>, Vec<String>), AdminError> {
     let names = cluster.topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.0.to_string()));
     let names: Vec<String> = names.collect();
+
     let mut some = BTreeSet::new();
     let mut all = BTreeSet::new();
     for names in names.chunks(TOPICS_PER_REQUEST) {

@@ -1,4 +1,4 @@
-//! The tables of endpoints and metrics in `docs/http.md`.
+//! The tables of endpoints and metrics in `docs/reference/http.md`.
 //!
 //! Not here: the texts, which are beside the endpoints (`http`).
 

@@ -1,11 +1,8 @@
-//! The console's screens and keys in `docs/console.md` and `docs/keys.md`, from the table of keys
-//! and the help of each screen.
+//! The console's keys in `docs/reference/keys.md`, from the tables of keys.
 //!
-//! Invariant: the page has the texts of `?`; a key with the same meaning on several screens is
-//! described once.
+//! Invariant: a key with the same meaning on several screens is described once.
 
 use super::reference::escape_cell;
-use crate::cli::grouped_help::wrapping_options;
 use kafkarium_tui::key_binding::{HelpSection, KeyBindingRequirement, ScreenKeymap};
 use kafkarium_tui::keymap::KEYMAP;
 use kafkarium_tui::overlays::help::pages;
@@ -29,24 +26,6 @@ fn screens_with_key(key_label: &str, help: &str) -> Vec<&'static str> {
 /// actions or filter.
 fn is_global_meaning(key_label: &str, help: &str) -> bool {
     ["j k ↓ ↑", "h j k l", "Tab"].contains(&key_label) || ["all actions", "filter"].contains(&help)
-}
-
-/// How to read each screen, with the digit that opens it.
-pub(super) fn screens_section() -> String {
-    let mut text = String::new();
-    let mut previous = "";
-    for sheet in pages::ALL {
-        // Records is below the tab of Topics, and has no digit of its own.
-        let digit = if sheet.tab.keys == previous {
-            String::new()
-        } else {
-            format!(" (`{}`)", sheet.tab.keys)
-        };
-        previous = sheet.tab.keys;
-        let reading = format!("**{}**{digit}. {}", sheet.name, sheet.help.join(" "));
-        let _ = write!(text, "{}\n\n", textwrap::fill(&reading, wrapping_options(120)));
-    }
-    text
 }
 
 fn is_digit(key_label: &str) -> bool {
@@ -84,6 +63,7 @@ fn screen_keys_table() -> String {
             }
         }
     }
+
     rows.sort_by_key(|(screens, _)| screens.len());
     let mut text = String::new();
     for (screens, keys) in rows {
@@ -113,6 +93,7 @@ fn global_keys_table(group: HelpSection) -> String {
             )
         })
         .collect();
+
     let mut text =
         format!("|{}\n|{}\n", " key | effect |".repeat(PER_ROW), "---|---|".repeat(PER_ROW));
     for row in keys.chunks(PER_ROW) {
@@ -133,12 +114,15 @@ fn format_effect(requirement: KeyBindingRequirement, help: &str) -> String {
 
 /// Keys as code: `j` `k`.
 fn format_keys(key_label: &str) -> String {
-    let mark = |key: &str| {
-        if ["–", "…"].contains(&key) {
-            key.to_owned()
-        } else {
-            format!("`{}`", escape_cell(key))
-        }
-    };
-    key_label.split(' ').map(mark).collect::<Vec<_>>().join(" ")
+    key_label
+        .split(' ')
+        .map(|key| {
+            if ["–", "…"].contains(&key) {
+                key.to_owned()
+            } else {
+                format!("`{}`", escape_cell(key))
+            }
+        })
+        .collect::<Vec<_>>()
+        .join(" ")
 }

@@ -15,8 +15,8 @@ mod terms;
 
 pub use pages::generate_pages;
 
-use super::exit::{CliError, CliResult, ExitStatus};
-use super::output;
+use crate::cli::common::output;
+use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use clap::Args;
 use jiff::Timestamp;
 use kafkarium_command::command_docs;
@@ -65,7 +65,7 @@ impl CompletionsArgs {
         let mut script = Vec::new();
         clap_complete::generate(
             self.shell,
-            &mut super::build_clap_command(),
+            &mut crate::cli::build_clap_command(),
             "kafkarium",
             &mut script,
         );
@@ -79,7 +79,7 @@ pub struct ManArgs {
     /// Write a manual page for each command into this folder
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Print all commands as one Markdown page
+    /// Print the command language as one Markdown page
     #[arg(long, conflicts_with = "dir")]
     markdown: bool,
     /// Update the generated parts of the project's documentation in this folder
@@ -95,16 +95,15 @@ impl ManArgs {
                 kafkarium_text::replace_file(path, text).map(drop).map_err(CliError::from)
             });
         }
+
         match &self.dir {
-            None if self.markdown => {
-                output::print_text(&reference::render_page(&super::build_clap_command()))
-            }
+            None if self.markdown => output::print_text(&reference::render_page()),
             None => {
                 escape::sanitized_stdout().write_all(&render_main_page()?).map_err(CliError::from)
             }
             Some(folder) => {
                 std::fs::create_dir_all(folder)?;
-                let mut grammar = super::build_clap_command().disable_help_subcommand(true);
+                let mut grammar = crate::cli::build_clap_command().disable_help_subcommand(true);
                 grammar.build();
                 write_man_pages(&grammar, &page_date(), folder)?;
                 kafkarium_text::replace_file(folder.join("kafkarium.1"), render_main_page()?)
@@ -136,7 +135,7 @@ fn write_man_pages(command: &clap::Command, date: &str, folder: &Path) -> io::Re
 }
 
 fn render_main_page() -> Result<Vec<u8>, CliError> {
-    let manual = clap_mangen::Man::new(super::build_clap_command()).date(page_date());
+    let manual = clap_mangen::Man::new(crate::cli::build_clap_command()).date(page_date());
     let mut page = Vec::new();
     manual.render_title(&mut page)?;
     manual.render_name_section(&mut page)?;
@@ -157,6 +156,7 @@ fn language_section() -> String {
         "These commands work after \\fBkafkarium ctl\\fR and at the console's prompt; those about \
          the console only there.\n",
     );
+
     for doc in command_docs() {
         let _ = write!(
             text,

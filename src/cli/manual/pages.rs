@@ -3,7 +3,8 @@
 //!
 //! Invariant: only the text between the markers is replaced, so writing twice changes nothing.
 //!
-//! Not here: `docs/mutants.md`, which `sim --mutants --write` writes from runs, and the pictures.
+//! Not here: `docs/contributing/mutants.md`, which `sim --mutants --write` writes from runs, and
+//! the pictures.
 
 use super::{http, keys, reference, settings, terms};
 use crate::cli::exit::{CliError, ExitStatus};
@@ -14,9 +15,8 @@ use std::path::{Path, PathBuf};
 type GeneratedDocSection = (&'static str, &'static str, fn() -> String);
 
 /// Every part that is generated.
-const PARTS: [GeneratedDocSection; 8] = [
+const PARTS: [GeneratedDocSection; 7] = [
     ("compatibility.md", "apis", settings::api_versions_table),
-    ("console.md", "screens", keys::screens_section),
     ("keys.md", "everywhere", keys::keys_section),
     ("http.md", "endpoints", http::endpoints_table),
     ("http.md", "metrics", http::metrics_table),
@@ -25,17 +25,19 @@ const PARTS: [GeneratedDocSection; 8] = [
     ("settings.md", "brokers", settings::broker_settings_table),
 ];
 
-/// The text of every generated page in a folder as it ought to be, beside its path. A page that is
+/// The path and the current text of every generated page of the manual in `docs`. A page that is
 /// generated in parts has to be there already.
 ///
 /// # Errors
 /// If a page cannot be read, or lacks the markers of one of its parts.
-pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError> {
+pub fn generate_pages(docs: &Path) -> Result<Vec<(PathBuf, String)>, CliError> {
+    let folder = docs.join("reference");
     let mut pages = vec![
-        (folder.join("commands.md"), reference::render_page(&crate::cli::build_clap_command())),
+        (folder.join("commands.md"), reference::render_page()),
         (folder.join("terms.md"), terms::render_page()),
         (folder.join("openapi.json"), kafkarium_http::OPENAPI_JSON.to_owned()),
     ];
+
     for (file, part, text) in PARTS {
         let path = folder.join(file);
         let at = match pages.iter().position(|(page, _)| *page == path) {
@@ -47,6 +49,7 @@ pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError>
                 pages.len() - 1
             }
         };
+
         let filled = replace_generated_part(&pages[at].1, part, &text()).ok_or_else(|| {
             let reason = format!(
                 "{} has no lines `{}` and `{}`",
@@ -58,6 +61,7 @@ pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError>
         })?;
         pages[at].1 = filled;
     }
+
     Ok(pages)
 }
 

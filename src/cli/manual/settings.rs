@@ -5,7 +5,7 @@
 //! `--timing`.
 
 use super::reference::escape_cell;
-use crate::cli::grouped_help::wrapping_options;
+use crate::cli::common::output::wrapping_options;
 use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_base::config_def::{
     ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator,
@@ -63,6 +63,7 @@ pub(super) fn api_versions_table() -> String {
         let versions = if first == last { first.to_string() } else { format!("{first} to {last}") };
         format!("{} | {versions}", api.name())
     };
+
     let mut apis: Vec<ApiKey> = ApiKey::ALL.to_vec();
     apis.sort_by_key(|api| api.name());
     let mut text =
@@ -82,11 +83,13 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
         "| setting | values | default | `kafka` | {column} | what it does \
          |\n|---|---|---|---|---|---|\n"
     );
+
     let is_effective =
         |def: &ConfigDef| !has_no_effect(def) && !is_cluster_assigned(def) && !is_synonym(def);
     let is_row =
         |def: &&ConfigDef| is_effective(def) && !(is_broker_table && has_kafka_default(def));
     let rows: Vec<&ConfigDef> = defs.iter().filter(is_row).collect();
+
     for (at, def) in rows.iter().enumerate() {
         if rows[..at].iter().any(|earlier| is_same_setting(earlier, def)) {
             continue;
@@ -109,6 +112,7 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
         let what = if same.len() > 1 { what.replace("consumer group", "group") } else { what };
         let _ = writeln!(text, "| {names} | {values} | {lab} | {kafka} | {column} | {what} |");
     }
+
     let mut list = |title: &str, is_in: &dyn Fn(&ConfigDef) -> bool| {
         let names: Vec<String> =
             defs.iter().filter(|def| is_in(def)).map(|def| format!("`{}`", def.name)).collect();
@@ -117,6 +121,7 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
             let _ = write!(text, "\n{}\n", textwrap::fill(&list, wrapping_options(120)));
         }
     };
+
     if is_broker_table {
         let is_listed = |def: &ConfigDef, update| {
             is_effective(def) && has_kafka_default(def) && format_update_mode(def) == update
@@ -208,19 +213,20 @@ fn is_cluster_assigned(def: &ConfigDef) -> bool {
 fn default_values(def: &ConfigDef) -> [String; 2] {
     [Timing::Lab, Timing::Kafka].map(|timing| {
         let cluster = ClusterConfig::for_timing(timing, "", BROKERS);
-        let own =
-            static_config::static_value(&cluster, def.name).filter(|_| def.synonyms.is_empty());
+        let own = if def.synonyms.is_empty() {
+            static_config::static_value(&cluster, def.name)
+        } else {
+            None
+        };
         // A topic or a group that has no value takes the brokers'.
         let inherited = || {
             let (value, factor) = def.synonyms.iter().find_map(|synonym| {
                 Some((static_config::static_value(&cluster, synonym.name)?, synonym.factor))
             })?;
-            let scaled = value
-                .parse::<i64>()
-                .ok()
-                .filter(|_| factor > 1)
-                .map(|number| (number * factor).to_string());
-            Some(scaled.unwrap_or(value))
+            Some(match value.parse::<i64>() {
+                Ok(number) if factor > 1 => (number * factor).to_string(),
+                _ => value,
+            })
         };
         let value = own.or_else(inherited).or_else(|| def.default.map(str::to_owned));
         value.map_or_else(|| "not set".to_owned(), |value| format_value(def.name, &value))
@@ -232,10 +238,12 @@ fn format_value(name: &str, value: &str) -> String {
     if value.is_empty() {
         return "empty".to_owned();
     }
+
     let limits = [(i64::MAX.to_string(), "2⁶³ − 1"), (i32::MAX.to_string(), "2³¹ − 1")];
     if let Some((_, short)) = limits.iter().find(|(limit, _)| limit == value) {
         return (*short).to_owned();
     }
+
     let units = match name {
         _ if name.ends_with(".ms") => TIMES,
         _ if name.ends_with("bytes") => SIZES,
@@ -259,6 +267,7 @@ fn format_allowed_values(def: &ConfigDef) -> String {
         ConfigType::List => "list",
         ConfigType::Password => "password",
     };
+
     let word = |word: &&str| if word.is_empty() { "empty".to_owned() } else { format!("`{word}`") };
     let words = |words: &[&str]| words.iter().map(word).collect::<Vec<_>>().join(", ");
     match def.validator {

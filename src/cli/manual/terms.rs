@@ -1,4 +1,4 @@
-//! Kafka's terms: `docs/terms.md`.
+//! Kafka's terms: `docs/reference/terms.md`.
 //!
 //! Not here: the terms themselves (`kafkarium_lessons::GLOSSARY`).
 
@@ -20,16 +20,16 @@ Other pages explain these:
 
 | term | meaning | page |
 |---|---|---|
-| ACL | A rule that allows or denies a user an operation on a topic, a group or the cluster. | [Access](access.md) |
-| acknowledged | The broker has told the producer that a record is written. | [Replication](replication.md#the-high-watermark) |
-| acks=0, acks=1 | The producer does not wait at all, or only until the leader has the record. | [Replication](replication.md#the-high-watermark) |
-| headline | The sentence at the top of the console, about the cluster's worst problem. | [Console](console.md#the-first-screen) |
+| ACL | A rule that allows or denies a user an operation on a topic, a group or the cluster. | [Security](security.md#acls) |
+| acknowledged | The broker has told the producer that a record is written. | [Replication](../replication.md#the-high-watermark) |
+| acks=0, acks=1 | The producer does not wait at all, or only until the leader has the record. | [Replication](../replication.md#the-high-watermark) |
+| headline | The sentence at the top of the console, about the cluster's worst problem. | [Console](../console.md#the-first-screen) |
 | KRaft | Kafka's way to keep its metadata in a quorum of its own nodes, in place of ZooKeeper. | [Controllers](controllers.md) |
-| ledger | kafkarium's count of the records that were acknowledged, and of those that were lost. | [Console](console.md#the-first-screen) |
-| load | A producer of kafkarium that keeps writing at a rate, started with `produce --rate`. | [First cluster](start.md#the-shop) |
-| replication factor | The number of replicas of each partition of a topic. | [Replication](replication.md#the-leader-and-its-followers) |
-| scene | The console's picture of one topic, with its producers, logs and consumers. | [Console](console.md#the-scene) |
-| truncation | A replica removes the records at the end of its log that its leader does not have. | [Replication](replication.md#the-leader-epoch) |
+| ledger | kafkarium's count of the records that were acknowledged, and of those that were lost. | [Console](../console.md#the-first-screen) |
+| load | A producer of kafkarium that keeps writing at a rate, started with `produce --rate`. | [First cluster](../start.md#the-shop) |
+| replication factor | The number of replicas of each partition of a topic. | [Replication](../replication.md#the-leader-and-its-followers) |
+| scene | The console's picture of one topic, with its producers, logs and consumers. | [Console](../console.md#the-scene) |
+| truncation | A replica removes the records at the end of its log that its leader does not have. | [Replication](../replication.md#the-leader-epoch) |
 ";
 
 /// The whole page.
@@ -40,7 +40,7 @@ pub(super) fn render_page() -> String {
         let meaning = escape_cell(term.sentence);
         let lesson = term.lesson;
         // Writing into a string cannot fail.
-        let _ = writeln!(text, "| {name} | {meaning} | [{lesson}](../demos/{lesson}.md) |");
+        let _ = writeln!(text, "| {name} | {meaning} | [{lesson}](../../demos/{lesson}.md) |");
     }
     text + TAIL
 }

@@ -74,8 +74,11 @@ impl LastRecordsSearch {
                 .extend(offsets.filter(|offset| (self.next..self.range.end).contains(offset)));
             self.found.drain(..self.found.len().saturating_sub(self.missing));
         }
+
         self.next = part.records.last().map_or(self.range.end, |batch| batch.header.next_offset());
         self.log_start = self.log_start.max(part.log_start_offset);
+
+        // The range has too few records, so the search continues with one twice as long before it.
         if self.next >= self.range.end
             && self.found.len() < self.missing
             && self.range.start > self.log_start
@@ -121,8 +124,12 @@ pub fn visible_batches(
     part: &FetchReplyPartition,
     read_committed: bool,
 ) -> impl Iterator<Item = &Batch> {
-    let mut aborted: Vec<_> = part.aborted.iter().flatten().filter(|_| read_committed).collect();
+    let mut aborted: Vec<_> = match &part.aborted {
+        Some(aborted) if read_committed => aborted.iter().collect(),
+        _ => Vec::new(),
+    };
     aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
+
     let mut hidden: BTreeSet<i64> = BTreeSet::new();
     part.records.iter().filter(move |batch| {
         let header = &batch.header;

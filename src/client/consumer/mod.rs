@@ -394,12 +394,14 @@ impl Consumer {
                 position.validated_with = None;
             }
         }
+
         self.brokers = addresses.iter().map(|(broker, _, _)| *broker).collect();
         self.addresses.extend(addresses);
         // Without a leader every response arrives at once, so the next request is sent a little
         // later.
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
         self.metadata_until_ms = now_ms + self.options.metadata_max_age_ms;
+
         for topic in &self.topics {
             let is_known = self.positions.keys().any(|partition| partition.topic == *topic);
             let found = self.metadata.partitions(topic);
@@ -412,14 +414,15 @@ impl Consumer {
             }
             let is_missing =
                 |number: &&i32| !found.iter().any(|partition| partition.partition == **number);
-            if let Some(number) =
-                self.options.partitions.iter().find(is_missing).filter(|_| !found.is_empty())
+            if !found.is_empty()
+                && let Some(number) = self.options.partitions.iter().find(is_missing)
             {
                 self.errors.push(ConsumerError::other(format!(
                     "{topic} has {} partitions: there is no {number}",
                     found.len()
                 )));
             }
+
             for partition in found {
                 let is_selected = self.options.partitions.is_empty()
                     || self.options.partitions.contains(&partition.partition);
@@ -446,6 +449,8 @@ impl Consumer {
                 output.wake_at(position.not_before_ms);
                 continue;
             }
+
+            // ListOffsets takes -2 for the earliest offset and -1 for the latest.
             let timestamp = match position.start {
                 StartOffset::Earliest => -2,
                 StartOffset::Timestamp(at_ms) => at_ms,
@@ -464,6 +469,7 @@ impl Consumer {
                 None => self.needs_metadata = true,
             }
         }
+
         for (leader, requested) in by_leader {
             let mut topics: BTreeMap<String, Vec<ListOffsetsPartition>> = BTreeMap::new();
             for (partition, timestamp, epoch) in &requested {
@@ -539,6 +545,7 @@ impl Consumer {
                 }
             }
         }
+
         for partition in partitions {
             let position = self
                 .positions
@@ -558,6 +565,7 @@ impl Consumer {
         let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
         let first = self.sizer.first_partition_to_fetch();
         let max_bytes = i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX);
+        // The partitions take turns at the start of the request, so that none is starved.
         let later =
             self.positions.range::<TopicPartition, _>((Bound::Included(first), Bound::Unbounded));
         for (partition, position) in later.chain(self.positions.range::<TopicPartition, _>(..first))
@@ -572,6 +580,7 @@ impl Consumer {
                 output.wake_at(position.not_before_ms);
                 continue;
             }
+
             let leader = self.select_read_replica(now_ms, partition, position);
             if let Some(until_ms) =
                 leader.and_then(|leader| self.throttled.throttled_until(now_ms, leader))
@@ -604,6 +613,7 @@ impl Consumer {
                 None => self.needs_metadata = true,
             }
         }
+
         for (leader, topics) in by_leader {
             let request = FetchRequest::default()
                 .with_replica_id(WireBrokerId(-1))
@@ -614,6 +624,7 @@ impl Consumer {
                 .with_session_epoch(-1)
                 .with_rack_id(StrBytes::from_string(self.options.rack.clone().unwrap_or_default()))
                 .with_topics(topics);
+
             self.fetching_from.insert(leader);
             let pending = ConsumerRequestKind::Fetch(
                 leader,
@@ -658,6 +669,7 @@ impl Consumer {
                 .iter()
                 .flat_map(|topic| &topic.partitions)
                 .all(|part| part.records.is_empty());
+
         for topic in reply.topics {
             for part in topic.partitions {
                 let partition = TopicPartition::new(&topic.name, part.partition);
@@ -667,6 +679,7 @@ impl Consumer {
                     // (`FetchCollector.handleInitializeErrors`).
                     continue;
                 }
+
                 let is_follower = self.is_from_follower(&partition, from);
                 let preferred = part.preferred_read_replica;
                 match part.error {
@@ -703,10 +716,11 @@ impl Consumer {
     /// For callers that read whole batches: the offset up to which a partition was read. If
     /// compaction has removed its last records, no batch arrives for them.
     fn skip_trailing_gap(&mut self, partition: &TopicPartition, is_empty: bool) {
-        let Some(position) = self.positions.get_mut(partition).filter(|_| self.options.raw_batches)
-        else {
+        if !self.options.raw_batches {
             return;
-        };
+        }
+        let Some(position) = self.positions.get_mut(partition) else { return };
+
         let is_before_end = position.next.is_some_and(|next| next < position.high_watermark);
         position.empty_responses =
             if is_empty && is_before_end { position.empty_responses + 1 } else { 0 };
@@ -728,6 +742,7 @@ impl Consumer {
         });
         self.needs_metadata |= !is_known;
         self.detect_stale_metadata(partition, error);
+
         let Some(position) = self.positions.get_mut(partition) else { return };
         if error == ErrorCode::OffsetOutOfRange {
             // The requested offset was deleted, or does not exist yet.
@@ -786,6 +801,7 @@ impl Consumer {
             position.stable_at_ms =
                 (part.last_stable_offset == part.high_watermark).then_some(now_ms);
         }
+
         for batch in visible_batches(&part, self.options.read_committed) {
             let header = &batch.header;
             if self.options.raw_batches {
@@ -799,12 +815,11 @@ impl Consumer {
                     Ok(decoded) => {
                         let requested = decoded.into_iter().filter(|record| record.offset >= next);
                         let leader_epoch = header.leader_epoch;
-                        let known = |record| ConsumerRecord {
+                        self.records.extend(requested.map(|record| ConsumerRecord {
                             partition: partition.clone(),
                             record,
                             leader_epoch,
-                        };
-                        self.records.extend(requested.map(known));
+                        }));
                     }
                     Err(error) => self.errors.push(ConsumerError::corrupt_batch(
                         partition,
@@ -815,6 +830,8 @@ impl Consumer {
             }
             next = next.max(header.next_offset());
         }
+
+        // The position also moves past the batches that are hidden.
         for header in part.records.iter().map(|batch| &batch.header) {
             next = next.max(header.next_offset());
             position.leader_epoch = header.leader_epoch;
@@ -833,6 +850,7 @@ impl Client for Consumer {
         self.request_start_offsets(now_ms, &mut output);
         self.validate_positions(now_ms, &mut output);
         self.send_fetches(now_ms, &mut output);
+
         let is_in_flight = self.calls.any(|pending| *pending == ConsumerRequestKind::Metadata);
         self.needs_metadata |= now_ms >= self.metadata_until_ms;
         if self.needs_metadata && !is_in_flight {

@@ -26,16 +26,15 @@ impl Consumer {
         partition: &TopicPartition,
         position: &ConsumerPartitionFetchState,
     ) -> Option<BrokerId> {
-        let is_good = |preferred: &PreferredReadReplica| {
-            now_ms < preferred.until_ms && self.brokers.contains(&preferred.broker)
-        };
-        let leader = self.metadata.leader(partition);
-        position
-            .preferred_replica
-            .filter(is_good)
-            .map(|preferred| preferred.broker)
-            .filter(|_| leader.is_some())
-            .or(leader)
+        let leader = self.metadata.leader(partition)?;
+        match position.preferred_replica {
+            Some(preferred)
+                if now_ms < preferred.until_ms && self.brokers.contains(&preferred.broker) =>
+            {
+                Some(preferred.broker)
+            }
+            _ => Some(leader),
+        }
     }
 
     /// Whether a response is from a follower.

@@ -149,7 +149,7 @@ fn without_a_reset_policy_a_truncation_is_an_error_and_the_position_stays() {
     assert_eq!(
         consumer.take_errors(),
         [ConsumerError::other(
-            "t-0: the log was cut from 2 on, and 5 was to be read next".to_owned()
+            "t-0: the log was truncated from 2 on, and the next offset to read was 5".to_owned()
         )]
     );
     assert_eq!(consumer.poll(100).requests, []);

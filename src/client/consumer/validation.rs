@@ -81,6 +81,7 @@ impl Consumer {
         };
         let due: Vec<TopicPartition> =
             self.positions.iter().filter(is_new).map(|(one, _)| one.clone()).collect();
+
         for partition in due {
             let Some(leadership) = self.leader_and_epoch(&partition) else { continue };
             let position = self.positions.get_mut(&partition).expect("just listed");
@@ -99,6 +100,7 @@ impl Consumer {
                 output.wake_at(position.not_before_ms);
                 continue;
             }
+
             position.is_in_flight = true;
             let pending = PositionValidation {
                 leadership,
@@ -109,6 +111,7 @@ impl Consumer {
             };
             by_leader.entry(leadership.0).or_default().insert(partition, pending);
         }
+
         for (leader, pending) in by_leader {
             let request = Request::OffsetForLeaderEpoch(build_request(&pending));
             self.send_request(
@@ -138,6 +141,7 @@ impl Consumer {
                 }
             }
         }
+
         for (partition, pending) in pending {
             let Some(position) = self.positions.get_mut(partition) else { continue };
             if position.assignment != pending.assignment {
@@ -172,6 +176,7 @@ impl Consumer {
             position.validated_with = Some(pending.leadership);
             return;
         }
+
         // What the former leader reported does not apply to this one.
         position.high_watermark = -1;
         match self.options.reset {
@@ -179,7 +184,7 @@ impl Consumer {
                 let until =
                     if is_known { format!(" from {} on", end.end_offset) } else { String::new() };
                 self.errors.push(ConsumerError::other(format!(
-                    "{partition}: the log was cut{until}, and {} was to be read next",
+                    "{partition}: the log was truncated{until}, and the next offset to read was {}",
                     pending.next
                 )));
                 position.not_before_ms = now_ms + RETRY_BACKOFF_MS;
@@ -226,16 +231,18 @@ fn build_request(
 
 /// The response for a cluster that does not support the request.
 pub fn build_unsupported_response(request: &OffsetForLeaderEpochRequest) -> Response {
-    let part = |part: &OffsetForLeaderPartition| {
-        let code = ErrorCode::UnsupportedVersion.code();
-        EpochEndOffset::default().with_partition(part.partition).with_error_code(code)
-    };
-    let topic = |topic: &OffsetForLeaderTopic| {
-        let partitions = topic.partitions.iter().map(part).collect();
-        OffsetForLeaderTopicResult::default()
-            .with_topic(topic.topic.clone())
-            .with_partitions(partitions)
-    };
-    let topics = request.topics.iter().map(topic).collect();
+    let topics = request
+        .topics
+        .iter()
+        .map(|topic| {
+            let code = ErrorCode::UnsupportedVersion.code();
+            let partitions = topic.partitions.iter().map(|part| {
+                EpochEndOffset::default().with_partition(part.partition).with_error_code(code)
+            });
+            OffsetForLeaderTopicResult::default()
+                .with_topic(topic.topic.clone())
+                .with_partitions(partitions.collect())
+        })
+        .collect();
     Response::OffsetForLeaderEpoch(OffsetForLeaderEpochResponse::default().with_topics(topics))
 }

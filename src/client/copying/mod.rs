@@ -231,6 +231,7 @@ impl TopicCopier {
                     target += count;
                 }
             }
+
             // The lag of the group then shows the progress of the copy.
             let position =
                 OffsetAndEpoch { offset: offset_map.target_end().unwrap_or(0), leader_epoch: -1 };
@@ -287,6 +288,7 @@ impl PartitionCopyState {
         let mut packer = CopyBatchPacker::new(filter, max_records - progress.copied, *bytes_max);
         let mut next_offset = progress.next_offset;
         let mut released = 0;
+
         while released < bytes && !packer.is_full() {
             let Some(mut read) = self.buffered.pop_front() else { break };
             released += read.batch.size();
@@ -297,6 +299,7 @@ impl PartitionCopyState {
                 next_offset = packer.add_batch(&read, end)?;
             }
         }
+
         if packer.is_full() {
             released += self.buffered.drain(..).map(|read| read.batch.size()).sum::<usize>();
         } else if self.buffered.is_empty() {
@@ -306,6 +309,7 @@ impl PartitionCopyState {
         if next_offset == progress.next_offset {
             return Ok((Vec::new(), released));
         }
+
         let copied = progress.copied + packer.record_count();
         let after = CopyCheckpoint { next_offset, copied, ..progress.clone() };
         let (batches, sources) = packer

@@ -170,6 +170,7 @@ impl FromStr for CopyOffsetMap {
             let end = |from: i64, gap: i64| from.checked_add(gap)?.checked_add(length);
             let (source_end, target_end) =
                 end(source, source_gap).zip(end(target, target_gap)).ok_or(())?;
+
             let gap_start = source + gap_start.unwrap_or(0).min(source_gap);
             runs.push(CopiedOffsetRange {
                 source: source + source_gap,

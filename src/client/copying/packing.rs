@@ -77,6 +77,7 @@ impl<'a> CopyBatchPacker<'a> {
         if !read.batch.crc_is_valid() {
             return Err(wrong("the batch's CRC is wrong".to_owned()));
         }
+
         let count = i64::from(header.record_count);
         if self.filter.is_none()
             && can_write_unchanged(read, end)
@@ -92,6 +93,7 @@ impl<'a> CopyBatchPacker<'a> {
             self.record_count += count.unsigned_abs();
             return Ok(header.next_offset());
         }
+
         let compression =
             Compression::from_number(header.compression_number()).unwrap_or(Compression::None);
         for record in records::decode(&read.batch).map_err(|error| wrong(error.to_string()))? {
@@ -141,6 +143,7 @@ impl<'a> CopyBatchPacker<'a> {
         if is_full {
             self.close_batch()?;
         }
+
         let open = self.open.get_or_insert_with(|| CopyBatchBuilder {
             compression,
             builder: BatchBuilder::new().with_compression(compression),
@@ -152,6 +155,7 @@ impl<'a> CopyBatchPacker<'a> {
             record.value.as_deref(),
             &record.headers,
         );
+
         match open.sources.last_mut() {
             Some((first, count)) if *first + *count == record.offset => *count += 1,
             _ => open.sources.push((record.offset, 1)),

@@ -14,7 +14,7 @@ use kafkarium_protocol::consumer_protocol::ConsumerSubscription;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An assignor, with its name in the protocol.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
 pub enum ClientSideAssignor {
     /// Of each topic, a member gets partitions that follow one another.
     Range,
@@ -27,11 +27,7 @@ pub enum ClientSideAssignor {
 
 impl ClientSideAssignor {
     /// All of them.
-    pub const ALL: [ClientSideAssignor; 3] = [
-        ClientSideAssignor::Range,
-        ClientSideAssignor::RoundRobin,
-        ClientSideAssignor::CooperativeSticky,
-    ];
+    pub const ALL: &[ClientSideAssignor] = <ClientSideAssignor as strum::VariantArray>::VARIANTS;
 
     /// Its name on the wire.
     pub fn name(self) -> &'static str {
@@ -44,7 +40,7 @@ impl ClientSideAssignor {
 
     /// The assignor with a name.
     pub fn from_name(name: &str) -> Option<ClientSideAssignor> {
-        ClientSideAssignor::ALL.into_iter().find(|assignor| assignor.name() == name)
+        ClientSideAssignor::ALL.iter().copied().find(|assignor| assignor.name() == name)
     }
 
     /// Whether members keep their partitions during a rebalance.
@@ -114,6 +110,7 @@ fn assign_range(
         if candidate_count == 0 {
             continue;
         }
+
         let per_member = count / candidate_count;
         let extra = count % candidate_count;
         let mut next = 0;
@@ -145,7 +142,7 @@ fn assign_round_robin(
         for number in 0..*count {
             let candidate = cycle
                 .find(|subscriber| subscriber.subscribes_to(topic))
-                .expect("somebody wants the topic");
+                .expect("a member subscribes to the topic");
             assign_to_member(
                 &mut assignments,
                 &candidate.member_id,
@@ -172,6 +169,7 @@ fn assign_sticky(
     }
     assign_unowned(members, partitions, &owned, &mut loads);
     balance(members, &mut loads);
+
     let mut assignments = empty_assignments(members);
     for (subscriber, load) in members.iter().zip(loads) {
         for partition in load {
@@ -213,6 +211,7 @@ fn current_owners(
             if !is_there || !subscriber.subscribes_to(topic) {
                 continue;
             }
+
             let mine = PartitionOwnerClaim::One { index, generation };
             let known = owned.entry(TopicPartition::new(topic, *number)).or_insert(mine);
             let (PartitionOwnerClaim::One { generation: theirs, .. }
@@ -247,12 +246,14 @@ fn assign_unowned(
             }
         }
     }
+
     free.sort_unstable();
     for (_, partition) in free {
         let candidates =
             (0..members.len()).filter(|index| members[*index].subscribes_to(&partition.topic));
-        let candidate =
-            candidates.min_by_key(|index| loads[*index].len()).expect("somebody wants the topic");
+        let candidate = candidates
+            .min_by_key(|index| loads[*index].len())
+            .expect("a member subscribes to the topic");
         loads[candidate].insert(partition);
     }
 }

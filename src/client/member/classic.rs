@@ -162,11 +162,7 @@ impl GroupMember {
             generation: self.generation,
         };
         let metadata = encode_subscription(&subscription);
-        let protocol = |assignor: &ClientSideAssignor| {
-            JoinGroupRequestProtocol::default()
-                .with_name(to_str_bytes(assignor.name()))
-                .with_metadata(metadata.clone())
-        };
+
         let milliseconds = |value: u32| i32::try_from(value).unwrap_or(i32::MAX);
         let reason = (!self.classic.rejoin_reason.is_empty())
             .then(|| to_str_bytes(self.classic.rejoin_reason));
@@ -178,7 +174,17 @@ impl GroupMember {
                 .with_member_id(to_str_bytes(&self.member_id))
                 .with_group_instance_id(self.wire_instance_id())
                 .with_protocol_type(to_str_bytes(PROTOCOL_TYPE))
-                .with_protocols(self.options.assignors.iter().map(protocol).collect())
+                .with_protocols(
+                    self.options
+                        .assignors
+                        .iter()
+                        .map(|assignor| {
+                            JoinGroupRequestProtocol::default()
+                                .with_name(to_str_bytes(assignor.name()))
+                                .with_metadata(metadata.clone())
+                        })
+                        .collect(),
+                )
                 .with_reason(reason),
         )
     }
@@ -211,6 +217,7 @@ impl GroupMember {
                 self.options.group
             )));
         };
+
         self.classic.assignor = Some(assignor);
         self.classic.watched = None;
         self.classic.must_assign = false;
@@ -219,6 +226,7 @@ impl GroupMember {
             self.classic.phase = ClientClassicRebalancePhase::Syncing(GroupAssignment::new());
             return;
         }
+
         let mut candidates = Vec::new();
         for member in &response.members {
             // A member with an unreadable subscription gets no partitions.
@@ -230,6 +238,7 @@ impl GroupMember {
                 subscription,
             });
         }
+
         if response.skip_assignment {
             // A static leader that has restarted: the group keeps its assignment, but a member has
             // to watch the topics (KIP-814).
@@ -256,6 +265,7 @@ impl GroupMember {
             self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             return;
         };
+
         let topics = subscribed_topics(candidates);
         let partitions = self.read_partition_counts(&topics, &response);
         let ClientClassicRebalancePhase::Assigning(candidates) =
@@ -265,6 +275,7 @@ impl GroupMember {
         };
         self.classic.phase =
             ClientClassicRebalancePhase::Syncing(assignor.assign(&candidates, &partitions));
+
         let check_at_ms = now_ms + self.topic_watch_interval_ms(&topics, &partitions);
         self.classic.watched =
             Some(LastAssignmentTopicMetadata { topics, partitions: Some(partitions), check_at_ms });
@@ -302,15 +313,7 @@ impl GroupMember {
             ClientClassicRebalancePhase::Syncing(assignments) => assignments.iter().collect(),
             _ => Vec::new(),
         };
-        let assignment = |(member, partitions): (&String, &Vec<TopicPartition>)| {
-            let partitions = partitions
-                .iter()
-                .map(|assigned| (assigned.topic.clone(), assigned.partition))
-                .collect();
-            SyncGroupRequestAssignment::default()
-                .with_member_id(to_str_bytes(member))
-                .with_assignment(encode_assignment(&partitions))
-        };
+
         Request::SyncGroup(
             SyncGroupRequest::default()
                 .with_group_id(self.wire_group_id())
@@ -321,7 +324,20 @@ impl GroupMember {
                 .with_protocol_name(
                     self.classic.assignor.map(|assignor| to_str_bytes(assignor.name())),
                 )
-                .with_assignments(assigned.into_iter().map(assignment).collect()),
+                .with_assignments(
+                    assigned
+                        .into_iter()
+                        .map(|(member, partitions)| {
+                            let partitions = partitions
+                                .iter()
+                                .map(|assigned| (assigned.topic.clone(), assigned.partition))
+                                .collect();
+                            SyncGroupRequestAssignment::default()
+                                .with_member_id(to_str_bytes(member))
+                                .with_assignment(encode_assignment(&partitions))
+                        })
+                        .collect(),
+                ),
         )
     }
 
@@ -334,6 +350,7 @@ impl GroupMember {
             self.classic.phase = ClientClassicRebalancePhase::Joining;
             return;
         };
+
         let outcome = CoordinatorResponseStatus::from_code(response.error_code);
         if outcome != CoordinatorResponseStatus::Success {
             self.classic.phase = ClientClassicRebalancePhase::Joining;
@@ -341,6 +358,7 @@ impl GroupMember {
         if !self.handle_response_status(now_ms, outcome) {
             return;
         }
+
         match decode_assignment(response.assignment) {
             Some(assigned) => {
                 let partition =
@@ -361,6 +379,7 @@ impl GroupMember {
         self.classic.rejoin_reason = "";
         self.classic.heartbeat_at_ms = now_ms + u64::from(self.options.heartbeat_interval_ms);
         self.commit_at_ms = self.next_commit_ms(now_ms);
+
         let revoked: BTreeSet<TopicPartition> = self.owned.difference(&assigned).cloned().collect();
         let added = assigned.difference(&self.owned).cloned();
         self.awaiting_offsets.extend(added);
@@ -370,6 +389,7 @@ impl GroupMember {
             partitions: assigned.len(),
         });
         self.owned = assigned;
+
         if !revoked.is_empty() {
             self.owned.extend(revoked.iter().cloned());
             self.revoke(revoked);
@@ -462,6 +482,7 @@ impl GroupMember {
         if now_ms < watched.check_at_ms {
             return output.wake_at(watched.check_at_ms);
         }
+
         if watched.partitions.is_none() {
             return self.send_unless_in_flight(
                 output,
@@ -473,6 +494,7 @@ impl GroupMember {
                 },
             );
         }
+
         let pending = GroupMemberRequestKind::Watch { generation: self.generation };
         if !self.has_in_flight(|other| *other == pending) {
             let request = ClientMetadataCache::build_request(Some(&watched.topics), false);
@@ -499,6 +521,7 @@ impl GroupMember {
         else {
             return;
         };
+
         match CoordinatorResponseStatus::from_code(group.error_code) {
             CoordinatorResponseStatus::Success if group.group_state.as_str() == STABLE => {
                 let assigned = group
@@ -533,6 +556,7 @@ impl GroupMember {
         {
             return;
         }
+
         let Some(mut watched) = self.classic.watched.take() else { return };
         if let Some(response) = response {
             let found = self.read_partition_counts(&watched.topics, &response);

@@ -68,6 +68,7 @@ impl GroupMember {
         if self.coordinator.is_some() {
             return true;
         }
+
         if !self.has_in_flight(|pending| *pending == GroupMemberRequestKind::Coordinator) {
             if now_ms < self.not_before_ms {
                 output.wake_at(self.not_before_ms);
@@ -93,6 +94,7 @@ impl GroupMember {
             return;
         };
         let Some(found) = coordinators.into_iter().next() else { return };
+
         match CoordinatorResponseStatus::from_code(found.error_code) {
             CoordinatorResponseStatus::Success => {
                 let broker = BrokerId(found.node_id.0);

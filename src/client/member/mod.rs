@@ -465,6 +465,8 @@ impl GroupMember {
             output.wake_at(until_ms);
             return self.commit_processed(now_ms, output);
         }
+
+        // A static member of the classic protocol does not leave, so that it keeps its partitions.
         let is_known = if self.uses_consumer_protocol() {
             self.generation >= 0
         } else {
@@ -507,6 +509,7 @@ impl Client for GroupMember {
             addresses: std::mem::take(&mut self.addresses),
             ..ClientStateMachineOutput::default()
         };
+
         match self.leaving {
             GroupLeaveState::Left => return output,
             GroupLeaveState::Until(until_ms) => {
@@ -533,6 +536,7 @@ impl Client for GroupMember {
         if self.has_left_or_failed() {
             return;
         }
+
         let response: Option<Response> = match result {
             ClientRequestResult::Response(response) => Some(*response),
             ClientRequestResult::Failed(_) => None,
@@ -547,6 +551,7 @@ impl Client for GroupMember {
         if response.is_none() && !is_for_any_broker {
             self.mark_coordinator_unknown(now_ms);
         }
+
         match pending {
             GroupMemberRequestKind::Coordinator => self.on_find_coordinator(now_ms, response),
             GroupMemberRequestKind::Join => self.on_join_response(now_ms, response),

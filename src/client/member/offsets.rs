@@ -43,15 +43,12 @@ impl GroupMember {
         {
             return;
         }
+
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for partition in &self.awaiting_offsets {
             topics.entry(&partition.topic).or_default().push(partition.partition);
         }
-        let topic = |(name, partitions)| {
-            OffsetFetchRequestTopics::default()
-                .with_name(to_topic_name(name))
-                .with_partition_indexes(partitions)
-        };
+
         let (member_id, epoch) = if self.uses_consumer_protocol() {
             (Some(to_str_bytes(&self.member_id)), self.generation)
         } else {
@@ -61,9 +58,19 @@ impl GroupMember {
             .with_group_id(self.wire_group_id())
             .with_member_id(member_id)
             .with_member_epoch(epoch)
-            .with_topics(Some(topics.into_iter().map(topic).collect()));
+            .with_topics(Some(
+                topics
+                    .into_iter()
+                    .map(|(name, partitions)| {
+                        OffsetFetchRequestTopics::default()
+                            .with_name(to_topic_name(name))
+                            .with_partition_indexes(partitions)
+                    })
+                    .collect(),
+            ));
         let request =
             OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(true);
+
         let pending = GroupMemberRequestKind::OffsetFetch {
             generation: self.generation,
             partitions: self.awaiting_offsets.clone(),
@@ -95,6 +102,7 @@ impl GroupMember {
         {
             return;
         }
+
         let mut positions = BTreeMap::new();
         for topic in &group.topics {
             for part in &topic.partitions {
@@ -130,6 +138,7 @@ impl GroupMember {
                 }
             }
         }
+
         if !positions.is_empty() {
             self.events.push(GroupMemberClientEvent::Assigned(positions));
         }
@@ -177,6 +186,7 @@ impl GroupMember {
         if self.has_in_flight(|pending| matches!(pending, GroupMemberRequestKind::Commit { .. })) {
             return;
         }
+
         self.commit_at_ms = self.next_commit_ms(now_ms);
         let is_new = |(partition, position): &(&TopicPartition, &OffsetAndEpoch)| {
             self.committed.get(*partition).is_none_or(|known| known.offset != position.offset)
@@ -193,6 +203,7 @@ impl GroupMember {
             }
             return;
         }
+
         let request = self.build_commit_request(&positions);
         let pending = GroupMemberRequestKind::Commit { generation: self.generation, positions };
         self.send_request(output, DestinationBroker::Coordinator(coordinator), request, pending);
@@ -211,18 +222,23 @@ impl GroupMember {
                 .with_committed_metadata(Some(StrBytes::from_static_str("")));
             topics.entry(&partition.topic).or_default().push(part);
         }
-        let topic = |(name, partitions)| {
-            OffsetCommitRequestTopic::default()
-                .with_name(to_topic_name(name))
-                .with_partitions(partitions)
-        };
+
         Request::OffsetCommit(
             OffsetCommitRequest::default()
                 .with_group_id(self.wire_group_id())
                 .with_generation_id_or_member_epoch(self.generation)
                 .with_member_id(to_str_bytes(&self.member_id))
                 .with_group_instance_id(self.wire_instance_id())
-                .with_topics(topics.into_iter().map(topic).collect()),
+                .with_topics(
+                    topics
+                        .into_iter()
+                        .map(|(name, partitions)| {
+                            OffsetCommitRequestTopic::default()
+                                .with_name(to_topic_name(name))
+                                .with_partitions(partitions)
+                        })
+                        .collect(),
+                ),
         )
     }
 
@@ -237,6 +253,7 @@ impl GroupMember {
             return;
         }
         let Some(Response::OffsetCommit(response)) = response else { return };
+
         let mut worst = CoordinatorResponseStatus::Success;
         for topic in &response.topics {
             for part in &topic.partitions {
@@ -263,6 +280,7 @@ impl GroupMember {
                 }
             }
         }
+
         let is_refused = worst == CoordinatorResponseStatus::Rejoin;
         self.handle_response_status(now_ms, worst);
         if is_refused && self.is_revoking() && !self.uses_consumer_protocol() {

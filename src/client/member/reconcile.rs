@@ -71,6 +71,7 @@ impl GroupMember {
             self.reconciling.release_until_ms = None;
             self.clear_revoked();
         }
+
         if now_ms < self.not_before_ms {
             return output.wake_at(self.not_before_ms);
         }
@@ -107,12 +108,14 @@ impl GroupMember {
             };
             assigned.extend(numbers.iter().map(|number| TopicPartition::new(name, *number)));
         }
+
         let revoked: BTreeSet<TopicPartition> = self.owned.difference(&assigned).cloned().collect();
         if !revoked.is_empty() {
             self.revoke(revoked);
             self.reconciling.release_until_ms = Some(self.revocation_deadline_ms(now_ms));
             return;
         }
+
         let added: Vec<TopicPartition> = assigned.difference(&self.owned).cloned().collect();
         self.awaiting_offsets.extend(added);
         self.reconciling.target = None;
@@ -146,6 +149,7 @@ impl GroupMember {
             return output.wake_at(self.reconciling.heartbeat_at_ms);
         }
         let Some(coordinator) = self.coordinator else { return };
+
         let joins = self.generation < 0;
         let is_full = joins || self.reconciling.reported.is_none();
         if is_full {
@@ -153,6 +157,7 @@ impl GroupMember {
             // assignment.
             self.reconciling.target = None;
         }
+
         let owned = (is_full || has_moved).then(|| self.owned_and_revoking());
         let request = self.build_consumer_heartbeat(
             if joins { JOIN_EPOCH } else { self.generation },
@@ -181,6 +186,7 @@ impl GroupMember {
             .with_instance_id(self.wire_instance_id())
             .with_rebalance_timeout_ms(-1)
             .with_topic_partitions(None);
+
         if is_full {
             let topics = self.options.topics.iter().map(|topic| to_topic_name(topic)).collect();
             request = request
@@ -189,6 +195,7 @@ impl GroupMember {
                 )
                 .with_subscribed_topic_names(Some(topics));
         }
+
         if let Some(owned) = owned {
             let mut topics: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
             for partition in owned {
@@ -196,10 +203,14 @@ impl GroupMember {
                 let Some(id) = self.reconciling.topics.topic_id(&partition.topic) else { continue };
                 topics.entry(id).or_default().push(partition.partition);
             }
-            let topic = |(id, partitions)| {
-                TopicPartitions::default().with_topic_id(id).with_partitions(partitions)
-            };
-            request = request.with_topic_partitions(Some(topics.into_iter().map(topic).collect()));
+            request = request.with_topic_partitions(Some(
+                topics
+                    .into_iter()
+                    .map(|(id, partitions)| {
+                        TopicPartitions::default().with_topic_id(id).with_partitions(partitions)
+                    })
+                    .collect(),
+            ));
         }
         Request::ConsumerGroupHeartbeat(request)
     }
@@ -218,6 +229,7 @@ impl GroupMember {
             self.reconciling.reported = None;
             return;
         };
+
         self.reconciling.heartbeat_at_ms = now_ms + self.heartbeat_interval_ms();
         let outcome = match CoordinatorResponseStatus::from_code(response.error_code) {
             // The group exists by now, but accepts no member with this protocol.
@@ -233,12 +245,14 @@ impl GroupMember {
                 format!("{}: {}{message}", self.options.group, format_heartbeat_error(error));
             return self.fail(ConsumerError { kind: ConsumerErrorKind::Broker(error), message });
         }
+
         if outcome != CoordinatorResponseStatus::Success {
             self.reconciling.reported = None;
         }
         if !self.handle_response_status(now_ms, outcome) {
             return;
         }
+
         if self.generation < 0 {
             self.commit_at_ms = self.next_commit_ms(now_ms);
         }
@@ -247,6 +261,7 @@ impl GroupMember {
         self.reconciling.interval_ms =
             u64::try_from(response.heartbeat_interval_ms).ok().filter(|interval| *interval > 0);
         self.reconciling.heartbeat_at_ms = now_ms + self.heartbeat_interval_ms();
+
         if owned.is_some() {
             self.reconciling.reported = owned;
         }

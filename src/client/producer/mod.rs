@@ -199,16 +199,20 @@ impl PartitionSendQueue {
         let Some(Ok(records)) = divisible.map(|sealed| records::decode(&sealed.batch)) else {
             return false;
         };
+
         let sealed = self.sealed.take().expect("it was just read");
-        let record = |record: records::Record| ProducerRecord {
-            topic: partition.topic.clone(),
-            partition: Some(partition.partition),
-            key: record.key,
-            value: record.value,
-            headers: record.headers,
-            timestamp_ms: record.timestamp,
-        };
-        let records: Vec<ProducerRecord> = records.into_iter().map(record).collect();
+        let records: Vec<ProducerRecord> = records
+            .into_iter()
+            .map(|record| ProducerRecord {
+                topic: partition.topic.clone(),
+                partition: Some(partition.partition),
+                key: record.key,
+                value: record.value,
+                headers: record.headers,
+                timestamp_ms: record.timestamp,
+            })
+            .collect();
+
         self.batch_bytes_max =
             Some(records.iter().map(ProducerRecord::estimated_size).sum::<usize>() / 2);
         self.next_sequence = sealed.batch.header.base_sequence.max(0);
@@ -339,13 +343,8 @@ impl Producer {
         if !is_fatal_init_error(error) {
             return;
         }
-        let refused = |record, partition| DeliveryReport {
-            record,
-            partition,
-            crc: None,
-            outcome: Err(DeliveryError::Rejected(error)),
-            may_be_written: false,
-        };
+
+        let refused = |record, partition| rejected_report(record, partition, error);
         self.deliveries.extend(self.unrouted.drain(..).map(|(record, ..)| refused(record, None)));
         for (partition, queue) in &mut self.queues {
             let waiting =
@@ -356,12 +355,16 @@ impl Producer {
 
     /// Records without a result.
     pub fn pending_count(&self) -> usize {
-        let queued = |queue: &PartitionSendQueue| {
-            queue.open.len()
-                + queue.sealed.as_ref().map_or(0, |sealed| sealed.records.len())
-                + queue.pipeline.record_count()
-        };
-        self.unrouted.len() + self.queues.values().map(queued).sum::<usize>()
+        self.unrouted.len()
+            + self
+                .queues
+                .values()
+                .map(|queue| {
+                    queue.open.len()
+                        + queue.sealed.as_ref().map_or(0, |sealed| sealed.records.len())
+                        + queue.pipeline.record_count()
+                })
+                .sum::<usize>()
     }
 
     fn send_request(
@@ -390,6 +393,7 @@ impl Producer {
                 unknown.push_back((number, record, deadline_ms));
                 continue;
             }
+
             let partition = match (record.partition, &record.key) {
                 (Some(partition), _) => partition,
                 (None, Some(key)) => partition_for_key(key, count),
@@ -398,6 +402,7 @@ impl Producer {
                     self.round_robin % count
                 }
             };
+
             let key = TopicPartition::new(&record.topic, partition);
             if partition >= count || partition < 0 {
                 let outcome = Err(DeliveryError::NoSuchPartition(record.topic, partition, count));
@@ -417,29 +422,14 @@ impl Producer {
 
     fn expire_records(&mut self, now_ms: u64) {
         let deliveries = &mut self.deliveries;
-        let mut give_up = |number: u64,
-                           partition: Option<&TopicPartition>,
-                           batch: Option<&SealedBatch>,
-                           error: Option<ErrorCode>| {
-            let crc = batch.map(|sealed| sealed.batch.header.crc);
-            let may_be_written = batch.is_some_and(|sealed| sealed.may_be_written);
-            let partition = partition.cloned();
-            let outcome = Err(DeliveryError::TimedOut(error));
-            deliveries.push(DeliveryReport {
-                record: number,
-                partition,
-                crc,
-                outcome,
-                may_be_written,
-            });
-        };
         self.unrouted.retain(|(number, _, deadline_ms)| {
             let keep = now_ms < *deadline_ms;
             if !keep {
-                give_up(*number, None, None, None);
+                deliveries.push(timeout_report(*number, None, None, None));
             }
             keep
         });
+
         let mut is_sequence_open = false;
         for (partition, queue) in &mut self.queues {
             if !queue.in_flight
@@ -447,18 +437,18 @@ impl Producer {
             {
                 let sealed = queue.sealed.take().expect("just seen");
                 let error = queue.last_error.take();
-                sealed
-                    .records
-                    .iter()
-                    .for_each(|number| give_up(*number, Some(partition), Some(&sealed), error));
+                for &number in &sealed.records {
+                    deliveries.push(timeout_report(number, Some(partition), Some(&sealed), error));
+                }
                 is_sequence_open |= queue.producer == self.producer;
                 queue.select_oldest_retry();
             }
             while queue.open.front().is_some_and(|(_, _, deadline_ms)| now_ms >= *deadline_ms) {
                 let (number, _, _) = queue.open.pop_front().expect("just seen");
-                give_up(number, Some(partition), None, None);
+                deliveries.push(timeout_report(number, Some(partition), None, None));
             }
         }
+
         if is_sequence_open {
             self.bump_epoch();
         }
@@ -508,6 +498,7 @@ impl Producer {
                 None => self.needs_metadata = true,
             }
         }
+
         for (leader, partitions) in ready {
             let mut data: BTreeMap<String, Vec<PartitionProduceData>> = BTreeMap::new();
             for partition in &partitions {
@@ -518,22 +509,25 @@ impl Producer {
                     data.entry(partition.topic.clone()).or_default().push(part);
                 }
             }
-            let topic = |(name, parts): (String, Vec<PartitionProduceData>)| {
-                let id = self
-                    .metadata
-                    .topic_id(&name)
-                    .filter(|_| self.options.pins_topic_ids)
-                    .unwrap_or_default();
-                TopicProduceData::default()
-                    .with_name(to_topic_name(&name))
-                    .with_topic_id(id)
-                    .with_partition_data(parts)
-            };
+
             let timeout_ms = i32::try_from(self.options.request_timeout_ms).unwrap_or(i32::MAX);
             let request = ProduceRequest::default()
                 .with_acks(self.options.acks)
                 .with_timeout_ms(timeout_ms)
-                .with_topic_data(data.into_iter().map(topic).collect());
+                .with_topic_data(
+                    data.into_iter()
+                        .map(|(name, parts)| {
+                            let id = match self.metadata.topic_id(&name) {
+                                Some(id) if self.options.pins_topic_ids => id,
+                                _ => uuid::Uuid::nil(),
+                            };
+                            TopicProduceData::default()
+                                .with_name(to_topic_name(&name))
+                                .with_topic_id(id)
+                                .with_partition_data(parts)
+                        })
+                        .collect(),
+                );
             let expects_response = self.options.acks != 0;
             let pending = ProducerRequestKind::Produce(leader, partitions.clone());
             self.send_request(
@@ -543,10 +537,11 @@ impl Producer {
                 pending,
                 expects_response,
             );
+
             if expects_response {
                 self.busy_brokers.push(leader);
                 for partition in &partitions {
-                    let queue = self.queues.get_mut(partition).expect("a queue that has something");
+                    let queue = self.queues.get_mut(partition).expect("the partition has a queue");
                     queue.in_flight = true;
                     if max_in_flight > 1 {
                         queue.detach_sent_batch(self.calls.last_id);
@@ -560,7 +555,7 @@ impl Producer {
 
     /// The next batch of a partition: the one to repeat, or a new one with waiting records.
     fn seal_batch(&mut self, partition: &TopicPartition) -> Option<Bytes> {
-        let queue = self.queues.get_mut(partition).expect("a queue that has something");
+        let queue = self.queues.get_mut(partition).expect("the partition has a queue");
         if queue.sealed.is_none() {
             if queue.producer != self.producer {
                 queue.producer = self.producer;
@@ -570,6 +565,7 @@ impl Producer {
             if let Some((id, epoch)) = self.producer {
                 builder = builder.with_producer(id, epoch, queue.next_sequence);
             }
+
             let mut records = Vec::new();
             let mut last_deadline_ms = 0;
             let limit = queue.batch_bytes_max.unwrap_or(self.options.batch_bytes_max);
@@ -587,6 +583,7 @@ impl Producer {
                 records.push(number);
                 last_deadline_ms = deadline_ms;
             }
+
             let count = i32::try_from(records.len()).expect("a batch below 2^31 records");
             match builder.build() {
                 Ok(batch) => {
@@ -605,7 +602,8 @@ impl Producer {
                 }
             }
         }
-        let queue = self.queues.get_mut(partition).expect("a queue that has something");
+
+        let queue = self.queues.get_mut(partition).expect("the partition has a queue");
         if std::mem::take(&mut queue.is_sequence_lost) {
             queue.reset_sequence(self.producer);
         }
@@ -638,6 +636,7 @@ impl Producer {
         queue.last_error = None;
         queue.out_of_order = None;
         let Some(sealed) = queue.sealed.take() else { return };
+
         let is_current = queue.producer == self.producer;
         let crc = Some(sealed.batch.header.crc);
         let may_be_written = sealed.may_be_written && outcome.is_err();
@@ -653,6 +652,7 @@ impl Producer {
                 may_be_written,
             });
         }
+
         match outcome {
             Err(ErrorCode::InvalidProducerEpoch) if is_current => self.producer = None,
             Err(_) if is_current => self.bump_epoch(),
@@ -690,6 +690,7 @@ impl Producer {
         }
     }
 
+    /// Completes or retries the batch in flight of each of `partitions`, which the request had.
     fn on_produce_response(
         &mut self,
         now_ms: u64,
@@ -740,6 +741,7 @@ impl Producer {
                 }
             }
         }
+
         // Partitions that are missing in the response are retried.
         for partition in partitions {
             if self.queues.get(partition).is_some_and(|queue| queue.in_flight) {
@@ -747,6 +749,32 @@ impl Producer {
                 self.schedule_retry(now_ms, partition, true);
             }
         }
+    }
+}
+
+/// The report for a record that was never in a batch.
+fn rejected_report(
+    record: u64,
+    partition: Option<TopicPartition>,
+    error: ErrorCode,
+) -> DeliveryReport {
+    let outcome = Err(DeliveryError::Rejected(error));
+    DeliveryReport { record, partition, crc: None, outcome, may_be_written: false }
+}
+
+/// The report for a record after its delivery timeout. `error` is the last one of its batch.
+fn timeout_report(
+    record: u64,
+    partition: Option<&TopicPartition>,
+    batch: Option<&SealedBatch>,
+    error: Option<ErrorCode>,
+) -> DeliveryReport {
+    DeliveryReport {
+        record,
+        partition: partition.cloned(),
+        crc: batch.map(|sealed| sealed.batch.header.crc),
+        outcome: Err(DeliveryError::TimedOut(error)),
+        may_be_written: batch.is_some_and(|sealed| sealed.may_be_written),
     }
 }
 
@@ -761,6 +789,7 @@ impl Client for Producer {
         if self.pending_count() == 0 {
             return output;
         }
+
         let has_in_flight = |kind: &ProducerRequestKind| self.calls.any(|pending| pending == kind);
         let has_metadata_request = has_in_flight(&ProducerRequestKind::Metadata);
         let has_id_request = has_in_flight(&ProducerRequestKind::ProducerId);
@@ -782,6 +811,7 @@ impl Client for Producer {
         } else {
             self.send_batches(now_ms, &mut output);
         }
+
         self.request_leader_checks(&mut output);
         self.needs_metadata |= !self.unrouted.is_empty() || now_ms >= self.metadata_until_ms;
         if self.needs_metadata && !has_metadata_request {
@@ -803,6 +833,7 @@ impl Client for Producer {
                 output.wake_at(self.metadata_not_before_ms);
             }
         }
+
         if !can_send {
             output.wake_at(self.not_before_ms);
         }

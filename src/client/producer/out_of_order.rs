@@ -38,16 +38,17 @@ impl Producer {
         let leader = self.metadata.leader(partition);
         let leader_epoch = self.metadata.leader_epoch(partition);
         let Some(queue) = self.queues.get_mut(partition) else { return };
-        let is_same = |refused: &SequenceErrorLeaderCheck| {
-            (refused.leader, refused.leader_epoch) == (leader, leader_epoch)
+        let mut refused = match queue.out_of_order.take() {
+            Some(refused) if (refused.leader, refused.leader_epoch) == (leader, leader_epoch) => {
+                refused
+            }
+            _ => SequenceErrorLeaderCheck {
+                leader,
+                leader_epoch,
+                attempts: 0,
+                confirmed_by: BTreeSet::new(),
+            },
         };
-        let initial = || SequenceErrorLeaderCheck {
-            leader,
-            leader_epoch,
-            attempts: 0,
-            confirmed_by: BTreeSet::new(),
-        };
-        let mut refused = queue.out_of_order.take().filter(is_same).unwrap_or_else(initial);
         refused.attempts += 1;
         if refused.attempts <= OUT_OF_ORDER_MAX
             || refused.confirmed_by.len() * 2 <= self.brokers.len()
@@ -56,6 +57,8 @@ impl Producer {
             self.needs_leader_check = true;
             return;
         }
+
+        // A majority confirms this leader, so the earlier batches are really gone.
         queue.is_sequence_lost = true;
         if queue.producer == self.producer {
             self.bump_epoch();

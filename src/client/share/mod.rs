@@ -278,15 +278,12 @@ impl ShareConsumer {
 
     /// Acknowledges records: a complete delivery, or a part of it.
     pub fn acknowledge(&mut self, range: &AcquiredOffsetRange, ack_type: AcknowledgeType) {
-        let is_in = |unacknowledged: &AcquiredOffsetRange| {
-            (unacknowledged.session, unacknowledged.requested_ms)
-                == (range.session, range.requested_ms)
-                && unacknowledged.partition == range.partition
-                && unacknowledged.first <= range.first
-                && range.last <= unacknowledged.last
+        let Some(index) = self.unacknowledged.iter().position(|held| is_part_of(range, held))
+        else {
+            return;
         };
-        let Some(index) = self.unacknowledged.iter().position(is_in) else { return };
         let unacknowledged = self.unacknowledged.remove(index);
+
         if unacknowledged.first < range.first {
             self.unacknowledged
                 .push(AcquiredOffsetRange { last: range.first - 1, ..unacknowledged.clone() });
@@ -377,6 +374,7 @@ impl ShareConsumer {
         if self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Heartbeat(_))) {
             return;
         }
+
         let is_last = self.leaving == ShareLeaveState::InProgress;
         if is_last && self.epoch == 0 {
             self.leaving = ShareLeaveState::Left;
@@ -390,6 +388,7 @@ impl ShareConsumer {
         if now_ms < at_ms {
             return output.wake_at(at_ms);
         }
+
         let topics = || self.options.topics.iter().map(|name| to_topic_name(name)).collect();
         let epoch = if is_last { FINAL_EPOCH } else { self.epoch };
         let request = ShareGroupHeartbeatRequest::default()
@@ -435,6 +434,7 @@ impl ShareConsumer {
         for broker in self.sessions.keys().copied().collect::<Vec<_>>() {
             by_leader.entry(broker).or_default();
         }
+
         for (broker, assigned) in by_leader {
             let is_last = self.leaving == ShareLeaveState::InProgress || assigned.is_empty();
             if is_last
@@ -446,6 +446,7 @@ impl ShareConsumer {
                 self.end_session(now_ms, broker);
                 continue;
             }
+
             if !self.sessions.contains_key(&broker) {
                 let session = self.new_session();
                 self.sessions.insert(broker, session);
@@ -458,6 +459,7 @@ impl ShareConsumer {
                 output.wake_at(session.not_before_ms);
                 continue;
             }
+
             let number = session.number;
             let (acks, others): (Vec<PendingShareAck>, Vec<PendingShareAck>) =
                 std::mem::take(&mut self.pending_acks)
@@ -497,16 +499,7 @@ impl ShareConsumer {
                 .or_default()
                 .push(batch);
         }
-        let partition = |(number, mut batches): (i32, Vec<acknowledge::AcknowledgementBatch>)| {
-            batches.sort_by_key(|batch| batch.first_offset);
-            acknowledge::AcknowledgePartition::default()
-                .with_partition_index(number)
-                .with_acknowledgement_batches(batches)
-        };
-        let topic = |(id, partitions): (Uuid, BTreeMap<i32, _>)| {
-            let partitions = partitions.into_iter().map(partition).collect();
-            acknowledge::AcknowledgeTopic::default().with_topic_id(id).with_partitions(partitions)
-        };
+
         let session = self.sessions.get_mut(&broker).expect("a session that has begun");
         session.is_in_flight = true;
         let number = session.number;
@@ -515,11 +508,30 @@ impl ShareConsumer {
             // The leader releases records that are not acknowledged.
             self.drop_session_records(number);
         }
+
         let request = ShareAcknowledgeRequest::default()
             .with_group_id(Some(self.wire_group_id()))
             .with_member_id(Some(StrBytes::from_string(self.options.member_id.clone())))
             .with_share_session_epoch(epoch)
-            .with_topics(topics.into_iter().map(topic).collect());
+            .with_topics(
+                topics
+                    .into_iter()
+                    .map(|(id, partitions)| {
+                        let partitions = partitions
+                            .into_iter()
+                            .map(|(number, mut batches)| {
+                                batches.sort_by_key(|batch| batch.first_offset);
+                                acknowledge::AcknowledgePartition::default()
+                                    .with_partition_index(number)
+                                    .with_acknowledgement_batches(batches)
+                            })
+                            .collect();
+                        acknowledge::AcknowledgeTopic::default()
+                            .with_topic_id(id)
+                            .with_partitions(partitions)
+                    })
+                    .collect(),
+            );
         let pending = ShareConsumerRequestKind::Session {
             broker,
             session: number,
@@ -547,6 +559,7 @@ impl ShareConsumer {
         let id_of = |partition: &TopicPartition| {
             self.metadata.topic_id(&partition.topic).unwrap_or_default()
         };
+
         let session = &self.sessions[&broker];
         let mut topics: BTreeMap<Uuid, BTreeMap<i32, Vec<fetch::AcknowledgementBatch>>> =
             BTreeMap::new();
@@ -571,10 +584,7 @@ impl ShareConsumer {
                 .with_partition_index(number)
                 .with_acknowledgement_batches(batches)
         };
-        let topic = |(id, partitions): (Uuid, BTreeMap<i32, _>)| {
-            let partitions = partitions.into_iter().map(partition).collect();
-            fetch::FetchTopic::default().with_topic_id(id).with_partitions(partitions)
-        };
+
         let forgotten = session.known.difference(&assigned).map(|partition| {
             fetch::ForgottenTopic::default()
                 .with_topic_id(id_of(partition))
@@ -589,8 +599,17 @@ impl ShareConsumer {
             .with_max_bytes(MAX_BYTES)
             .with_max_records(self.options.max_records)
             .with_batch_size(self.options.max_records)
-            .with_topics(topics.into_iter().map(topic).collect())
+            .with_topics(
+                topics
+                    .into_iter()
+                    .map(|(id, partitions)| {
+                        let partitions = partitions.into_iter().map(partition).collect();
+                        fetch::FetchTopic::default().with_topic_id(id).with_partitions(partitions)
+                    })
+                    .collect(),
+            )
             .with_forgotten_topics_data(forgotten.collect());
+
         let session = self.sessions.get_mut(&broker).expect("just seen");
         session.is_in_flight = true;
         session.known = assigned;
@@ -672,11 +691,13 @@ impl ShareConsumer {
     ) {
         self.has_heartbeat_response =
             response.as_ref().is_some_and(|response| response.error_code == 0);
+
         let Some(response) = response else {
             self.coordinator = None;
             self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             return;
         };
+
         self.heartbeat_at_ms = now_ms + RETRY_BACKOFF_MS;
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::CoordinatorLoadInProgress => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
@@ -711,6 +732,14 @@ impl ShareConsumer {
     }
 }
 
+/// Whether `range` is all of a delivery, or a part of it.
+fn is_part_of(range: &AcquiredOffsetRange, unacknowledged: &AcquiredOffsetRange) -> bool {
+    (unacknowledged.session, unacknowledged.requested_ms) == (range.session, range.requested_ms)
+        && unacknowledged.partition == range.partition
+        && unacknowledged.first <= range.first
+        && range.last <= unacknowledged.last
+}
+
 impl Client for ShareConsumer {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = ClientStateMachineOutput {
@@ -733,6 +762,7 @@ impl Client for ShareConsumer {
             ClientRequestResult::Response(response) => Some(*response),
             ClientRequestResult::Failed(_) => None,
         };
+
         match pending {
             ShareConsumerRequestKind::Coordinator => {
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;

@@ -30,6 +30,7 @@ impl ShareConsumer {
         else {
             return;
         };
+
         let wait_ms = response.as_ref().map_or(0, Response::throttled_ms);
         let (error, codes) = match response {
             None => (ErrorCode::NetworkException, BTreeMap::new()),
@@ -64,6 +65,7 @@ impl ShareConsumer {
             }
             Some(_) => (ErrorCode::UnknownServerError, BTreeMap::new()),
         };
+
         self.complete_acks(now_ms, acks, |range| {
             let codes = codes
                 .get(&(range.topic_id, range.partition.partition))
@@ -79,6 +81,7 @@ impl ShareConsumer {
                 _ => ShareAckOutcome::Invalid,
             }
         });
+
         if error.is_none() && !ends {
             if let Some(session) = self.sessions.get_mut(&broker) {
                 session.is_in_flight = false;
@@ -87,6 +90,7 @@ impl ShareConsumer {
             }
             return;
         }
+
         self.end_session(now_ms, broker);
         if !ends {
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
@@ -101,26 +105,16 @@ impl ShareConsumer {
     /// Records that a leader delivers again, since it has a new epoch: the member no longer has
     /// them from before.
     fn drop_redelivered(&mut self, now_ms: u64, redelivered: &AcquiredOffsetRange) {
-        let is_other = |range: &AcquiredOffsetRange| {
-            range.partition != redelivered.partition
-                || range.topic_id != redelivered.topic_id
-                || range.last < redelivered.first
-                || redelivered.last < range.first
-        };
-        let rest = |range: AcquiredOffsetRange| {
-            let before = (range.first < redelivered.first)
-                .then(|| AcquiredOffsetRange { last: redelivered.first - 1, ..range.clone() });
-            let after = (redelivered.last < range.last)
-                .then(|| AcquiredOffsetRange { first: redelivered.last + 1, ..range });
-            [before, after].into_iter().flatten()
-        };
-        let (remaining, cut) =
-            std::mem::take(&mut self.unacknowledged).into_iter().partition(is_other);
+        let (remaining, cut) = std::mem::take(&mut self.unacknowledged)
+            .into_iter()
+            .partition(|range| is_disjoint(range, redelivered));
         self.unacknowledged = remaining;
-        self.unacknowledged.extend(cut.into_iter().flat_map(rest));
+        self.unacknowledged
+            .extend(cut.into_iter().flat_map(|range| without_redelivered(range, redelivered)));
+
         let (remaining, invalidated) = std::mem::take(&mut self.pending_acks)
             .into_iter()
-            .partition(|(range, _)| is_other(range));
+            .partition(|(range, _)| is_disjoint(range, redelivered));
         self.pending_acks = remaining;
         self.complete_acks(now_ms, invalidated, |_| ShareAckOutcome::Invalid);
     }
@@ -137,6 +131,7 @@ impl ShareConsumer {
         // duration.
         let lock_ms = u64::try_from(response.acquisition_lock_timeout_ms).unwrap_or(0);
         let locked_until_ms = requested_ms + lock_ms * 9 / 10;
+
         for topic_id in &response.responses {
             let Some(name) = self.metadata.topic_name_by_id(topic_id.topic_id).map(str::to_owned)
             else {
@@ -150,6 +145,7 @@ impl ShareConsumer {
                         session.not_before_ms = now_ms + RETRY_BACKOFF_MS;
                     }
                 }
+
                 let batches = range
                     .records
                     .clone()
@@ -159,9 +155,8 @@ impl ShareConsumer {
                     let first = acquired.first_offset;
                     let last = acquired.last_offset;
                     let is_there = |offset: i64| {
-                        let mut headers = batches.iter().map(|batch| &batch.header);
-                        headers.any(|header| {
-                            (header.base_offset..header.next_offset()).contains(&offset)
+                        batches.iter().any(|batch| {
+                            (batch.header.base_offset..batch.header.next_offset()).contains(&offset)
                         })
                     };
                     if first > last || !is_there(first) || !is_there(last) {
@@ -172,6 +167,7 @@ impl ShareConsumer {
                     if self.options.keeps_records {
                         self.store_records(&partition, first..=last, &batches);
                     }
+
                     let partition = partition.clone();
                     let delivery_count = acquired.delivery_count;
                     let topic_id = topic_id.topic_id;
@@ -212,16 +208,16 @@ impl ShareConsumer {
             {
                 continue;
             }
+
             match records::decode(batch) {
                 Ok(decoded) => {
                     let assigned =
                         decoded.into_iter().filter(|record| acquired.contains(&record.offset));
-                    let known = |record| ConsumerRecord {
+                    self.records.extend(assigned.map(|record| ConsumerRecord {
                         partition: partition.clone(),
                         record,
                         leader_epoch,
-                    };
-                    self.records.extend(assigned.map(known));
+                    }));
                 }
                 Err(error) => {
                     self.errors.push(ConsumerError::corrupt_batch(partition, base, error))
@@ -229,4 +225,23 @@ impl ShareConsumer {
             }
         }
     }
+}
+
+fn is_disjoint(range: &AcquiredOffsetRange, redelivered: &AcquiredOffsetRange) -> bool {
+    range.partition != redelivered.partition
+        || range.topic_id != redelivered.topic_id
+        || range.last < redelivered.first
+        || redelivered.last < range.first
+}
+
+/// The parts of a range before and after the redelivered records.
+fn without_redelivered(
+    range: AcquiredOffsetRange,
+    redelivered: &AcquiredOffsetRange,
+) -> impl Iterator<Item = AcquiredOffsetRange> + use<> {
+    let before = (range.first < redelivered.first)
+        .then(|| AcquiredOffsetRange { last: redelivered.first - 1, ..range.clone() });
+    let after = (redelivered.last < range.last)
+        .then(|| AcquiredOffsetRange { first: redelivered.last + 1, ..range });
+    [before, after].into_iter().flatten()
 }

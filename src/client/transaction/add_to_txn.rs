@@ -49,20 +49,26 @@ impl TransactionalProducer {
         if self.defer_if_blocked(&TransactionalProducerRequestKind::AddPartitions, now_ms, output) {
             return;
         }
+
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for partition in self.active.iter().flat_map(|active| active.parts.keys()) {
             topics.entry(&partition.topic).or_default().push(partition.partition);
         }
-        let topic = |(name, numbers)| {
-            AddPartitionsToTxnTopic::default()
-                .with_name(to_topic_name(name))
-                .with_partitions(numbers)
-        };
+
         let request = AddPartitionsToTxnRequest::default()
             .with_v3_and_below_transactional_id(self.transactional_id())
             .with_v3_and_below_producer_id(ProducerId(producer.0))
             .with_v3_and_below_producer_epoch(producer.1)
-            .with_v3_and_below_topics(topics.into_iter().map(topic).collect());
+            .with_v3_and_below_topics(
+                topics
+                    .into_iter()
+                    .map(|(name, numbers)| {
+                        AddPartitionsToTxnTopic::default()
+                            .with_name(to_topic_name(name))
+                            .with_partitions(numbers)
+                    })
+                    .collect(),
+            );
         let request = Request::AddPartitionsToTxn(request);
         self.send_request(
             output,
@@ -83,6 +89,7 @@ impl TransactionalProducer {
         if self.defer_if_blocked(&TransactionalProducerRequestKind::AddOffsets, now_ms, output) {
             return;
         }
+
         let offsets = self.active.as_ref().and_then(|active| active.transaction.offsets.as_ref());
         let group =
             offsets.map(|offsets| offsets.group.clone()).expect("the transaction has offsets");

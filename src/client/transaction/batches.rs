@@ -65,16 +65,17 @@ pub(super) fn with_producer_and_sequences(
     raw_batches: &BTreeMap<TopicPartition, Vec<Batch>>,
     (id, epoch): (i64, i16),
 ) -> BTreeMap<TopicPartition, TxnPartitionBatches> {
-    let part = |(partition, batches): (&TopicPartition, &Vec<Batch>)| {
+    let mut parts = BTreeMap::new();
+    for (partition, batches) in raw_batches {
         let mut sequence = 0;
-        let stamped = batches.iter().map(|batch| {
-            let of_producer = batch.with_transactional_producer(id, epoch, sequence);
+        let mut stamped = Vec::with_capacity(batches.len());
+        for batch in batches {
+            stamped.push(batch.with_transactional_producer(id, epoch, sequence));
             sequence += batch.header.last_offset_delta + 1;
-            of_producer
-        });
-        (partition.clone(), TxnPartitionBatches::new(stamped.collect()))
-    };
-    raw_batches.iter().map(part).collect()
+        }
+        parts.insert(partition.clone(), TxnPartitionBatches::new(stamped));
+    }
+    parts
 }
 
 #[cfg(test)]

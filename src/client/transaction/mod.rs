@@ -310,6 +310,7 @@ impl TransactionalProducer {
             output.wake_at(self.not_before_ms);
             return None;
         }
+
         match self.coordinator {
             None if !self.has_in_flight(&TransactionalProducerRequestKind::Coordinator) => {
                 let request = FindCoordinatorRequest::default()
@@ -344,13 +345,15 @@ impl TransactionalProducer {
 
     fn advance_transaction(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some((coordinator, producer)) = self.ensure_initialized(now_ms, output) else { return };
-        let active = self.active.as_mut().expect("there is something to do");
+        let active = self.active.as_mut().expect("a transaction is active");
         if active.parts.is_empty() {
             active.parts = build_batches(&active.transaction.records, producer);
             active
                 .parts
                 .extend(batches::with_producer_and_sequences(&active.raw_batches, producer));
         }
+
+        // The steps follow each other: the batches, the group's offsets, and the end.
         let is_written = active.parts.values().all(|part| part.is_written());
         if !is_written && !active.is_ending {
             if self.adds_partitions && !active.are_partitions_added {
@@ -361,12 +364,14 @@ impl TransactionalProducer {
         if active.awaits_offsets && !active.is_ending {
             return;
         }
+
         if !active.are_offsets_committed && !active.is_ending {
             if self.adds_partitions && !active.is_group_added {
                 return self.add_offsets_to_txn(now_ms, coordinator, producer, output);
             }
             return self.send_offsets(now_ms, producer, output);
         }
+
         active.is_ending = true;
         let commits = active.transaction.commits;
         if self.has_in_flight(&TransactionalProducerRequestKind::End) {
@@ -375,6 +380,7 @@ impl TransactionalProducer {
         if now_ms < self.not_before_ms {
             return output.wake_at(self.not_before_ms);
         }
+
         let request = EndTxnRequest::default()
             .with_transactional_id(self.transactional_id())
             .with_producer_id(ProducerId(producer.0))
@@ -389,7 +395,7 @@ impl TransactionalProducer {
     }
 
     fn send_batches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
-        let active = self.active.as_mut().expect("there is something to do");
+        let active = self.active.as_mut().expect("a transaction is active");
         let mut ready = Vec::new();
         for (partition, part) in &mut active.parts {
             if part.sendable_batches().is_empty() {
@@ -412,6 +418,7 @@ impl TransactionalProducer {
                 None => self.needs_metadata = true,
             }
         }
+
         for (leader, partition, bytes) in ready {
             let part = PartitionProduceData::default()
                 .with_index(partition.partition)
@@ -448,7 +455,8 @@ impl TransactionalProducer {
         if now_ms < self.not_before_ms {
             return output.wake_at(self.not_before_ms);
         }
-        let active = self.active.as_ref().expect("there is something to do");
+
+        let active = self.active.as_ref().expect("a transaction is active");
         let offsets = active.transaction.offsets.as_ref().expect("the transaction has offsets");
         let text = |text: &str| StrBytes::from_string(text.to_owned());
         let Some(coordinator) = self.group_coordinator else {
@@ -462,6 +470,7 @@ impl TransactionalProducer {
                 TransactionalProducerRequestKind::GroupCoordinator,
             );
         };
+
         let mut topics: BTreeMap<&str, Vec<TxnOffsetCommitRequestPartition>> = BTreeMap::new();
         for (partition, position) in &offsets.positions {
             let metadata = active.commit_metadata.get(partition).map_or("", String::as_str);
@@ -472,11 +481,7 @@ impl TransactionalProducer {
                 .with_committed_metadata(Some(text(metadata)));
             topics.entry(&partition.topic).or_default().push(part);
         }
-        let topic = |(name, partitions)| {
-            TxnOffsetCommitRequestTopic::default()
-                .with_name(to_topic_name(name))
-                .with_partitions(partitions)
-        };
+
         let request = TxnOffsetCommitRequest::default()
             .with_transactional_id(self.transactional_id())
             .with_group_id(GroupId(text(&offsets.group)))
@@ -485,7 +490,16 @@ impl TransactionalProducer {
             .with_generation_id(offsets.generation)
             .with_member_id(text(&offsets.member_id))
             .with_group_instance_id(offsets.instance_id.as_deref().map(text))
-            .with_topics(topics.into_iter().map(topic).collect());
+            .with_topics(
+                topics
+                    .into_iter()
+                    .map(|(name, partitions)| {
+                        TxnOffsetCommitRequestTopic::default()
+                            .with_name(to_topic_name(name))
+                            .with_partitions(partitions)
+                    })
+                    .collect(),
+            );
         self.send_request(
             output,
             DestinationBroker::Broker(coordinator),
@@ -500,6 +514,7 @@ impl TransactionalProducer {
             response.topics.iter().flat_map(|topic| &topic.partitions).map(|part| part.error_code);
         let worst = codes.map(ErrorCode::from_code).find(|error| *error != ErrorCode::None);
         let Some(active) = &mut self.active else { return };
+
         match worst {
             None => active.are_offsets_committed = true,
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
@@ -585,6 +600,7 @@ impl TransactionalProducer {
         else {
             return;
         };
+
         let error = ErrorCode::from_code(result.error_code);
         let is_written = matches!(error, ErrorCode::None | ErrorCode::DuplicateSequenceNumber);
         if part.is_recovering && (is_written || error == ErrorCode::OutOfOrderSequenceNumber) {
@@ -617,6 +633,7 @@ impl TransactionalProducer {
             self.needs_metadata |= !is_hinted;
             return self.schedule_write_retry(now_ms, partition);
         }
+
         if matches!(error, ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId) {
             self.unexpected_error.get_or_insert(error);
         }
@@ -711,6 +728,7 @@ impl TransactionalProducer {
                         } else {
                             TransactionOutcome::Aborted
                         };
+
                         // The response of version 1 has no new epoch: the producer requests one.
                         let given = (response.producer_id.0, response.producer_epoch);
                         self.producer = Some(given).filter(|(id, _)| *id >= 0);
@@ -764,6 +782,7 @@ impl Client for TransactionalProducer {
         if self.active.is_some() {
             self.advance_transaction(now_ms, &mut output);
         }
+
         if self.needs_metadata
             && !self.topics.is_empty()
             && !self.has_in_flight(&TransactionalProducerRequestKind::Metadata)
@@ -812,6 +831,7 @@ fn build_batches(
             &record.headers,
         );
     }
+
     let part = |(partition, builder): (TopicPartition, BatchBuilder)| {
         (partition, TxnPartitionBatches::new(vec![builder.build().expect("an uncompressed batch")]))
     };

@@ -39,6 +39,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why a command cannot run on a cluster that another program hosts; `None`: it can.
+#[deny(clippy::wildcard_enum_match_arm)]
 pub fn unsupported_reason(
     command: &Command,
     node_command: Option<&NodeCommand>,
@@ -92,7 +93,26 @@ pub fn unsupported_reason(
         Command::Demo => {
             "demo data are for a cluster that kafkarium hosts: `produce` writes records"
         }
-        _ => return None,
+        Command::Broker(_)
+        | Command::Pause
+        | Command::Topic(_)
+        | Command::Config(_)
+        | Command::Reassign(_)
+        | Command::Drain { .. }
+        | Command::Spread { .. }
+        | Command::Elect(_)
+        | Command::Quorum(_)
+        | Command::Group(_)
+        | Command::Transaction(_)
+        | Command::Acl(_)
+        | Command::Quota(_)
+        | Command::Produce(_)
+        | Command::Consume(_)
+        | Command::Status { .. }
+        | Command::Pipelines { .. }
+        | Command::Wait { .. }
+        | Command::Expect { .. }
+        | Command::Console(_) => return None,
     })
 }
 

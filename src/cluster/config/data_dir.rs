@@ -37,8 +37,8 @@ const RESET_FILE: &str = "resetting";
 const SOCKET_FILE: &str = "control.sock";
 /// The longest path of a socket that every system accepts.
 const SOCKET_PATH_BYTES_MAX: usize = 103;
-/// The layout this program writes; it reads every one up to [`ROLES_FORMAT`] (docs/storage.md lists
-/// them).
+/// The layout this program writes; it reads every one up to [`ROLES_FORMAT`]
+/// (docs/contributing/storage.md lists them).
 const FORMAT: u32 = 2;
 /// The layout of brokers with several log directories: earlier programs would ignore all but the
 /// first.

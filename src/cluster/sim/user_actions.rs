@@ -42,7 +42,7 @@ const GROUP_KEY: i8 = 0;
 const TRANSACTION_KEY: i8 = 1;
 
 /// Something that a user does with a cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::VariantArray)]
 pub enum UserAction {
     CreateTopic,
     /// Writes with `acks=all` to a topic that the brokers have to create.
@@ -57,16 +57,7 @@ pub enum UserAction {
 
 impl UserAction {
     /// All actions, in an order in which they can use the topic of the first.
-    pub const ALL: [UserAction; 8] = [
-        UserAction::CreateTopic,
-        UserAction::WriteToNewTopic,
-        UserAction::AddPartitions,
-        UserAction::ChangeSetting,
-        UserAction::JoinGroup,
-        UserAction::CommitOffset,
-        UserAction::RunTransaction,
-        UserAction::DeleteTopic,
-    ];
+    pub const ALL: &[UserAction] = <UserAction as strum::VariantArray>::VARIANTS;
 }
 
 impl fmt::Display for UserAction {

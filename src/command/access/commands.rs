@@ -7,13 +7,13 @@ use clap::{Args, Subcommand};
 use kafkarium_base::acl::{Operation, ResourceType, WILDCARD};
 use std::fmt;
 
-/// Verbs about ACLs.
+/// The subcommands of `acl`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum AclCommand {
     /// List ACLs
     #[command(visible_alias = "ls")]
     List {
-        /// About what.
+        /// The resources whose ACLs are listed.
         #[command(flatten)]
         resource: AclResourceFilter,
         /// List the ACLs of this user
@@ -31,7 +31,7 @@ pub enum AclCommand {
         /// Read, Write, Create, Describe and so on
         #[arg(value_name = "OPERATION")]
         operation: Operation,
-        /// On what.
+        /// The resource of the operation.
         #[command(flatten)]
         resource: AclResource,
         /// The client's address; the default is an address without ACLs of its own
@@ -55,7 +55,7 @@ pub struct AclChangeArgs {
     /// The operations: Read or Read,Describe
     #[arg(value_name = "OPERATION")]
     pub operations: AclOperations,
-    /// On what.
+    /// The resource that the ACLs apply to.
     #[command(flatten)]
     pub resource: AclResource,
     /// Apply to every name with this prefix
@@ -69,7 +69,7 @@ pub struct AclChangeArgs {
     pub deny: bool,
 }
 
-/// Commands about SCRAM users.
+/// The subcommands of `user` for SCRAM credentials.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum ScramUserCommand {
     /// List the users with a SCRAM password
@@ -83,7 +83,7 @@ pub enum ScramUserCommand {
     },
 }
 
-/// Verbs about quotas.
+/// The subcommands of `quota`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum QuotaCommand {
     /// List the quotas
@@ -108,8 +108,8 @@ pub enum QuotaCommand {
     },
 }
 
-/// Whom a quota is for: a user, a client by its `client.id`, or both; or an address. An empty name
-/// stands for all that have none of their own.
+/// The entity of a quota: a user, a client by its `client.id`, both, or an address. An empty name
+/// means the default entity, which applies to all that have no quota of their own.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Args)]
 #[group(required = true, multiple = true)]
 pub struct QuotaTarget {
@@ -124,18 +124,18 @@ pub struct QuotaTarget {
     pub ip: Option<String>,
 }
 
-/// A name, or `*` for the empty one.
+/// Parses the name of an entity. `*` becomes the empty name of the default entity.
 #[expect(clippy::unnecessary_wraps, reason = "clap wants a result")]
 fn parse_entity_name(text: &str) -> Result<String, String> {
     Ok(if text == WILDCARD { String::new() } else { text.to_owned() })
 }
 
-/// A quota and its value.
+/// Parses `KEY=VALUE` for a quota.
 fn parse_quota(text: &str) -> Result<KeyValueArg, String> {
     let setting: KeyValueArg = text.parse()?;
     match setting.value.parse::<f64>() {
         Ok(value) if value.is_finite() && value > 0.0 => Ok(setting),
-        _ => Err(format!("{}: a number above 0 is wanted", setting.key)),
+        _ => Err(format!("{}: the value must be a number above 0", setting.key)),
     }
 }
 

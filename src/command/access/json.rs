@@ -62,11 +62,11 @@ pub struct ScramCredentialJson {
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct QuotaJson {
-    /// The user; empty: every other one.
+    /// The user. It is empty for the default quota of all users.
     pub user: Option<String>,
-    /// The client by its `client.id`; empty: every other one.
+    /// The `client.id`. It is empty for the default quota of all clients.
     pub client_id: Option<String>,
-    /// The address; empty: every other one.
+    /// The address. It is empty for the default quota of all addresses.
     pub ip: Option<String>,
     /// `producer_byte_rate` and the like.
     pub key: String,

@@ -18,7 +18,7 @@ use kafkarium_base::acl::{
 use std::fmt;
 use std::str::FromStr;
 
-/// A kind of resource as a word of a line: `topic`, `transactional-id`.
+/// The word for a resource type in a command: `topic`, `transactional-id`.
 pub fn resource_type_name(kind: ResourceType) -> &'static str {
     match kind {
         ResourceType::Topic => "topic",
@@ -30,7 +30,7 @@ pub fn resource_type_name(kind: ResourceType) -> &'static str {
     }
 }
 
-/// What an ACL is about: `topic orders`, `group billing`, `cluster`.
+/// The resource of an ACL: `topic orders`, `group billing`, `cluster`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AclResource {
     pub kind: ResourceType,
@@ -75,8 +75,7 @@ impl fmt::Display for AclResource {
     }
 }
 
-/// Which resources a list of ACLs is about. Without a kind all of them, without a name all of a
-/// kind.
+/// Selects the resources of `acl list`: all without a type, and all of one type without a name.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AclResourceFilter {
     pub kind: Option<ResourceType>,

@@ -57,7 +57,7 @@ pub(super) struct ReplicaBalancer<'a> {
     pub(super) allowed: BTreeSet<BrokerId>,
     /// The replicas of each partition.
     pub(super) assignments: Vec<Vec<BrokerId>>,
-    /// Their wanted number.
+    /// The wanted number of replicas of each partition.
     replica_counts: Vec<usize>,
     /// The topic of each partition, and the partitions of each topic.
     topic_of: Vec<usize>,
@@ -82,6 +82,7 @@ impl<'a> ReplicaBalancer<'a> {
             topic_of.push(topic_partitions.len() - 1);
             topic_partitions.last_mut().expect("just begun").push(index);
         }
+
         let shares = || ReplicaCountsPerBroker {
             by_topic: vec![CountPerBroker::new(); topic_partitions.len()],
             total: CountPerBroker::new(),
@@ -91,6 +92,7 @@ impl<'a> ReplicaBalancer<'a> {
         let assignments: Vec<Vec<BrokerId>> =
             current.iter().map(|placed| placed.replicas.clone()).collect();
         let replica_counts = assignments.iter().map(Vec::len).collect();
+
         let mut table = ReplicaBalancer {
             layout,
             allowed,
@@ -137,12 +139,11 @@ impl<'a> ReplicaBalancer<'a> {
     ) -> Option<BrokerId> {
         let free =
             self.allowed.iter().copied().filter(|broker| !self.assignments[index].contains(broker));
-        let cost = |broker: &BrokerId| {
+        free.filter(|broker| is_eligible(*broker)).min_by_key(|broker| {
             let (of_topic, all) =
                 self.replicas.topic_and_total_counts(self.topic_of[index], *broker);
             (self.is_rack_taken(index, *broker, None), of_topic, all)
-        };
-        free.filter(|broker| is_eligible(*broker)).min_by_key(cost)
+        })
     }
 
     /// Adds replicas until there are `count`, or until no broker is left.
@@ -165,12 +166,14 @@ impl<'a> ReplicaBalancer<'a> {
         while self.assignments[index].len() > count.max(1) {
             let leader = current.leader.filter(|leader| self.assignments[index].contains(leader));
             let leader = leader.unwrap_or(self.assignments[index][0]);
+
             let cost = |broker: &&BrokerId| {
                 let (of_topic, all) =
                     self.replicas.topic_and_total_counts(self.topic_of[index], **broker);
                 let is_behind = !current.in_sync.contains(*broker);
                 (is_behind, self.is_rack_taken(index, **broker, Some(**broker)), of_topic, all)
             };
+
             let others = self.assignments[index].iter().filter(|broker| **broker != leader);
             let Some(worst) = others.max_by_key(cost).copied() else { return };
             self.replicas.remove(self.topic_of[index], worst);
@@ -208,15 +211,18 @@ impl<'a> ReplicaBalancer<'a> {
         let may_lead = if stay.is_empty() { current.replicas.len() } else { stay.len() };
         let leads_on = current.replicas.first().is_some_and(|first| stay.contains(first));
         self.assignments[index] = [stay, remaining].concat();
+
         if moves_replicas {
             self.add_replicas(index, current.replicas.len());
         }
+
         let replicas = &mut self.assignments[index];
         if leads_on {
             *leader_counts.entry(replicas[0]).or_default() += 1;
         } else {
             choose_preferred_leader(replicas, may_lead, leader_counts);
         }
+
         let missing = current.replicas.len() - replicas.len();
         let rest: Vec<BrokerId> =
             current.replicas.iter().copied().filter(|old| !replicas.contains(old)).collect();
@@ -279,8 +285,8 @@ impl<'a> ReplicaBalancer<'a> {
         }
     }
 
-    /// Pairs of brokers with a difference of at least two, the largest first, or only that pair: it
-    /// is almost always enough.
+    /// Returns the pairs of brokers whose loads differ by at least two, the largest difference
+    /// first. With `only_first` it returns only that pair, which is almost always enough.
     fn unbalanced_pairs(
         &self,
         load: impl Fn(BrokerId) -> (usize, usize),
@@ -291,12 +297,14 @@ impl<'a> ReplicaBalancer<'a> {
         let most = loads.iter().max_by_key(|(broker, load)| (*load, std::cmp::Reverse(*broker)));
         let least = loads.iter().min_by_key(|(broker, load)| (*load, *broker));
         let (Some((from, most)), Some((to, least))) = (most, least) else { return Vec::new() };
+
         if most.0 < least.0 + 2 {
             return Vec::new();
         }
         if only_first {
             return vec![(*from, *to)];
         }
+
         let pair = |(from, more): &(BrokerId, (usize, usize)),
                     (to, less): &(BrokerId, (usize, usize))| {
             let gap = (more.0.saturating_sub(less.0), more.1.saturating_sub(less.1));
@@ -310,7 +318,7 @@ impl<'a> ReplicaBalancer<'a> {
         pairs.into_iter().map(|(_, from, to)| (from, to)).collect()
     }
 
-    /// A step for a topic. Whether one was possible.
+    /// Takes one step towards the balance of a topic. Returns whether one was possible.
     fn try_topic_balance_step(&mut self, target: ReplicasOrLeaders, topic: usize) -> bool {
         [true, false].into_iter().any(|only_first| {
             let pairs = self.unbalanced_pairs(
@@ -321,8 +329,8 @@ impl<'a> ReplicaBalancer<'a> {
         })
     }
 
-    /// Steps between two unequal brokers that keep the balance of every topic. Whether one was
-    /// possible.
+    /// Evens out the totals of two brokers with steps that keep every topic balanced. Returns
+    /// whether a step was possible.
     fn balance_totals(&mut self, target: ReplicasOrLeaders) -> bool {
         [true, false].into_iter().any(|only_first| {
             let pairs = self.unbalanced_pairs(
@@ -398,17 +406,21 @@ impl<'a> ReplicaBalancer<'a> {
 }
 
 impl ReplicaBalancer<'_> {
-    /// The shortest chain of new leaders by which `from` leads one partition less and `to` one
-    /// more, and all others as many as before.
+    /// Finds the shortest chain of leader changes after which `from` leads one partition less, `to`
+    /// leads one more, and every other broker as many as before.
     fn find_leader_handovers(
         &self,
         topic: usize,
         from: BrokerId,
         to: BrokerId,
     ) -> Option<Vec<(usize, BrokerId)>> {
+        // A breadth-first search. Each broker maps to the broker and the partition from which it
+        // was reached.
         let mut came_by: BTreeMap<BrokerId, (BrokerId, usize)> = BTreeMap::new();
         let mut queue = VecDeque::from([from]);
-        while let Some(leader) = queue.pop_front().filter(|_| !came_by.contains_key(&to)) {
+        while !came_by.contains_key(&to)
+            && let Some(leader) = queue.pop_front()
+        {
             let led = self.topic_partitions[topic]
                 .iter()
                 .filter(|index| self.assignments[**index].first() == Some(&leader));
@@ -425,6 +437,7 @@ impl ReplicaBalancer<'_> {
                 }
             }
         }
+
         let mut path = Vec::new();
         let mut at = to;
         while at != from {

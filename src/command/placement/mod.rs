@@ -71,8 +71,8 @@ pub enum ReassignmentGoal<'a> {
 }
 
 impl ReassignmentGoal<'_> {
-    /// The assignment that a command wants; `None` if it moves nothing, or does not name the
-    /// brokers yet.
+    /// The assignment that a command asks for. `None` if it moves nothing, or if its brokers are
+    /// not resolved yet.
     pub fn from_command(command: &Command) -> Option<(ReassignmentGoal<'_>, &ReassignOptions)> {
         let ids_of = |to: &[BrokerSelector]| {
             Some(to.iter().map(BrokerSelector::ids).collect::<Option<Vec<_>>>()?.concat())
@@ -131,17 +131,24 @@ impl ClusterReplicaPlacement {
                 if let Some((_, twice)) =
                     to.iter().enumerate().find(|(index, id)| to[..*index].contains(id))
                 {
-                    return Err(format!("broker {twice} is named twice: it can hold one copy"));
+                    return Err(format!(
+                        "broker {twice} is named twice, but can have only one replica of a partition"
+                    ));
                 }
-                let find = |named: &PartitionArg| {
-                    let found = self.partitions.iter().find(|placed| placed.partition == *named);
-                    found
-                        .map(|placed| (placed, to.clone()))
-                        .ok_or_else(|| format!("there is no partition {named}"))
-                };
-                partitions.iter().map(find).collect::<Result<_, _>>()?
+
+                partitions
+                    .iter()
+                    .map(|named| {
+                        let found =
+                            self.partitions.iter().find(|placed| placed.partition == *named);
+                        found
+                            .map(|placed| (placed, to.clone()))
+                            .ok_or_else(|| format!("there is no partition {named}"))
+                    })
+                    .collect::<Result<_, _>>()?
             }
         };
+
         let moves = placed.into_iter().filter(|(current, to)| current.replicas != *to);
         Ok(moves.map(|(current, to)| PartitionMove { current: current.clone(), to }).collect())
     }
@@ -160,6 +167,7 @@ impl ClusterReplicaPlacement {
         }
         current.sort_by(|a, b| a.partition.cmp(&b.partition));
         current.dedup_by(|a, b| a.partition == b.partition);
+
         let allowed: BTreeSet<BrokerId> = match over {
             Some(over) => over.iter().copied().collect(),
             None => self.brokers.keys().copied().collect(),
@@ -167,6 +175,7 @@ impl ClusterReplicaPlacement {
         if allowed.is_empty() {
             return Err("no broker runs".to_owned());
         }
+
         let mut balancer = ReplicaBalancer::new(self, &current, allowed);
         if over.is_some() {
             let most = current.iter().max_by_key(|placed| placed.replicas.len());
@@ -180,6 +189,7 @@ impl ClusterReplicaPlacement {
             }
             balancer.move_to_allowed_brokers();
         }
+
         balancer.spread_across_racks();
         balancer.balance();
         Ok(current.into_iter().zip(balancer.assignments).collect())
@@ -199,30 +209,36 @@ impl ClusterReplicaPlacement {
         {
             return Err(format!("there is no broker {unknown}"));
         }
+
         let others: BTreeSet<BrokerId> =
             self.brokers.keys().copied().filter(|id| !brokers.contains(id)).collect();
         if others.is_empty() {
             return Err("no other broker runs that could take over".to_owned());
         }
+
         let all: Vec<&CurrentPartitionPlacement> = self.partitions.iter().collect();
         let mut balancer = ReplicaBalancer::new(self, &all, others);
         let is_touched = |placed: &CurrentPartitionPlacement| {
             placed.replicas.iter().any(|replica| brokers.contains(replica))
         };
+
         let mut leads = BTreeMap::new();
         for leader in
             all.iter().filter(|placed| !is_touched(placed)).filter_map(|placed| placed.leader)
         {
             *leads.entry(leader).or_default() += 1;
         }
+
         let touched: Vec<usize> = (0..all.len()).filter(|index| is_touched(all[*index])).collect();
-        let without = |index: usize| {
-            (
-                all[index],
-                balancer.replicas_after_drain(index, all[index], !only_leaders, &mut leads),
-            )
-        };
-        Ok(touched.into_iter().map(without).collect())
+        Ok(touched
+            .into_iter()
+            .map(|index| {
+                (
+                    all[index],
+                    balancer.replicas_after_drain(index, all[index], !only_leaders, &mut leads),
+                )
+            })
+            .collect())
     }
 
     fn plan_replication_factor(
@@ -231,8 +247,10 @@ impl ClusterReplicaPlacement {
         wanted: usize,
     ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, String> {
         self.topic_partitions(topic)?;
+
         let all: Vec<&CurrentPartitionPlacement> = self.partitions.iter().collect();
         let mut balancer = ReplicaBalancer::new(self, &all, self.brokers.keys().copied().collect());
+
         let mut placed = Vec::new();
         for (index, current) in
             all.iter().enumerate().filter(|(_, current)| current.partition.topic == topic)
@@ -244,6 +262,7 @@ impl ClusterReplicaPlacement {
                 let run = if self.brokers.len() == 1 { "runs" } else { "run" };
                 return Err(format!("{replicas} need as many brokers, and {brokers} {run}"));
             }
+
             balancer.remove_replicas(index, current, wanted);
             placed.push((*current, balancer.assignments[index].clone()));
         }

@@ -39,7 +39,7 @@ impl PartitionMove {
     }
 }
 
-/// Moves, and how they are made.
+/// The moves of a reassignment, with their throttle and batch size.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReassignmentPlan {
     /// The moves, in their order.
@@ -86,31 +86,33 @@ impl ReassignmentPlan {
         {
             *absent.entry(broker).or_default() += 1;
         }
-        let waits = |(broker, copies): (BrokerId, usize)| {
+
+        let mut obstacles = Vec::new();
+        for (broker, copies) in absent {
             let wait = if copies == 1 {
                 "1 replica waits".to_owned()
             } else {
                 format!("{copies} replicas wait")
             };
-            format!("Broker {broker} does not run: {wait} for it.")
-        };
-        let leaderless = self
+            obstacles.push(format!("Broker {broker} does not run: {wait} for it."));
+        }
+
+        let leaderless: Vec<String> = self
             .moves
             .iter()
-            .filter(|one| one.current.leader.is_none() && one.added_replicas().next().is_some());
-        let leaderless: Vec<String> =
-            leaderless.map(|one| one.current.partition.to_string()).collect();
-        let have = if leaderless.len() == 1 { "has" } else { "have" };
-        let no_leader = (!leaderless.is_empty()).then(|| {
-            format!(
-                "{} {have} no leader: nothing is copied until there is one.",
-                format_partition_names(&leaderless)
-            )
-        });
-        ReassignmentPlan {
-            obstacles: absent.into_iter().map(waits).chain(no_leader).collect(),
-            ..self
+            .filter(|planned| {
+                planned.current.leader.is_none() && planned.added_replicas().next().is_some()
+            })
+            .map(|planned| planned.current.partition.to_string())
+            .collect();
+        if !leaderless.is_empty() {
+            let names = format_partition_names(&leaderless);
+            let have = if leaderless.len() == 1 { "has" } else { "have" };
+            obstacles
+                .push(format!("{names} {have} no leader: nothing is copied until there is one."));
         }
+
+        ReassignmentPlan { obstacles, ..self }
     }
 
     /// The number of new replicas.
@@ -131,39 +133,22 @@ impl ReassignmentPlan {
     /// milliseconds. `None` if a size is unknown.
     pub(crate) fn estimated_duration_ms(&self, rate: u64) -> Option<u64> {
         self.bytes_to_copy()?;
+
         let batch = self.batch_size.clamp(1, self.moves.len().max(1));
-        let busiest = |moves: &[PartitionMove]| {
-            let mut sent = BTreeMap::<BrokerId, u64>::new();
-            let mut taken = BTreeMap::<BrokerId, u64>::new();
-            for planned in moves {
-                let size = planned.current.size_bytes.unwrap_or(0);
-                for broker in planned.added_replicas() {
-                    planned
-                        .source_broker()
-                        .into_iter()
-                        .for_each(|source| *sent.entry(source).or_default() += size);
-                    *taken.entry(broker).or_default() += size;
-                }
-            }
-            sent.into_values().chain(taken.into_values()).max().unwrap_or(0)
-        };
-        let total: u64 = self.moves.chunks(batch).map(busiest).sum();
+        let total: u64 = self.moves.chunks(batch).map(busiest_broker_bytes).sum();
         Some(total.saturating_mul(1_000) / rate.max(1))
     }
 
     /// Partitions with too few in-sync replicas until the new ones have caught up: the present
     /// number, and the wanted one.
     pub(crate) fn under_replicated_partitions(&self) -> Vec<(&PartitionArg, usize, usize)> {
-        let shortage = |planned: &PartitionMove| {
-            let wanted = planned.to.len();
-            let in_sync = planned.current.in_sync.len();
-            (in_sync < wanted).then_some((in_sync, wanted))
-        };
-        let short = self.moves.iter().filter_map(|planned| {
-            let (in_sync, wanted) = shortage(planned)?;
-            Some((&planned.current.partition, in_sync, wanted))
-        });
-        short.collect()
+        self.moves
+            .iter()
+            .map(|planned| {
+                (&planned.current.partition, planned.current.in_sync.len(), planned.to.len())
+            })
+            .filter(|(_, in_sync, wanted)| in_sync < wanted)
+            .collect()
     }
 
     /// The number of moves and the bytes to copy, in a sentence.
@@ -202,8 +187,12 @@ impl ReassignmentPlan {
 
     /// The duration, in a sentence.
     fn describe_duration(&self) -> Option<String> {
+        if self.new_replica_count() == 0 {
+            return None;
+        }
         let rate = self.throttle.unwrap_or(DEFAULT_RATE);
-        let duration = self.estimated_duration_ms(rate).filter(|_| self.new_replica_count() > 0)?;
+        let duration = self.estimated_duration_ms(rate)?;
+
         // An estimate is not exact to the millisecond.
         let duration = format_duration(duration.div_ceil(1_000).max(1) * 1_000);
         let shown = format!("{}/s", format_bytes(rate));
@@ -211,6 +200,7 @@ impl ReassignmentPlan {
             batch if batch < self.moves.len() => format!(", {batch} at once"),
             _ => String::new(),
         };
+
         Some(match self.throttle {
             Some(_) => format!("At {shown} per broker this takes about {duration}{at_once}."),
             None => {
@@ -225,6 +215,7 @@ impl ReassignmentPlan {
         if self.moves.is_empty() {
             return vec!["Nothing has to move.".to_owned()];
         }
+
         let short = self.under_replicated_partitions();
         let names: Vec<String> = short
             .iter()
@@ -239,6 +230,7 @@ impl ReassignmentPlan {
                 )
             }
         };
+
         let sentences = [Some(self.describe_size()), self.describe_duration(), Some(meanwhile)]
             .into_iter()
             .flatten();
@@ -247,19 +239,8 @@ impl ReassignmentPlan {
 
     /// The output of `--dry-run`: sentences, then a line per partition.
     pub fn to_text(&self) -> String {
-        let of_one = |planned: &PartitionMove| {
-            let size = match (planned.added_replicas().count(), planned.current.size_bytes) {
-                (0, _) => "nothing to copy".to_owned(),
-                (_, None) => "size unknown".to_owned(),
-                (1, Some(size)) => format_bytes(size),
-                (copies, Some(size)) => format!("{copies} × {}", format_bytes(size)),
-            };
-            let from = join_ids(&planned.current.replicas);
-            let to = join_ids(&planned.to);
-            format!("{} · replicas {from} → {to} · {size}", planned.current.partition)
-        };
         let mut lines = self.summary();
-        lines.extend(self.moves.iter().map(of_one));
+        lines.extend(self.moves.iter().map(describe_move));
         if !self.moves.is_empty() {
             let options = format_kafka_reassign_flags(self.throttle);
             lines.push(format!(
@@ -284,6 +265,7 @@ impl ReassignmentPlan {
         let short = self.under_replicated_partitions().into_iter().map(|(partition, in_sync, wanted)| {
             json!({"partition": partition.to_string(), "in_sync": in_sync, "replicas": wanted})
         });
+
         json!({
             "moves": moves.collect::<Vec<_>>(),
             "bytes": self.bytes_to_copy(),
@@ -293,6 +275,35 @@ impl ReassignmentPlan {
             "reassignment": reassignment_json(&self.moves),
         })
     }
+}
+
+/// The most bytes that one broker sends or receives for moves that run at the same time.
+fn busiest_broker_bytes(moves: &[PartitionMove]) -> u64 {
+    let mut sent = BTreeMap::<BrokerId, u64>::new();
+    let mut taken = BTreeMap::<BrokerId, u64>::new();
+    for planned in moves {
+        let size = planned.current.size_bytes.unwrap_or(0);
+        for broker in planned.added_replicas() {
+            if let Some(source) = planned.source_broker() {
+                *sent.entry(source).or_default() += size;
+            }
+            *taken.entry(broker).or_default() += size;
+        }
+    }
+    sent.into_values().chain(taken.into_values()).max().unwrap_or(0)
+}
+
+/// A move as a line of `--dry-run`: the partition, its old and new replicas, and the bytes to copy.
+fn describe_move(planned: &PartitionMove) -> String {
+    let size = match (planned.added_replicas().count(), planned.current.size_bytes) {
+        (0, _) => "nothing to copy".to_owned(),
+        (_, None) => "size unknown".to_owned(),
+        (1, Some(size)) => format_bytes(size),
+        (copies, Some(size)) => format!("{copies} × {}", format_bytes(size)),
+    };
+    let from = join_ids(&planned.current.replicas);
+    let to = join_ids(&planned.to);
+    format!("{} · replicas {from} → {to} · {size}", planned.current.partition)
 }
 
 /// Moves as a file for `kafka-reassign-partitions.sh`.

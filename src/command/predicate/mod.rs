@@ -90,8 +90,8 @@ pub enum ClusterMetric {
     Duplicated,
     /// Records read in another order than they were sent in, within one partition.
     Reordered,
-    /// Partitions with fewer in-sync replicas than they are to have; those that a move adds do not
-    /// count.
+    /// Partitions with fewer in-sync replicas than their replication factor. Replicas that a move
+    /// adds do not count.
     UnderReplicated,
     /// Partitions without a leader.
     Leaderless,
@@ -130,40 +130,33 @@ impl ClusterMetric {
 }
 
 /// A number of one partition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum PartitionMetric {
     /// `epoch orders-0`: the leader epoch.
+    #[strum(serialize = "epoch")]
     LeaderEpoch,
     /// `high-watermark orders-0`: the offset below which records can be read.
     HighWatermark,
     /// `log-end orders-0`: the offset the leader gives to the next record.
+    #[strum(serialize = "log-end")]
     LogEndOffset,
     /// `log-start orders-0`: the offset of the oldest record that is kept.
+    #[strum(serialize = "log-start")]
     LogStartOffset,
     /// `min-isr orders-0`: how many replicas have to be in sync for a write with `acks=all`.
     MinIsr,
 }
 
 impl PartitionMetric {
-    const NAMES: [(&'static str, PartitionMetric); 5] = [
-        ("epoch", PartitionMetric::LeaderEpoch),
-        ("high-watermark", PartitionMetric::HighWatermark),
-        ("log-end", PartitionMetric::LogEndOffset),
-        ("log-start", PartitionMetric::LogStartOffset),
-        ("min-isr", PartitionMetric::MinIsr),
-    ];
-
     fn name(self) -> &'static str {
-        PartitionMetric::NAMES
-            .iter()
-            .find(|(_, metric)| *metric == self)
-            .expect("every metric has a name")
-            .0
+        self.into()
     }
 }
 
 /// A number of a consumer group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum GroupMetric {
     /// `lag orders-app`: records between its committed offsets and the high watermarks, over all
     /// partitions that it has committed.
@@ -188,24 +181,8 @@ pub enum GroupMetric {
 }
 
 impl GroupMetric {
-    pub(super) const NAMES: [(&'static str, GroupMetric); 9] = [
-        ("lag", GroupMetric::Lag),
-        ("expired", GroupMetric::Expired),
-        ("reprocessed", GroupMetric::Reprocessed),
-        ("members", GroupMetric::Members),
-        ("generation", GroupMetric::Generation),
-        ("available", GroupMetric::Available),
-        ("acquired", GroupMetric::Acquired),
-        ("acknowledged", GroupMetric::Acknowledged),
-        ("archived", GroupMetric::Archived),
-    ];
-
     fn name(self) -> &'static str {
-        GroupMetric::NAMES
-            .iter()
-            .find(|(_, metric)| *metric == self)
-            .expect("every metric has a name")
-            .0
+        self.into()
     }
 
     fn value_in(self, group: &str, cluster: &dyn ClusterPredicateValueSource) -> Option<i64> {
@@ -217,6 +194,7 @@ impl GroupMetric {
                     .max(0),
             )
         };
+
         match self {
             GroupMetric::Expired => values()?.committed.iter().map(expired).sum(),
             GroupMetric::Reprocessed => i64::try_from(cluster.reprocessed_records(group)?).ok(),
@@ -232,7 +210,8 @@ impl GroupMetric {
 }
 
 /// What a consumer group does, in a word: `state orders-app = stable`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum PredicateGroupState {
     /// It has no members.
     Empty,
@@ -243,18 +222,8 @@ pub enum PredicateGroupState {
 }
 
 impl PredicateGroupState {
-    const NAMES: [(&'static str, PredicateGroupState); 3] = [
-        ("empty", PredicateGroupState::Empty),
-        ("rebalancing", PredicateGroupState::Rebalancing),
-        ("stable", PredicateGroupState::Stable),
-    ];
-
     fn name(self) -> &'static str {
-        PredicateGroupState::NAMES
-            .iter()
-            .find(|(_, phase)| *phase == self)
-            .expect("every phase has a name")
-            .0
+        self.into()
     }
 }
 
@@ -274,7 +243,7 @@ pub struct GroupPredicateValues {
 }
 
 impl GroupPredicateValues {
-    /// The same of a share group: its lag is the number of unacknowledged records.
+    /// Adds the counts of a share group, whose lag is the number of unacknowledged records.
     #[must_use]
     pub fn with_share_stats(self, share_stats: Option<ShareRecordCounts>) -> GroupPredicateValues {
         let lag = share_stats
@@ -287,13 +256,13 @@ impl GroupPredicateValues {
 /// How many records of a share group are in which state, over all partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ShareRecordCounts {
-    /// They can be delivered.
+    /// Records that can be delivered.
     pub available: i64,
-    /// Members have them.
+    /// Records that members have acquired.
     pub acquired: i64,
-    /// Members have accepted them.
+    /// Records that members have accepted.
     pub acknowledged: i64,
-    /// Members have rejected them, or they were delivered too often.
+    /// Records that members have rejected, or that were delivered too often.
     pub archived: i64,
 }
 
@@ -309,26 +278,19 @@ pub enum ReplicaListKind {
 }
 
 /// What applications do with a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
 pub enum PipelinePredicateDirection {
     /// `reads orders = billing,audit`.
+    #[strum(serialize = "reads")]
     Read,
     /// `writes orders = shop`.
+    #[strum(serialize = "writes")]
     Write,
 }
 
 impl PipelinePredicateDirection {
-    const NAMES: [(&'static str, PipelinePredicateDirection); 2] = [
-        ("reads", PipelinePredicateDirection::Read),
-        ("writes", PipelinePredicateDirection::Write),
-    ];
-
     fn name(self) -> &'static str {
-        PipelinePredicateDirection::NAMES
-            .iter()
-            .find(|(_, access)| *access == self)
-            .expect("each has a name")
-            .0
+        self.into()
     }
 }
 
@@ -386,7 +348,7 @@ pub enum ClusterPredicate {
     PartitionMetric {
         metric: PartitionMetric,
         partition: PartitionArg,
-        /// As which broker's replica has it; the leader's if none is named.
+        /// The broker whose replica is measured; the default is the leader.
         on: Option<BrokerId>,
         comparison: ComparisonOp,
         value: i64,
@@ -495,7 +457,7 @@ pub struct PredicateResult {
 }
 
 impl ClusterPredicate {
-    /// The partition that it is about, if it is about one.
+    /// The partition that the condition names, if any.
     pub fn partition(&self) -> Option<&PartitionArg> {
         match self {
             ClusterPredicate::Leader { partition, .. }
@@ -512,7 +474,7 @@ impl ClusterPredicate {
         }
     }
 
-    /// The group that it is about, if it is about one.
+    /// The group that the condition names, if any.
     pub fn group(&self) -> Option<&str> {
         match self {
             ClusterPredicate::GroupMetric { group, .. }
@@ -611,6 +573,7 @@ impl ClusterPredicate {
         source: &dyn ClusterPredicateValueSource,
     ) -> PredicateResult {
         use ClusterPredicate::{Controller, Leader, PartitionMetric, ReplicaList};
+
         let ids = source.select_brokers(selector).unwrap_or_default();
         let mut resolved = self.clone();
         match (&mut resolved, &ids[..]) {
@@ -628,6 +591,7 @@ impl ClusterPredicate {
                 };
             }
         }
+
         resolved.evaluate_on(source)
     }
 
@@ -822,7 +786,7 @@ impl ReplicaListKind {
     }
 }
 
-/// What a predicate may be about, for errors and completion.
+/// The words with which a condition can begin, for errors and completion.
 pub(crate) const SUBJECTS: [&str; 36] = [
     "leader",
     "isr",

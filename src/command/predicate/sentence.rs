@@ -19,7 +19,8 @@ impl ClusterPredicate {
         }
     }
 
-    /// `selected`: the words for the brokers that replace those of the predicate.
+    /// The predicate as a clause. If a selector names its brokers, `selected` has its words, which
+    /// replace the ids.
     fn sentence_with(&self, selected: Option<String>) -> String {
         let named = |ids: &[BrokerId]| selected.clone().or_else(|| describe_brokers(ids));
         let is = |negated: bool| if negated { "is not" } else { "is" };

@@ -22,6 +22,7 @@ impl FromStr for ClusterPredicate {
                 selector,
             });
         }
+
         let one_id = || if value == "none" { Ok(None) } else { parse_broker_id(value).map(Some) };
         match words.as_slice() {
             ["leader", partition] => Ok(ClusterPredicate::Leader {
@@ -99,9 +100,7 @@ fn split_selector(
         ["leader" | "isr" | "elr" | "replicas", _] | ["controller"] => {
             (format!("{} {comparison} none", subject.join(" ")), value.to_owned())
         }
-        [metric, partition, "on", brokers @ ..]
-            if PartitionMetric::NAMES.iter().any(|(name, _)| name == metric) =>
-        {
+        [metric, partition, "on", brokers @ ..] if metric.parse::<PartitionMetric>().is_ok() => {
             (format!("{metric} {partition} {comparison} {value}"), brokers.join(" "))
         }
         _ => return None,
@@ -119,19 +118,17 @@ fn parse_metric(
     comparison: ComparisonOp,
     value: &str,
 ) -> Result<ClusterPredicate, String> {
-    if let (Some((_, metric)), [group]) =
-        (GroupMetric::NAMES.iter().find(|(name, _)| *name == word), rest)
-    {
+    if let (Ok(metric), [group]) = (word.parse::<GroupMetric>(), rest) {
         let group = (*group).to_owned();
         return Ok(ClusterPredicate::GroupMetric {
-            metric: *metric,
+            metric,
             group,
             comparison,
             value: parse_number(value)?,
         });
     }
-    let metric = PartitionMetric::NAMES.iter().find(|(name, _)| *name == word);
-    if let (Some((_, metric)), [partition, on @ ..]) = (metric, rest) {
+
+    if let (Ok(metric), [partition, on @ ..]) = (word.parse::<PartitionMetric>(), rest) {
         let on = match on {
             [] => None,
             ["on", broker] => Some(parse_broker_id(broker)?),
@@ -143,14 +140,9 @@ fn parse_metric(
         };
         let partition = partition.parse()?;
         let value = parse_number(value)?;
-        return Ok(ClusterPredicate::PartitionMetric {
-            metric: *metric,
-            partition,
-            on,
-            comparison,
-            value,
-        });
+        return Ok(ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value });
     }
+
     match (ClusterMetric::NAMES.iter().find(|(name, _)| *name == word), rest) {
         (Some((_, count)), []) => Ok(ClusterPredicate::ClusterMetric {
             count: *count,
@@ -188,10 +180,8 @@ fn parse_negation(comparison: ComparisonOp, text: &str) -> Result<bool, String> 
 }
 
 fn parse_group_state(text: &str) -> Result<PredicateGroupState, String> {
-    let found = PredicateGroupState::NAMES.iter().find(|(word, _)| *word == text);
-    found
-        .map(|(_, phase)| *phase)
-        .ok_or_else(|| format!("`{text}` is not a state of a group: stable, rebalancing or empty"))
+    text.parse()
+        .map_err(|_| format!("`{text}` is not a state of a group: stable, rebalancing or empty"))
 }
 
 fn parse_number<T: FromStr>(text: &str) -> Result<T, String> {

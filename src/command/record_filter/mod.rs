@@ -27,7 +27,8 @@ pub use parse::parse_record_filter;
 /// A condition on records; the default is true of every record.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RecordFilter {
-    /// True if all tests of one of these are. Empty: true.
+    /// The filter matches if all clauses of one alternative match. Without alternatives it matches
+    /// every record.
     alternatives: Vec<Vec<RecordFilterClause>>,
 }
 
@@ -139,6 +140,7 @@ impl RecordFilterClause {
         let is_null = |index: usize| {
             record.original.as_ref().is_some_and(|bytes| bytes.headers[index].1.is_none())
         };
+
         let named = record.headers.iter().enumerate().filter(|(_, (key, _))| key == name);
         let value = |(index, (_, text)): (usize, &(String, String))| match is_null(index) {
             // A null header also equals the empty text.
@@ -146,6 +148,7 @@ impl RecordFilterClause {
             _ => FilterFieldValue::Text(text.clone()),
         };
         let mut results = named.map(|header| self.matches_value(&value(header))).peekable();
+
         match self.operator {
             FilterOperator::NotEqual | FilterOperator::ContainsNot => {
                 results.peek().is_some() && results.all(identity)
@@ -248,11 +251,13 @@ fn value_at_path(field: Option<&str>, path: &[JsonPathStep]) -> FilterFieldValue
     if path.is_empty() {
         return FilterFieldValue::Text(field.to_owned());
     }
+
     let Some(found) =
         serde_json::from_str(field).ok().and_then(|json| raw_json_at_path(json, path))
     else {
         return FilterFieldValue::Missing;
     };
+
     match found.get() {
         "null" => FilterFieldValue::Null,
         text if text.starts_with('"') => {
@@ -288,16 +293,19 @@ fn raw_json_at_path<'j>(json: &'j RawValue, path: &[JsonPathStep]) -> Option<&'j
     }
 }
 
-/// A list or an object as short as it can be written.
+/// Removes the whitespace outside of the strings in a JSON text.
 fn compact_json(json: &str) -> String {
     let mut is_text = false;
     let mut is_escaped = false;
-    let keep = |sign: &char| {
-        is_text ^= *sign == '"' && !is_escaped;
-        is_escaped = is_text && *sign == '\\' && !is_escaped;
-        is_text || !sign.is_ascii_whitespace()
-    };
-    json.chars().filter(keep).collect()
+    let mut compact = String::with_capacity(json.len());
+    for character in json.chars() {
+        is_text ^= character == '"' && !is_escaped;
+        is_escaped = is_text && character == '\\' && !is_escaped;
+        if is_text || !character.is_ascii_whitespace() {
+            compact.push(character);
+        }
+    }
+    compact
 }
 
 #[cfg(test)]

@@ -56,13 +56,17 @@ fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
             };
             (FilterToken::Quoted(rest[1..=end].to_owned()), end + 2)
         } else {
-            let ends = |(at, character): (usize, char)| {
-                let is_operator = OPERATORS.iter().any(|(word, _)| rest[at..].starts_with(word));
-                (character.is_whitespace() || is_operator).then_some(at)
-            };
-            let end = rest.char_indices().find_map(ends).unwrap_or(rest.len());
+            let end = rest
+                .char_indices()
+                .find_map(|(at, character)| {
+                    let is_operator =
+                        OPERATORS.iter().any(|(word, _)| rest[at..].starts_with(word));
+                    (character.is_whitespace() || is_operator).then_some(at)
+                })
+                .unwrap_or(rest.len());
             (FilterToken::Word(rest[..end].to_owned()), end)
         };
+
         found.push(token);
         rest = rest[length..].trim_start();
     }
@@ -83,10 +87,12 @@ pub fn parse_record_filter(
     let mut alternatives = Vec::new();
     let mut all = Vec::new();
     let mut rest = &tokens[..];
+
     while !rest.is_empty() {
         let (test, after) = parse_clause(rest, now_ms, zone)?;
         all.push(test);
         rest = after;
+
         let Some(word) = rest.first() else { break };
         if word.is_word("or") {
             alternatives.push(std::mem::take(&mut all));
@@ -98,6 +104,7 @@ pub fn parse_record_filter(
             return Err(format!("`{}` needs a condition after it", word.text()));
         }
     }
+
     if !all.is_empty() {
         alternatives.push(all);
     }
@@ -165,7 +172,7 @@ fn parse_field(name: &str) -> Result<RecordFilterField, String> {
     }
 }
 
-/// `.items[0].sku`
+/// Parses a path into JSON, such as `.items[0].sku`.
 fn parse_json_path(path: &str) -> Result<Vec<JsonPathStep>, String> {
     let mut steps = Vec::new();
     let mut rest = path;
@@ -191,6 +198,7 @@ fn parse_json_path(path: &str) -> Result<Vec<JsonPathStep>, String> {
             }
         }
     }
+
     Ok(steps)
 }
 

@@ -36,6 +36,7 @@ impl BrokerWideRequestHandler for AddOffsetsToTxnRequest {
                 group::hash_to_partition(&request.group_id, partitions)
             }
         };
+
         let partitions = BTreeSet::from([(Arc::from(OFFSETS_TOPIC), partition)]);
         let producer = (request.producer_id.0, request.producer_epoch);
         let outcome = broker.with_txn_coordinators(cx, |txns, cx, context| {
@@ -64,6 +65,7 @@ impl BrokerWideRequestHandler for AddOffsetsToTxnRequest {
                 }
             })
         });
+
         match outcome.flatten() {
             Ok(false) => {}
             Ok(true) => cx.respond(token, add_offsets_response(version, ErrorCode::None)),

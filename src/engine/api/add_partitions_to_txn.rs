@@ -14,6 +14,7 @@ use crate::txn::{
 };
 use indexmap::IndexMap;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
+use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTransaction;
 use kafka_protocol::messages::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, TopicName, TransactionalId,
     add_partitions_to_txn_response as wire,
@@ -49,18 +50,9 @@ impl TxnCoordinatorRequestHandler for AddPartitionsToTxnRequest {
                 partitions: flatten_partitions(&request.v3_and_below_topics),
             }]
         } else {
-            let one =
-                |transaction: &kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTransaction| {
-                    WireRequest {
-                        transactional_id: Arc::from(transaction.transactional_id.as_str()),
-                        producer_id: transaction.producer_id.0,
-                        producer_epoch: transaction.producer_epoch,
-                        verify_only: transaction.verify_only,
-                        partitions: flatten_partitions(&transaction.topics),
-                    }
-                };
-            request.transactions.iter().map(one).collect()
+            request.transactions.iter().map(parse_transaction).collect()
         };
+
         let client_version = if header.version < BROKERS_FROM { 0 } else { EPOCH_BUMP_VERSION };
         add_or_verify_partitions(
             txns,
@@ -70,6 +62,16 @@ impl TxnCoordinatorRequestHandler for AddPartitionsToTxnRequest {
             client_version,
             &requested,
         );
+    }
+}
+
+fn parse_transaction(transaction: &AddPartitionsToTxnTransaction) -> WireRequest {
+    WireRequest {
+        transactional_id: Arc::from(transaction.transactional_id.as_str()),
+        producer_id: transaction.producer_id.0,
+        producer_epoch: transaction.producer_epoch,
+        verify_only: transaction.verify_only,
+        partitions: flatten_partitions(&transaction.topics),
     }
 }
 
@@ -108,14 +110,17 @@ fn add_or_verify_partitions(
         results: requested.partitions.iter().map(|name| (name.clone(), ErrorCode::None)).collect(),
     };
     let mut results: Vec<AddPartitionsResult> = requested.iter().map(empty_result).collect();
+
     let mut is_refused = vec![false; requested.len()];
-    for (at, requested) in
-        requested.iter().enumerate().filter(|(_, requested)| !requested.verify_only)
-    {
-        let is_client = matches!(origin, AddPartitionsRequestOrigin::Client(_, version) if version < BROKERS_FROM);
-        is_refused[at] =
-            reject_invalid_partitions(context.env.image, requested, is_client, &mut results[at]);
+    let is_client =
+        matches!(origin, AddPartitionsRequestOrigin::Client(_, version) if version < BROKERS_FROM);
+    for (index, requested) in requested.iter().enumerate() {
+        if !requested.verify_only {
+            is_refused[index] =
+                reject_invalid_partitions(context.env.image, is_client, &mut results[index]);
+        }
     }
+
     let request = txns.shared.begin_add_partitions(origin, results);
     for (index, requested) in requested.iter().enumerate() {
         if is_refused[index] {
@@ -131,26 +136,27 @@ fn add_or_verify_partitions(
     }
 }
 
-/// Records missing partitions, and those of internal topics, which clients may not add: then none
-/// of the transaction's are added.
+/// Sets an error for each partition that is missing, or that belongs to an internal topic if a
+/// client asks. Returns whether there is one, in which case no partition of the transaction is
+/// added.
 fn reject_invalid_partitions(
     image: &MetadataImage,
-    requested: &WireRequest,
+
     is_client: bool,
     added: &mut AddPartitionsResult,
 ) -> bool {
-    let error_of = |(topic, number): &TopicPartition| {
-        let id = image.topic_ids.get(&**topic).copied();
-        match id.and_then(|id| image.partition(PartitionId::new(id, *number))) {
-            _ if is_client && is_internal(topic) => Some(ErrorCode::TopicAuthorizationFailed),
-            None => Some(ErrorCode::UnknownTopicOrPartition),
-            Some(_) => None,
+    let mut has_invalid = false;
+    for ((topic, number), result) in &mut added.results {
+        let id = image.topic_ids.get(&**topic).map(|id| PartitionId::new(*id, *number));
+        if is_client && is_internal(topic) {
+            *result = ErrorCode::TopicAuthorizationFailed;
+            has_invalid = true;
+        } else if id.and_then(|id| image.partition(id)).is_none() {
+            *result = ErrorCode::UnknownTopicOrPartition;
+            has_invalid = true;
         }
-    };
-    for (partition, result) in &mut added.results {
-        *result = error_of(partition).unwrap_or(*result);
     }
-    requested.partitions.iter().any(|partition| error_of(partition).is_some())
+    has_invalid
 }
 
 fn verify_partitions(
@@ -160,20 +166,28 @@ fn verify_partitions(
     index: usize,
     requested: &WireRequest,
 ) {
-    let producer = (requested.producer_id, requested.producer_epoch);
-    let check = |txns: &mut TransactionCoordinators, partition: &TopicPartition| {
-        if requested.transactional_id.is_empty() {
-            return Err(ErrorCode::InvalidRequest);
-        }
-        let shard = txns.shard_for_key(context, &requested.transactional_id)?;
-        shard
-            .state_for_verification(&requested.transactional_id)?
-            .verify_partition(producer, partition)
-    };
-    let checked = |partition| (partition, check(txns, partition).err().unwrap_or(ErrorCode::None));
-    let results: BTreeMap<&TopicPartition, ErrorCode> =
-        requested.partitions.iter().map(checked).collect();
+    let mut results = BTreeMap::new();
+    for partition in &requested.partitions {
+        let verified = verify_partition(txns, context, requested, partition);
+        results.insert(partition, verified.err().unwrap_or(ErrorCode::None));
+    }
     txns.shared.set_add_partitions_results(request, index, |partition| results[partition]);
+}
+
+/// Checks that a partition belongs to the producer's open transaction.
+fn verify_partition(
+    txns: &mut TransactionCoordinators,
+    context: &CoordinatorContext,
+    requested: &WireRequest,
+    partition: &TopicPartition,
+) -> Result<(), ErrorCode> {
+    if requested.transactional_id.is_empty() {
+        return Err(ErrorCode::InvalidRequest);
+    }
+
+    let shard = txns.shard_for_key(context, &requested.transactional_id)?;
+    let state = shard.state_for_verification(&requested.transactional_id)?;
+    state.verify_partition((requested.producer_id, requested.producer_epoch), partition)
 }
 
 fn add_to_transaction(
@@ -187,6 +201,7 @@ fn add_to_transaction(
     if requested.transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
+
     let producer = (requested.producer_id, requested.producer_epoch);
     let partitions: BTreeSet<TopicPartition> = requested.partitions.iter().cloned().collect();
     let is_added =
@@ -195,6 +210,7 @@ fn add_to_transaction(
             let is_trusted =
                 cx.has_mutant(Mutant::FencedEpochAccepted) && producer.0 == state.producer_id;
             let producer = if is_trusted { (producer.0, state.producer_epoch) } else { producer };
+
             match state.add_partitions(producer, &partitions, client_version, cx.wall.0)? {
                 None => Ok(true),
                 Some(next) => {
@@ -209,6 +225,7 @@ fn add_to_transaction(
                 }
             }
         })?;
+
     if is_added? {
         txns.shared.set_add_partitions_results(request, index, |_| ErrorCode::None);
     }
@@ -217,33 +234,38 @@ fn add_to_transaction(
 
 /// The response in the form of the protocol.
 pub(crate) fn build_response(version: i16, results: Vec<AddPartitionsResult>) -> Response {
-    let topics = |added: &AddPartitionsResult| -> Vec<wire::AddPartitionsToTxnTopicResult> {
-        let mut topics: IndexMap<&str, Vec<wire::AddPartitionsToTxnPartitionResult>> =
-            IndexMap::new();
-        for ((topic, number), error) in &added.results {
-            let result = wire::AddPartitionsToTxnPartitionResult::default()
-                .with_partition_index(*number)
-                .with_partition_error_code(txn_error_for_version(*error, version).code());
-            topics.entry(topic).or_default().push(result);
-        }
-        let one = |(topic, results): (&str, Vec<_>)| {
+    let response = if version < BROKERS_FROM {
+        let topics =
+            results.first().map_or_else(Vec::new, |added| results_by_topic(version, added));
+        AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics)
+    } else {
+        let transactions = results.iter().map(|added| {
+            wire::AddPartitionsToTxnResult::default()
+                .with_transactional_id(TransactionalId(StrBytes::from_string(added.id.to_string())))
+                .with_topic_results(results_by_topic(version, added))
+        });
+        AddPartitionsToTxnResponse::default().with_results_by_transaction(transactions.collect())
+    };
+    Response::AddPartitionsToTxn(response)
+}
+
+fn results_by_topic(
+    version: i16,
+    added: &AddPartitionsResult,
+) -> Vec<wire::AddPartitionsToTxnTopicResult> {
+    let mut topics: IndexMap<&str, Vec<wire::AddPartitionsToTxnPartitionResult>> = IndexMap::new();
+    for ((topic, number), error) in &added.results {
+        let result = wire::AddPartitionsToTxnPartitionResult::default()
+            .with_partition_index(*number)
+            .with_partition_error_code(txn_error_for_version(*error, version).code());
+        topics.entry(topic).or_default().push(result);
+    }
+    topics
+        .into_iter()
+        .map(|(topic, results)| {
             wire::AddPartitionsToTxnTopicResult::default()
                 .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
                 .with_results_by_partition(results)
-        };
-        topics.into_iter().map(one).collect()
-    };
-    let response = if version < BROKERS_FROM {
-        let topics = results.first().map(topics).unwrap_or_default();
-        AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics)
-    } else {
-        let one = |added: &AddPartitionsResult| {
-            wire::AddPartitionsToTxnResult::default()
-                .with_transactional_id(TransactionalId(StrBytes::from_string(added.id.to_string())))
-                .with_topic_results(topics(added))
-        };
-        AddPartitionsToTxnResponse::default()
-            .with_results_by_transaction(results.iter().map(one).collect())
-    };
-    Response::AddPartitionsToTxn(response)
+        })
+        .collect()
 }

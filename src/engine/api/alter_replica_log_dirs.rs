@@ -46,6 +46,7 @@ fn move_replica_to_dir(
 ) -> Result<(), ErrorCode> {
     let dir = find_log_dir(env, path).ok_or(ErrorCode::LogDirNotFound)?;
     let id = PartitionId::new(resolve_topic_id(env.image, topic, uuid::Uuid::nil())?, partition);
+
     match replicas.find_serving_replica(env, id, -1, RequiredReplicaRole::AnyReplica) {
         Ok(_) => replicas.move_to_dir(cx, id, dir),
         // Kafka uses this code only here.
@@ -66,13 +67,16 @@ pub(crate) fn build_response(
     let mut results = Vec::new();
     for dir in &request.dirs {
         for topic in &dir.topics {
-            let partition = |number: &i32| {
-                let error = result_for(&dir.path, &topic.name, *number);
-                AlterReplicaLogDirPartitionResult::default()
-                    .with_partition_index(*number)
-                    .with_error_code(error.code())
-            };
-            let partitions = topic.partitions.iter().map(partition).collect();
+            let mut partitions = Vec::new();
+            for &number in &topic.partitions {
+                let error = result_for(&dir.path, &topic.name, number);
+                partitions.push(
+                    AlterReplicaLogDirPartitionResult::default()
+                        .with_partition_index(number)
+                        .with_error_code(error.code()),
+                );
+            }
+
             let result =
                 AlterReplicaLogDirTopicResult::default().with_topic_name(topic.name.clone());
             results.push(result.with_partitions(partitions));

@@ -43,6 +43,7 @@ fn build_response(
             ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
         return Response::ApiVersions(response);
     }
+
     let supported: Vec<SupportedFeature> = FEATURES
         .iter()
         .map(|feature| SupportedFeature {

@@ -72,12 +72,14 @@ impl Broker {
         if !allowed || !self.config.cluster.auto_create_topics_enable {
             return;
         }
+
         let missing: BTreeSet<String> = request
             .topics
             .iter()
             .flatten()
             // With an id, the response and the check of rights ignore the name.
-            .filter_map(|topic| topic.name.as_ref().filter(|_| topic.topic_id.is_nil()))
+            .filter(|topic| topic.topic_id.is_nil())
+            .filter_map(|topic| topic.name.as_ref())
             .map(|name| name.0.to_string())
             .filter(|name| self.should_create_topic(cx, name))
             .filter(|name| kafkarium_protocol::topic_names::is_valid_name(name))
@@ -158,12 +160,17 @@ impl Broker {
         header: &RequestHeader,
         topics: Vec<CreatableTopic>,
     ) {
-        let Some(controller) = self.controller_id().filter(|_| !topics.is_empty()) else { return };
+        let Some(controller) = self.controller_id() else { return };
+        if topics.is_empty() {
+            return;
+        }
         record_attempts(&mut self.auto_creating, &topics, cx.now);
+
         let create = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(30_000);
         let create = AdminRequest::CreateTopics(create);
         let header = RequestHeader { api: ApiKey::CreateTopics, version: 7, ..header.clone() };
         let forward = ForwardRequest { header, request: create, principal: None };
+
         if controller == self.config.broker {
             self.handle_admin_locally(cx, ControllerRequestOrigin::AutoCreate, &forward);
         } else {
@@ -179,41 +186,43 @@ impl Broker {
 fn build_creatable_topic(config: &ClusterConfig, name: &str) -> CreatableTopic {
     let topic =
         CreatableTopic::default().with_name(TopicName(StrBytes::from_string(name.to_owned())));
-    let config_of = |name: &'static str, value: String| {
-        CreatableTopicConfig::default()
-            .with_name(StrBytes::from_static_str(name))
-            .with_value(Some(StrBytes::from_string(value)))
-    };
-    let compacted = config_of("cleanup.policy", "compact".to_owned());
+    let compacted = topic_config("cleanup.policy", "compact".to_owned());
+
     match name {
         OFFSETS_TOPIC => topic
             .with_num_partitions(config.offsets_topic_num_partitions)
             .with_replication_factor(config.offsets_topic_replication_factor)
             .with_configs(vec![
                 compacted,
-                config_of("compression.type", "producer".to_owned()),
-                config_of("segment.bytes", config.offsets_topic_segment_bytes.to_string()),
+                topic_config("compression.type", "producer".to_owned()),
+                topic_config("segment.bytes", config.offsets_topic_segment_bytes.to_string()),
             ]),
         TRANSACTIONS_TOPIC => topic
             .with_num_partitions(config.transaction_topic_num_partitions)
             .with_replication_factor(config.transaction_topic_replication_factor)
             .with_configs(vec![
                 compacted,
-                config_of("compression.type", "uncompressed".to_owned()),
-                config_of("min.insync.replicas", config.transaction_topic_min_isr.to_string()),
-                config_of("segment.bytes", config.transaction_topic_segment_bytes.to_string()),
-                config_of("unclean.leader.election.enable", "false".to_owned()),
+                topic_config("compression.type", "uncompressed".to_owned()),
+                topic_config("min.insync.replicas", config.transaction_topic_min_isr.to_string()),
+                topic_config("segment.bytes", config.transaction_topic_segment_bytes.to_string()),
+                topic_config("unclean.leader.election.enable", "false".to_owned()),
             ]),
         SHARE_TOPIC => topic
             .with_num_partitions(config.share.topic_num_partitions)
             .with_replication_factor(config.share.topic_replication_factor)
             .with_configs(vec![
                 compacted,
-                config_of("min.insync.replicas", config.share.topic_min_isr.to_string()),
-                config_of("segment.bytes", config.share.topic_segment_bytes.to_string()),
+                topic_config("min.insync.replicas", config.share.topic_min_isr.to_string()),
+                topic_config("segment.bytes", config.share.topic_segment_bytes.to_string()),
             ]),
         _ => topic.with_num_partitions(-1).with_replication_factor(-1),
     }
+}
+
+fn topic_config(name: &'static str, value: String) -> CreatableTopicConfig {
+    CreatableTopicConfig::default()
+        .with_name(StrBytes::from_static_str(name))
+        .with_value(Some(StrBytes::from_string(value)))
 }
 
 #[cfg(test)]

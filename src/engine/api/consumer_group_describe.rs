@@ -49,6 +49,7 @@ impl GroupRequestHandler for ConsumerGroupDescribeRequest {
                 );
                 described.with_group_id(id.clone())
             });
+
         let response = ConsumerGroupDescribeResponse::default().with_groups(described.collect());
         cx.respond(token, Response::ConsumerGroupDescribe(response));
     }
@@ -100,6 +101,7 @@ fn describe_member(
         .with_subscribed_topic_regex(Some(nullable(&member.regex).unwrap_or_default()))
         .with_assignment(describe_assignment(metadata, &group.current_assignment(id).assigned))
         .with_target_assignment(describe_assignment(metadata, &group.target_assignment(id)));
+
     if version < MEMBER_TYPE_FROM {
         return described;
     }

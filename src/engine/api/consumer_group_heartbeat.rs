@@ -41,6 +41,7 @@ impl GroupRequestHandler for ConsumerGroupHeartbeatRequest {
         if let Some(api_error) = api_error {
             return cx.respond(token, heartbeat_error_response(&api_error));
         }
+
         let heartbeat = ConsumerHeartbeat {
             client: client.clone(),
             ..parse_heartbeat(cx, connection, header, request)
@@ -66,6 +67,7 @@ fn validate_request(
     let is_blank = |text: &Option<kafka_protocol::protocol::StrBytes>| {
         text.as_ref().is_some_and(|text| text.trim().is_empty())
     };
+
     if request.group_id.trim().is_empty() {
         return invalid("GroupId can't be empty.");
     }
@@ -80,6 +82,7 @@ fn validate_request(
     {
         return invalid("MemberId can't be empty.");
     }
+
     match request.member_epoch {
         0 if request.rebalance_timeout_ms < 0 => {
             return invalid("RebalanceTimeoutMs must be provided in first request.");
@@ -103,6 +106,7 @@ fn validate_request(
         }
         _ => {}
     }
+
     validate_assignor_and_regex(context, request)
 }
 
@@ -122,6 +126,7 @@ fn validate_assignor_and_regex(
         );
         return Err(GroupCoordinatorError::new(ErrorCode::UnsupportedAssignor, message));
     }
+
     if let Some(expression) = &request.subscribed_topic_regex {
         pattern::compile_full_match(expression).map_err(|reason| {
             let message = format!(
@@ -141,12 +146,13 @@ fn parse_heartbeat(
 ) -> ConsumerHeartbeat {
     let arc = |text: &Option<kafka_protocol::protocol::StrBytes>| text.as_deref().map(Arc::from);
     let owned = request.topic_partitions.as_ref().map(|owned| {
-        let filled = owned.iter().filter(|topic| !topic.partitions.is_empty());
-        let topic = |topic: &kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions| {
-            (TopicId(topic.topic_id), topic.partitions.iter().copied().collect())
-        };
-        filled.map(topic).collect::<PartitionSet>()
+        owned
+            .iter()
+            .filter(|topic| !topic.partitions.is_empty())
+            .map(|topic| (TopicId(topic.topic_id), topic.partitions.iter().copied().collect()))
+            .collect::<PartitionSet>()
     });
+
     ConsumerHeartbeat {
         connection,
         member: match request.member_id.as_str() {

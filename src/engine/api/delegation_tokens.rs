@@ -68,32 +68,37 @@ fn describe_tokens(
     request: &DescribeDelegationTokenRequest,
 ) -> Result<DescribeDelegationTokenResponse, ErrorCode> {
     let (key, client) = check_token_requester(view, caller)?;
+
     let owners = request.owners.as_ref().map(|owners| {
         owners
             .iter()
             .map(|one| format!("{}:{}", one.principal_type, one.principal_name))
             .collect::<Vec<_>>()
     });
-    let is_requested = |token: &DelegationToken| {
-        owners
-            .as_ref()
-            .is_none_or(|owners| owners.iter().any(|owner| token.is_owner_or_renewer(owner)))
+    let is_requested = |token: &DelegationToken| match &owners {
+        Some(owners) => owners.iter().any(|owner| token.is_owner_or_renewer(owner)),
+        None => true,
     };
-    let may_see = |token: &DelegationToken| {
-        token.is_owner_or_renewer(&client.principal)
-            || authorizer_for(view, caller).is_none_or(|authorizer| {
-                authorizer.allows(Operation::Describe, ResourceType::DelegationToken, &token.id)
-                    || authorizer.allows(
-                        Operation::DescribeTokens,
-                        ResourceType::User,
-                        &token.owner,
-                    )
-            })
-    };
-    let tokens =
-        view.image.access.tokens.values().filter(|token| is_requested(token) && may_see(token));
+
+    let tokens = view.image.access.tokens.values().filter(|token| {
+        is_requested(token) && may_describe(view, caller, &client.principal, token)
+    });
     let tokens = tokens.map(|token| describe_token(token, key, caller.header.version)).collect();
     Ok(DescribeDelegationTokenResponse::default().with_tokens(tokens))
+}
+
+/// Whether the client owns or renews a token, or has the right to describe it.
+fn may_describe(
+    view: &BrokerMetadataContext,
+    caller: &RequestContext,
+    principal: &str,
+    token: &DelegationToken,
+) -> bool {
+    token.is_owner_or_renewer(principal)
+        || authorizer_for(view, caller).is_none_or(|authorizer| {
+            authorizer.allows(Operation::Describe, ResourceType::DelegationToken, &token.id)
+                || authorizer.allows(Operation::DescribeTokens, ResourceType::User, &token.owner)
+        })
 }
 
 fn describe_token(
@@ -102,12 +107,7 @@ fn describe_token(
     version: i16,
 ) -> DescribedDelegationToken {
     let text = |text: &str| StrBytes::from_string(text.to_owned());
-    let renewer = |principal: &String| {
-        let (kind, name) = split_principal(principal);
-        DescribedDelegationTokenRenewer::default()
-            .with_principal_type(text(kind))
-            .with_principal_name(text(name))
-    };
+
     let (kind, name) = split_principal(&token.owner);
     let (requester_kind, requester_name) = split_principal(&token.requester);
     let described = DescribedDelegationToken::default()
@@ -118,11 +118,19 @@ fn describe_token(
         .with_max_timestamp(token.max_ms)
         .with_token_id(text(&token.id))
         .with_hmac(Bytes::from(key.token_hmac(&token.id)))
-        .with_renewers(token.renewers.iter().map(renewer).collect());
+        .with_renewers(token.renewers.iter().map(|renewer| describe_renewer(renewer)).collect());
+
     if version < REQUESTER_FROM {
         return described;
     }
     described
         .with_token_requester_principal_type(text(requester_kind))
         .with_token_requester_principal_name(text(requester_name))
+}
+
+fn describe_renewer(principal: &str) -> DescribedDelegationTokenRenewer {
+    let (kind, name) = split_principal(principal);
+    DescribedDelegationTokenRenewer::default()
+        .with_principal_type(StrBytes::from_string(kind.to_owned()))
+        .with_principal_name(StrBytes::from_string(name.to_owned()))
 }

@@ -28,6 +28,7 @@ impl GroupRequestHandler for DeleteGroupsRequest {
         if response.results.is_empty() {
             return cx.respond(token, Response::DeleteGroups(response));
         }
+
         let number = groups.shared.register_delete_groups_request(token, response);
         for (index, id) in names.into_iter().enumerate() {
             let found = groups.with_shard(cx, context, id, |shard, cx, context, group| {

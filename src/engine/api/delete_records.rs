@@ -48,6 +48,7 @@ impl ReplicaManagerRequest for DeleteRecordsRequest {
                     advance_log_start_offset(replicas, cx, env, id, requested.offset)
                         .map(|offset| (id, offset))
                 });
+
                 let mut result = DeleteRecordsPartitionResult::default()
                     .with_partition_index(requested.partition_index)
                     .with_low_watermark(-1);
@@ -69,8 +70,11 @@ impl ReplicaManagerRequest for DeleteRecordsRequest {
                     .with_partitions(partitions),
             );
         }
+
         let deadline = cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
         let waits: Vec<PartitionId> = parked.iter().map(|entry| entry.partition).collect();
+
+        // The response is due at once if the followers are already past the offsets.
         if replicas
             .park_client_request(
                 cx,

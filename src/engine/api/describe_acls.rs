@@ -29,6 +29,7 @@ impl MetadataBackedRequestHandler for DescribeAclsRequest {
             )
             .into();
         }
+
         let Some(filter) = AclBindingFilter::from_describe_request(request) else {
             return error_response(
                 ErrorCode::InvalidRequest,
@@ -36,6 +37,7 @@ impl MetadataBackedRequestHandler for DescribeAclsRequest {
             )
             .into();
         };
+
         let mut resources: Vec<DescribeAclsResource> = Vec::new();
         let text = |text: &str| StrBytes::from_string(text.to_owned());
         for acl in image.access.acls.iter().filter(|acl| filter.matches(acl)) {
@@ -50,6 +52,7 @@ impl MetadataBackedRequestHandler for DescribeAclsRequest {
                 resources
                     .push(entry.with_resource_name(text(name)).with_pattern_type(pattern.code()));
             }
+
             let description = AclDescription::default()
                 .with_principal(text(&acl.principal))
                 .with_host(text(&acl.host))

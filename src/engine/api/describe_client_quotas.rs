@@ -35,6 +35,7 @@ impl MetadataBackedRequestHandler for DescribeClientQuotasRequest {
                     .into();
             }
         };
+
         let found = image.quotas.iter().filter(|(entity, _)| filter.matches(entity));
         response
             .with_entries(Some(
@@ -60,6 +61,7 @@ impl<'a> QuotaFilter<'a> {
         for component in components {
             let kind = component.entity_type.as_str();
             let name = component._match.as_deref();
+
             if kind.is_empty() {
                 return invalid("Invalid empty entity type.".to_owned());
             }
@@ -74,6 +76,7 @@ impl<'a> QuotaFilter<'a> {
                     format!("Unsupported entity type {kind}"),
                 ));
             }
+
             let pattern = match (component.match_type, name) {
                 (EXACT, Some(name)) => Some(name),
                 (DEFAULT, None) => Some(""),
@@ -86,6 +89,7 @@ impl<'a> QuotaFilter<'a> {
             };
             parts.insert(kind, pattern);
         }
+
         if parts.contains_key("ip") && parts.len() > 1 {
             return invalid("Invalid entity filter component combination.".to_owned());
         }
@@ -93,31 +97,31 @@ impl<'a> QuotaFilter<'a> {
     }
 
     fn matches(&self, entity: &QuotaEntity) -> bool {
-        let has = |(kind, pattern): (&&str, &Option<&str>)| {
+        if self.is_strict && entity.components().count() != self.parts.len() {
+            return false;
+        }
+        self.parts.iter().all(|(kind, pattern)| {
             entity
                 .components()
                 .any(|(own, name)| own == *kind && pattern.is_none_or(|pattern| pattern == name))
-        };
-        (!self.is_strict || entity.components().count() == self.parts.len())
-            && self.parts.iter().all(has)
+        })
     }
 }
 
 fn build_quota_entry(entity: &QuotaEntity, quotas: &BTreeMap<QuotaType, QuotaLimit>) -> EntryData {
-    let part = |(kind, name): (&'static str, &str)| {
+    let components = entity.components().map(|(kind, name)| {
+        // The default entity has no name.
         let name = (!name.is_empty()).then(|| StrBytes::from_string(name.to_owned()));
         EntityData::default()
             .with_entity_type(StrBytes::from_static_str(kind))
             .with_entity_name(name)
-    };
-    let value = |(key, limit): (&QuotaType, &QuotaLimit)| {
+    });
+    let values = quotas.iter().map(|(key, limit)| {
         ValueData::default()
             .with_key(StrBytes::from_static_str(key.name()))
             .with_value(limit.to_wire())
-    };
-    EntryData::default()
-        .with_entity(entity.components().map(part).collect())
-        .with_values(quotas.iter().map(value).collect())
+    });
+    EntryData::default().with_entity(components.collect()).with_values(values.collect())
 }
 
 #[cfg(test)]

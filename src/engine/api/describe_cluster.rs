@@ -21,14 +21,6 @@ impl MetadataBackedRequestHandler for DescribeClusterRequest {
         header: &RequestHeader,
         request: &Self,
     ) -> Response {
-        let error_response = |error: ErrorCode, message: &'static str| {
-            let response = DescribeClusterResponse::default()
-                .with_error_code(error.code())
-                .with_error_message(Some(StrBytes::from_static_str(message)))
-                .with_controller_id(WireBrokerId(-1))
-                .with_cluster_authorized_operations(visible::OPERATIONS_OMITTED);
-            Response::DescribeCluster(response)
-        };
         match request.endpoint_type {
             BROKERS => {}
             CONTROLLERS => {
@@ -45,6 +37,7 @@ impl MetadataBackedRequestHandler for DescribeClusterRequest {
                 );
             }
         }
+
         let with_fenced = header.version >= 2 && request.include_fenced_brokers;
         let listed = image.brokers.iter().filter(|(_, broker)| with_fenced || !broker.fenced);
         let brokers = listed.map(|(id, broker)| {
@@ -55,6 +48,7 @@ impl MetadataBackedRequestHandler for DescribeClusterRequest {
                 .with_rack(broker.rack.clone().map(StrBytes::from_string))
                 .with_is_fenced(broker.fenced)
         });
+
         let operations = if request.include_cluster_authorized_operations {
             visible::CLUSTER_OPERATIONS
         } else {
@@ -68,4 +62,13 @@ impl MetadataBackedRequestHandler for DescribeClusterRequest {
             .with_cluster_authorized_operations(operations);
         Response::DescribeCluster(response)
     }
+}
+
+fn error_response(error: ErrorCode, message: &'static str) -> Response {
+    let response = DescribeClusterResponse::default()
+        .with_error_code(error.code())
+        .with_error_message(Some(StrBytes::from_static_str(message)))
+        .with_controller_id(WireBrokerId(-1))
+        .with_cluster_authorized_operations(visible::OPERATIONS_OMITTED);
+    Response::DescribeCluster(response)
 }

@@ -4,6 +4,7 @@
 //! As in Kafka, a broker describes only itself, and clients send the request to that broker. There
 //! are no loggers, so their list is empty.
 
+use super::list_config_resources::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use crate::controller::config_entries::{self, ConfigEntry};
 use crate::controller::image::MetadataImage;
@@ -21,9 +22,6 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
-/// The loggers of a broker (`ConfigResource.Type.BROKER_LOGGER`).
-const BROKER_LOGGER: i8 = 8;
-
 impl MetadataBackedRequestHandler for DescribeConfigsRequest {
     fn handle(
         &BrokerMetadataContext { image, config, broker, .. }: &BrokerMetadataContext,
@@ -31,6 +29,7 @@ impl MetadataBackedRequestHandler for DescribeConfigsRequest {
         request: &Self,
     ) -> Response {
         let with_docs = header.version >= 3 && request.include_documentation;
+
         // Each resource once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
         let new = request.resources.iter().filter(|resource| {
@@ -47,9 +46,9 @@ impl MetadataBackedRequestHandler for DescribeConfigsRequest {
                     let is_requested = |entry: &ConfigEntry| {
                         keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == entry.name))
                     };
-                    let unique = entries.into_iter().filter(is_requested);
+                    let requested = entries.into_iter().filter(is_requested);
                     result.with_configs(
-                        unique
+                        requested
                             .map(|entry| entry_to_wire(entry, request.include_synonyms, with_docs))
                             .collect(),
                     )
@@ -59,6 +58,7 @@ impl MetadataBackedRequestHandler for DescribeConfigsRequest {
                     .with_error_message(Some(StrBytes::from_string(message))),
             }
         });
+
         Response::DescribeConfigs(
             DescribeConfigsResponse::default().with_results(results.collect()),
         )
@@ -73,16 +73,17 @@ fn resource_config_entries(
 ) -> Result<Vec<ConfigEntry>, (ErrorCode, String)> {
     let name = resource.resource_name.as_str();
     match resource.resource_type {
-        2 if name.is_empty() => {
+        TOPIC if name.is_empty() => {
             Err((ErrorCode::InvalidRequest, "Topic name must not be empty".to_owned()))
         }
-        2 => {
+        TOPIC => {
             topic_names::validate_name(name)
                 .map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
             if !image.topic_ids.contains_key(name) {
                 let message = "This server does not host this topic-partition.";
                 return Err((ErrorCode::UnknownTopicOrPartition, message.to_owned()));
             }
+
             let own = image
                 .configs
                 .get(&ConfigResource::Topic(name.to_owned()))
@@ -90,11 +91,11 @@ fn resource_config_entries(
                 .unwrap_or_default();
             Ok(config_entries::topic_entries(image, config, Some(broker), &own))
         }
-        4 if name.is_empty() => Ok(config_entries::cluster_entries(image)),
-        4 if name == broker.to_string() => {
+        BROKER if name.is_empty() => Ok(config_entries::cluster_entries(image)),
+        BROKER if name == broker.to_string() => {
             Ok(config_entries::broker_entries(image, config, broker))
         }
-        4 => {
+        BROKER => {
             let message = format!(
                 "Unexpected broker id, expected {broker} or empty string, but received {name}"
             );
@@ -108,15 +109,15 @@ fn resource_config_entries(
             let message = format!("Unexpected broker id, expected {broker} but received {name}");
             Err((ErrorCode::InvalidRequest, message))
         }
-        32 if name.is_empty() => {
+        GROUP if name.is_empty() => {
             Err((ErrorCode::InvalidRequest, "Group name must not be empty".to_owned()))
         }
-        32 => Ok(config_entries::group_entries(image, config, name)),
-        16 if name.is_empty() => Err((
+        GROUP => Ok(config_entries::group_entries(image, config, name)),
+        CLIENT_METRICS if name.is_empty() => Err((
             ErrorCode::InvalidRequest,
             "Client metrics subscription name must not be empty".to_owned(),
         )),
-        16 => Ok(config_entries::client_metrics_entries(image, name)),
+        CLIENT_METRICS => Ok(config_entries::client_metrics_entries(image, name)),
         other => Err((ErrorCode::InvalidRequest, format!("Unsupported resource type: {other}"))),
     }
 }
@@ -126,6 +127,10 @@ fn entry_to_wire(
     with_synonyms: bool,
     with_docs: bool,
 ) -> DescribeConfigsResourceResult {
+    let documentation = match entry.def {
+        Some(def) if with_docs => Some(StrBytes::from_static_str(def.doc)),
+        _ => None,
+    };
     let synonyms = if with_synonyms { entry.synonyms } else { Vec::new() };
     let synonyms = synonyms.into_iter().map(|(name, value, source)| {
         DescribeConfigsSynonym::default()
@@ -133,6 +138,7 @@ fn entry_to_wire(
             .with_value(value.map(StrBytes::from_string))
             .with_source(source as i8)
     });
+
     DescribeConfigsResourceResult::default()
         .with_name(StrBytes::from_string(entry.name))
         .with_value(entry.value.map(StrBytes::from_string))
@@ -141,7 +147,5 @@ fn entry_to_wire(
         .with_config_source(entry.source as i8)
         .with_synonyms(synonyms.collect())
         .with_config_type(entry.def.map_or(0, |def| def.kind as i8))
-        .with_documentation(
-            entry.def.filter(|_| with_docs).map(|def| StrBytes::from_static_str(def.doc)),
-        )
+        .with_documentation(documentation)
 }

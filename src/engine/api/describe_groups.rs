@@ -15,6 +15,7 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The state of a group that does not exist.
 const DEAD: &str = "Dead";
@@ -48,6 +49,7 @@ impl GroupRequestHandler for DescribeGroupsRequest {
             );
             described.with_group_id(id.clone())
         });
+
         let response = DescribeGroupsResponse::default().with_groups(described.collect());
         cx.respond(token, Response::DescribeGroups(response));
     }
@@ -71,24 +73,33 @@ fn describe_group(group: &ClassicGroup, version: i16) -> DescribedGroup {
     let text_or_empty = |value: Option<&std::sync::Arc<str>>| {
         value.map(|value| to_str_bytes(value)).unwrap_or_default()
     };
-    let protocol = group.protocol().filter(|_| group.state() == ClassicGroupState::Stable);
-    let member = |member: &ClassicGroupMember| {
-        let mut described = DescribedGroupMember::default()
-            .with_member_id(to_str_bytes(&member.id))
-            .with_client_id(to_str_bytes(&member.client_id))
-            .with_client_host(to_str_bytes(&member.client_host))
-            .with_member_assignment(member.assignment.clone());
-        if version >= 4 {
-            described.group_instance_id = member.instance.as_deref().map(to_str_bytes);
-        }
-        if let Some(protocol) = protocol {
-            described.member_metadata = member.protocol_metadata(protocol);
-        }
-        described
-    };
+    let is_stable = group.state() == ClassicGroupState::Stable;
+    let protocol = if is_stable { group.protocol() } else { None };
+    let members = group.members().map(|member| describe_member(member, protocol, version));
+
     DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state().name()))
         .with_protocol_type(text_or_empty(group.protocol_type()))
         .with_protocol_data(text_or_empty(protocol))
-        .with_members(group.members().map(member).collect())
+        .with_members(members.collect())
+}
+
+/// Describes a member, with its subscription if the group has settled on a `protocol`.
+fn describe_member(
+    member: &ClassicGroupMember,
+    protocol: Option<&Arc<str>>,
+    version: i16,
+) -> DescribedGroupMember {
+    let mut described = DescribedGroupMember::default()
+        .with_member_id(to_str_bytes(&member.id))
+        .with_client_id(to_str_bytes(&member.client_id))
+        .with_client_host(to_str_bytes(&member.client_host))
+        .with_member_assignment(member.assignment.clone());
+    if version >= 4 {
+        described.group_instance_id = member.instance.as_deref().map(to_str_bytes);
+    }
+    if let Some(protocol) = protocol {
+        described.member_metadata = member.protocol_metadata(protocol);
+    }
+    described
 }

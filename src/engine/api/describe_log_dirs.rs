@@ -46,18 +46,19 @@ fn describe_logs(
     replica: &Replica,
 ) -> impl Iterator<Item = (LogDirNumber, DescribeLogDirsPartition)> {
     let end = replica.log.end_offset();
-    let described = |size: u64, lag: i64| {
-        DescribeLogDirsPartition::default()
-            .with_partition_index(id.partition)
-            .with_partition_size(i64::try_from(size).unwrap_or(i64::MAX))
-            .with_offset_lag(lag.max(0))
-    };
-    let current = described(replica.log.size_bytes(), replica.high_watermark - end);
+    let current = describe_log(id, replica.log.size_bytes(), replica.high_watermark - end);
     let future = replicas.moves.future_log(id).map(|future| {
-        let described = described(future.size_bytes, end - future.end_offset());
+        let described = describe_log(id, future.size_bytes, end - future.end_offset());
         (future.log.dir(), described.with_is_future_key(true))
     });
     std::iter::once((replica.log.id().dir(), current)).chain(future)
+}
+
+fn describe_log(id: PartitionId, size: u64, lag: i64) -> DescribeLogDirsPartition {
+    DescribeLogDirsPartition::default()
+        .with_partition_index(id.partition)
+        .with_partition_size(i64::try_from(size).unwrap_or(i64::MAX))
+        .with_offset_lag(lag.max(0))
 }
 
 /// Responds with the requested logs, or all.
@@ -76,6 +77,7 @@ impl ReplicaManagerRequest for DescribeLogDirsRequest {
         let is_requested = |topic: &str, id: PartitionId| {
             requested.as_ref().is_none_or(|requested| requested.contains(&(topic, id.partition)))
         };
+
         let mut dirs: BTreeMap<LogDirNumber, LogsByTopic> =
             LogDirNumber::first_n(env.config.log_dirs)
                 .map(|dir| (dir, LogsByTopic::new()))
@@ -91,6 +93,7 @@ impl ReplicaManagerRequest for DescribeLogDirsRequest {
                     .push(log);
             }
         }
+
         let results = dirs.into_iter().map(|(dir, topics)| {
             let topics = topics.into_iter().map(|(name, partitions)| {
                 DescribeLogDirsTopic::default()

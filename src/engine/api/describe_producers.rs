@@ -13,6 +13,7 @@ use kafka_protocol::messages::describe_producers_response::{
 };
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, ProducerId};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::log_summary::DescribedProducerState;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
@@ -37,35 +38,39 @@ impl ReplicaManagerRequest for DescribeProducersRequest {
             } else {
                 Err(ErrorCode::InvalidTopicException)
             };
-            let describe_partition = |index: &i32| {
+
+            let mut partitions = Vec::new();
+            for &index in &topic.partition_indexes {
+                if !unique.insert((topic.name.as_str(), index)) {
+                    continue;
+                }
                 let producers = found.and_then(|topic| {
-                    active_producers(replicas, env, PartitionId::new(topic, *index))
+                    active_producers(replicas, env, PartitionId::new(topic, index))
                 });
-                let (error, producers) = match producers {
-                    Ok(producers) => (ErrorCode::None, producers),
-                    Err(error) => (error, Vec::new()),
-                };
-                PartitionResponse::default()
-                    .with_partition_index(*index)
-                    .with_error_code(error.code())
-                    .with_error_message(
-                        (!error.is_none()).then(|| StrBytes::from_static_str(error.name())),
-                    )
-                    .with_active_producers(producers)
-            };
-            let new = topic
-                .partition_indexes
-                .iter()
-                .filter(|index| unique.insert((topic.name.as_str(), **index)));
-            let partitions = new.map(describe_partition).collect();
+                partitions.push(describe_partition(index, producers));
+            }
             results.push(
                 TopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions),
             );
         }
+
         cx.respond(
             token,
             Response::DescribeProducers(DescribeProducersResponse::default().with_topics(results)),
         );
+    }
+}
+
+fn describe_partition(
+    index: i32,
+    producers: Result<Vec<ProducerState>, ErrorCode>,
+) -> PartitionResponse {
+    let response = PartitionResponse::default().with_partition_index(index);
+    match producers {
+        Ok(producers) => response.with_error_message(None).with_active_producers(producers),
+        Err(error) => response
+            .with_error_code(error.code())
+            .with_error_message(Some(StrBytes::from_static_str(error.name()))),
     }
 }
 
@@ -75,14 +80,15 @@ fn active_producers(
     id: PartitionId,
 ) -> Result<Vec<ProducerState>, ErrorCode> {
     let replica = replicas.find_serving_replica(env, id, -1, RequiredReplicaRole::AnyReplica)?;
-    let describe = |producer: kafkarium_base::log_summary::DescribedProducerState| {
-        ProducerState::default()
-            .with_producer_id(ProducerId(producer.producer_id))
-            .with_producer_epoch(i32::from(producer.producer_epoch))
-            .with_last_sequence(producer.last_sequence)
-            .with_last_timestamp(producer.last_timestamp)
-            .with_coordinator_epoch(producer.coordinator_epoch)
-            .with_current_txn_start_offset(producer.transaction_start_offset)
-    };
-    Ok(replica.log.producers().map(describe).collect())
+    Ok(replica.log.producers().map(describe_producer).collect())
+}
+
+fn describe_producer(producer: DescribedProducerState) -> ProducerState {
+    ProducerState::default()
+        .with_producer_id(ProducerId(producer.producer_id))
+        .with_producer_epoch(i32::from(producer.producer_epoch))
+        .with_last_sequence(producer.last_sequence)
+        .with_last_timestamp(producer.last_timestamp)
+        .with_coordinator_epoch(producer.coordinator_epoch)
+        .with_current_txn_start_offset(producer.transaction_start_offset)
 }

@@ -39,6 +39,7 @@ impl QuorumAdminRequestHandler for DescribeQuorumRequest {
             topic.partitions.iter().any(|one| is_log(topic, one.partition_index))
         };
         let includes_nodes = version >= DIRECTORIES_FROM && request.topics.iter().any(is_described);
+
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| {
                 if is_log(topic, partition.partition_index) {
@@ -56,24 +57,29 @@ impl QuorumAdminRequestHandler for DescribeQuorumRequest {
                 .with_topic_name(TopicName(topic.topic_name.0.clone()))
                 .with_partitions(partitions.collect())
         });
-        let voters = image.voters.keys().filter(|_| includes_nodes);
-        let nodes = voters.map(|voter| {
-            // A dedicated controller has no port.
-            let listener = image.brokers.get(voter).map(|broker| {
-                Listener::default()
-                    .with_name(StrBytes::from_static_str("CONTROLLER"))
-                    .with_host(StrBytes::from_string(broker.host.clone()))
-                    .with_port(broker.port)
-            });
-            Node::default()
-                .with_node_id(WireBrokerId(voter.0))
-                .with_listeners(listener.into_iter().collect())
-        });
-        let response = DescribeQuorumResponse::default()
-            .with_topics(topics.collect())
-            .with_nodes(nodes.collect());
+        let nodes = if includes_nodes {
+            image.voters.keys().map(|voter| describe_node(image, *voter)).collect()
+        } else {
+            Vec::new()
+        };
+
+        let response =
+            DescribeQuorumResponse::default().with_topics(topics.collect()).with_nodes(nodes);
         Response::DescribeQuorum(response)
     }
+}
+
+fn describe_node(image: &MetadataImage, voter: BrokerId) -> Node {
+    // A dedicated controller has no port.
+    let listener = image.brokers.get(&voter).map(|broker| {
+        Listener::default()
+            .with_name(StrBytes::from_static_str("CONTROLLER"))
+            .with_host(StrBytes::from_string(broker.host.clone()))
+            .with_port(broker.port)
+    });
+    Node::default()
+        .with_node_id(WireBrokerId(voter.0))
+        .with_listeners(listener.into_iter().collect())
 }
 
 fn describe_metadata_partition(
@@ -88,14 +94,8 @@ fn describe_metadata_partition(
         .describe(now)
         .map(|described| [described.voters, described.observers].concat())
         .unwrap_or_default();
-    let to_wall_ms = |at: Option<Instant>| match at {
-        Some(at) => {
-            wall.0
-                - i64::try_from(now.duration_since(at).as_millis())
-                    .expect("less than 292 million years")
-        }
-        None => -1,
-    };
+    let to_wall_ms = |at| wall_time_ms(at, now, wall);
+
     let state = |id: BrokerId| {
         let follower = snapshot.followers.iter().find(|(follower, _, _)| *follower == id);
         let is_self = snapshot.leader == Some(id);
@@ -108,11 +108,14 @@ fn describe_metadata_partition(
                 .find(|replica| replica.broker == id)
                 .and_then(|replica| replica.last_caught_up),
         );
+
         let directory =
             image.brokers.get(&id).map(|broker| &broker.directory).or(image.voters.get(&id));
-        let directory = directory
-            .filter(|_| version >= DIRECTORIES_FROM)
-            .map_or(uuid::Uuid::nil(), |directory| directory.0);
+        let directory = match directory {
+            Some(directory) if version >= DIRECTORIES_FROM => directory.0,
+            _ => uuid::Uuid::nil(),
+        };
+
         ReplicaState::default()
             .with_replica_id(WireBrokerId(id.0))
             .with_replica_directory_id(directory)
@@ -120,6 +123,7 @@ fn describe_metadata_partition(
             .with_last_fetch_timestamp(fetched_ms)
             .with_last_caught_up_timestamp(caught_up)
     };
+
     let observers =
         snapshot.followers.iter().map(|(id, _, _)| *id).filter(|id| !snapshot.voters.contains(id));
     PartitionData::default()
@@ -129,6 +133,13 @@ fn describe_metadata_partition(
         .with_high_watermark(snapshot.high_watermark)
         .with_current_voters(snapshot.voters.iter().map(|id| state(*id)).collect())
         .with_observers(observers.map(state).collect())
+}
+
+/// The wall time of an earlier instant, or -1 for none.
+fn wall_time_ms(at: Option<Instant>, now: Instant, wall: WallTime) -> i64 {
+    let Some(at) = at else { return -1 };
+    let age_ms = now.duration_since(at).as_millis();
+    wall.0 - i64::try_from(age_ms).expect("less than 292 million years")
 }
 
 #[cfg(test)]

@@ -26,11 +26,13 @@ impl MetadataBackedRequestHandler for DescribeTopicPartitionsRequest {
         _header: &RequestHeader,
         request: &Self,
     ) -> Response {
+        // A page has at least one partition, and no more than the client and the broker allow.
         let limit =
             configs::broker_config_value(image, config, broker, "max.request.partition.size.limit");
         let limit = limit.and_then(|limit| limit.parse::<i32>().ok()).unwrap_or(2_000);
         let limit =
             usize::try_from(request.response_partition_limit.min(limit)).unwrap_or(0).max(1);
+
         let requested: BTreeSet<&str> = if request.topics.is_empty() {
             image.topic_ids.keys().map(String::as_str).collect()
         } else {
@@ -43,6 +45,7 @@ impl MetadataBackedRequestHandler for DescribeTopicPartitionsRequest {
         if start.is_some_and(|(_, number)| number < 0) {
             return invalid_cursor_response(&requested);
         }
+
         let mut page = TopicPartitionsPage { image, remaining: limit, topics: Vec::new() };
         let mut next = None;
         for name in
@@ -58,6 +61,7 @@ impl MetadataBackedRequestHandler for DescribeTopicPartitionsRequest {
                 break;
             }
         }
+
         let cursor = next.map(|(name, number)| {
             let name = TopicName(StrBytes::from_string(name.to_owned()));
             Cursor::default().with_topic_name(name).with_partition_index(number)
@@ -69,14 +73,16 @@ impl MetadataBackedRequestHandler for DescribeTopicPartitionsRequest {
     }
 }
 
-/// No partition has a negative number.
+/// The response to a cursor with a negative partition number.
 fn invalid_cursor_response(requested: &BTreeSet<&str>) -> Response {
-    let topic = |name: &&str| {
-        DescribeTopicPartitionsResponseTopic::default()
-            .with_name(Some(TopicName(StrBytes::from_string((*name).to_owned()))))
-            .with_error_code(ErrorCode::InvalidRequest.code())
-    };
-    let topics = requested.iter().map(topic).collect();
+    let topics = requested
+        .iter()
+        .map(|name| {
+            DescribeTopicPartitionsResponseTopic::default()
+                .with_name(Some(TopicName(StrBytes::from_string((*name).to_owned()))))
+                .with_error_code(ErrorCode::InvalidRequest.code())
+        })
+        .collect();
     Response::DescribeTopicPartitions(
         DescribeTopicPartitionsResponse::default().with_topics(topics),
     )
@@ -89,7 +95,7 @@ struct TopicPartitionsPage<'a> {
 }
 
 impl TopicPartitionsPage<'_> {
-    /// Adds a topic from a partition on; the first partition that did not fit.
+    /// Adds a topic from partition `first` on, and returns the first partition that did not fit.
     fn add_topic(&mut self, name: &str, first: i32) -> Option<i32> {
         let described = DescribeTopicPartitionsResponseTopic::default()
             .with_name(Some(TopicName(StrBytes::from_string(name.to_owned()))));
@@ -107,6 +113,7 @@ impl TopicPartitionsPage<'_> {
             );
             return None;
         };
+
         let (partitions, rest) = self.describe_partitions(topic, first);
         self.remaining -= partitions.len();
         self.topics.push(

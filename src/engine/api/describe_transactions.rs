@@ -62,6 +62,7 @@ fn describe_transaction(id: &TransactionalId, state: &TransactionMetadata) -> Tr
             ),
         }
     }
+
     TransactionState::default()
         .with_transactional_id(id.clone())
         .with_transaction_state(StrBytes::from_static_str(state.status.name()))

@@ -39,18 +39,21 @@ impl MetadataBackedRequestHandler for DescribeUserScramCredentialsRequest {
                 requested
                     .iter()
                     .for_each(|user| *times.entry(user.name.as_str()).or_default() += 1);
-                let result = |(name, times): (&&str, &usize)| match (users.get(*name), times) {
-                    (_, 2..) => {
-                        error_result(name, ErrorCode::DuplicateResource, DUPLICATE_USER_MESSAGE)
-                    }
-                    (None, _) => {
-                        error_result(name, ErrorCode::ResourceNotFound, UNKNOWN_USER_MESSAGE)
-                    }
-                    (Some(credentials), _) => describe_user(name, credentials),
-                };
-                times.iter().map(result).collect()
+                times
+                    .into_iter()
+                    .map(|(name, times)| match users.get(name) {
+                        _ if times > 1 => {
+                            error_result(name, ErrorCode::DuplicateResource, DUPLICATE_USER_MESSAGE)
+                        }
+                        None => {
+                            error_result(name, ErrorCode::ResourceNotFound, UNKNOWN_USER_MESSAGE)
+                        }
+                        Some(credentials) => describe_user(name, credentials),
+                    })
+                    .collect()
             }
         };
+
         DescribeUserScramCredentialsResponse::default().with_results(results).into()
     }
 }
@@ -59,17 +62,14 @@ fn describe_user(
     user: &str,
     credentials: &BTreeMap<SaslMechanism, ScramCredential>,
 ) -> DescribeUserScramCredentialsResult {
-    let info = |(mechanism, credential): (&SaslMechanism, &ScramCredential)| {
+    let infos = credentials.iter().filter_map(|(mechanism, credential)| {
+        let code = mechanism_code(*mechanism)?;
         let iterations = i32::try_from(credential.iterations).unwrap_or(i32::MAX);
-        Some(
-            CredentialInfo::default()
-                .with_mechanism(mechanism_code(*mechanism)?)
-                .with_iterations(iterations),
-        )
-    };
+        Some(CredentialInfo::default().with_mechanism(code).with_iterations(iterations))
+    });
     DescribeUserScramCredentialsResult::default()
         .with_user(StrBytes::from_string(user.to_owned()))
-        .with_credential_infos(credentials.iter().filter_map(info).collect())
+        .with_credential_infos(infos.collect())
 }
 
 fn error_result(user: &str, error: ErrorCode, reason: &str) -> DescribeUserScramCredentialsResult {

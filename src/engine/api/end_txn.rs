@@ -30,6 +30,7 @@ impl TxnCoordinatorRequestHandler for EndTxnRequest {
             commits: request.committed,
             client_version: if version >= TRANSACTION_V2_FROM { EPOCH_BUMP_VERSION } else { 0 },
         };
+
         let outcome = if request.transactional_id.is_empty() {
             Err(ErrorCode::InvalidRequest)
         } else {
@@ -37,10 +38,12 @@ impl TxnCoordinatorRequestHandler for EndTxnRequest {
                 let state = shard.require_settled_state(id)?;
                 let late = EndTxnParams { producer_epoch: state.producer_epoch, ..end };
                 let end = if cx.has_mutant(Mutant::DelayedEndEndsNext) { late } else { end };
+
                 let decided = state.end_txn(end, cx.wall.0, &mut || context.producer_ids.next_id());
                 if decided == Err(ErrorCode::CoordinatorLoadInProgress) {
                     context.producer_ids.request_block();
                 }
+
                 match decided? {
                     EndTxnOutcome::AlreadyEnded => Ok(Some(state.next_id_and_epoch())),
                     EndTxnOutcome::Prepare(next) => {
@@ -58,6 +61,7 @@ impl TxnCoordinatorRequestHandler for EndTxnRequest {
                 }
             })
         };
+
         match outcome.flatten() {
             Ok(None) => {}
             Ok(Some(producer)) => cx.respond(token, end_txn_response(version, Ok(producer))),

@@ -337,8 +337,8 @@ impl ReplicaManager {
                         error,
                         ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch
                     );
-                    let current_leader = leader_hint(env.image, id)
-                        .filter(|_| is_moved && params.version >= CURRENT_LEADER_VERSION);
+                    let has_hint = is_moved && params.version >= CURRENT_LEADER_VERSION;
+                    let current_leader = if has_hint { leader_hint(env.image, id) } else { None };
                     FetchReplyPartition { current_leader, ..failed(error) }
                 }
             };
@@ -451,7 +451,10 @@ fn preferred_read_replica(
     params: &FetchParams,
     offset: i64,
 ) -> Option<BrokerId> {
-    let rack = params.rack.as_ref().filter(|_| env.config.clients.selects_by_rack)?;
+    if !env.config.clients.selects_by_rack {
+        return None;
+    }
+    let rack = params.rack.as_ref()?;
     let leader = replica.as_leader()?;
     let is_in_rack = |broker: BrokerId| {
         env.image.brokers.get(&broker).is_some_and(|image| image.rack.as_ref() == Some(rack))

@@ -48,6 +48,7 @@ impl BrokerWideRequestHandler for FindCoordinatorRequest {
             SHARE_KEY => broker.create_internal_topic(cx, &header, SHARE_TOPIC),
             _ => {}
         }
+
         let image = &broker.image;
         let find = |key: &StrBytes| {
             build_coordinator_entry(image, key, find_coordinator(image, kind, key))
@@ -62,6 +63,7 @@ impl BrokerWideRequestHandler for FindCoordinatorRequest {
                 .with_node_id(found.node_id)
                 .with_host(found.host)
                 .with_port(found.port);
+
             // These versions have a message without an error too.
             let message = if found.error_code == 0 {
                 Some(StrBytes::from_static_str("NONE"))

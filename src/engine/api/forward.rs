@@ -39,6 +39,7 @@ impl Broker {
         if self.forwards.unsent.is_empty() {
             return;
         }
+
         let Some(controller) = self.controller_id() else { return };
         for token in std::mem::take(&mut self.forwards.unsent) {
             let Some(ForwardedRequest { request: forward, .. }) =

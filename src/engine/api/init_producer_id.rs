@@ -35,12 +35,15 @@ impl TxnCoordinatorRequestHandler for InitProducerIdRequest {
                 init_producer_id_response(header.version, Err(ErrorCode::InvalidRequest)),
             );
         }
+
+        // A producer that is only idempotent needs no coordinator.
         let Some(id) = &request.transactional_id else {
             return match context.producer_ids.next_id() {
                 Some(producer_id) => send_producer_id(cx, token, producer_id),
                 None => context.producer_ids.add_waiting_request(token),
             };
         };
+
         let max_timeout_ms = context.env.config.transaction_max_timeout_ms;
         let outcome = match u64::try_from(request.transaction_timeout_ms) {
             _ if id.is_empty() => Err(ErrorCode::InvalidRequest),
@@ -73,6 +76,7 @@ fn init_transactional_id(
         timeout_ms,
         expected: Some(current).filter(|(producer, _)| *producer != NO_PRODUCER),
     };
+
     // Without an available id the client retries soon, and then there is one.
     context.producer_ids.request_block();
     let state = match shard.settled_state(id)? {
@@ -83,6 +87,7 @@ fn init_transactional_id(
             TransactionMetadata::new(producer_id, timeout_ms, cx.wall.0)
         }
     };
+
     let decided = state.init_producer(init, cx.wall.0, &mut || context.producer_ids.next_id())?;
     let (next, result) = match decided {
         InitProducerOutcome::Ready(next) => {
@@ -91,6 +96,7 @@ fn init_transactional_id(
         }
         InitProducerOutcome::AbortFirst(next) => (next, Err(ErrorCode::ConcurrentTransactions)),
     };
+
     let response = init_producer_id_response(header.version, result).into();
     shard.write_state(cx, context, id, Some(next), TxnWriteFollowUp::Respond { token, response });
     Ok(())

@@ -72,6 +72,7 @@ fn parse_join(
     let session_timeout_ms = u64::try_from(request.session_timeout_ms).unwrap_or(0);
     let client_id = header.client_id.as_deref().unwrap_or_default();
     let instance: Option<Arc<str>> = request.group_instance_id.as_deref().map(Arc::from);
+
     JoinGroupParams {
         request: origin,
         member: Arc::from(request.member_id.as_str()),
@@ -79,7 +80,7 @@ fn parse_join(
         client_id: Arc::from(client_id),
         client_host: client_host(header),
         session_timeout_ms,
-        // Before version 1 the session timeout held for it.
+        // Before version 1, the session timeout is the rebalance timeout too.
         rebalance_timeout_ms: match header.version {
             0 => session_timeout_ms,
             _ => u64::try_from(request.rebalance_timeout_ms).unwrap_or(session_timeout_ms),

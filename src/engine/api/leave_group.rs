@@ -5,6 +5,7 @@ use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::{GroupCoordinators, GroupWriteFollowUp};
 use crate::io::Ctx;
+use crate::io::RequestToken;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::leave_group_response::MemberResponse;
 use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
@@ -29,17 +30,13 @@ impl GroupRequestHandler for LeaveGroupRequest {
         } else {
             vec![MemberIdentity::default().with_member_id(request.member_id.clone())]
         };
-        let reject = |cx: &mut Ctx, error: ErrorCode| {
-            cx.respond(
-                token,
-                Response::LeaveGroup(LeaveGroupResponse::default().with_error_code(error.code())),
-            );
-        };
+
         if request.group_id.is_empty() {
-            return reject(cx, ErrorCode::InvalidGroupId);
+            return reject(cx, token, ErrorCode::InvalidGroupId);
         }
         let found =
             groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+                // A classic member of a consumer group leaves by the rules of that group.
                 if shard.consumer_group(group).is_some() {
                     let named: Vec<(Arc<str>, Option<Arc<str>>)> =
                         members.iter().map(member_identity).collect();
@@ -48,6 +45,7 @@ impl GroupRequestHandler for LeaveGroupRequest {
                     });
                     return Some(());
                 }
+
                 shard.with_classic_group(cx, context, group, |group, at, out| {
                     let mut response = LeaveGroupResponse::default();
                     let mut departed = Vec::new();
@@ -72,6 +70,7 @@ impl GroupRequestHandler for LeaveGroupRequest {
                             response.error_code = error.code();
                         }
                     }
+
                     if !departed.is_empty() {
                         group.on_members_left(at, format!("{} left", departed.join(", ")), out);
                     }
@@ -79,6 +78,7 @@ impl GroupRequestHandler for LeaveGroupRequest {
                         .push(GroupWriteFollowUp::Respond { token, response: response.into() });
                 })
             });
+
         match found {
             Ok(Some(())) => {}
             // An unknown group has no members: each gets UNKNOWN_MEMBER_ID.
@@ -89,9 +89,16 @@ impl GroupRequestHandler for LeaveGroupRequest {
                     Response::LeaveGroup(build_response(is_batched, &members, &errors)),
                 );
             }
-            Err(error) => reject(cx, error),
+            Err(error) => reject(cx, token, error),
         }
     }
+}
+
+fn reject(cx: &mut Ctx, token: RequestToken, error: ErrorCode) {
+    cx.respond(
+        token,
+        Response::LeaveGroup(LeaveGroupResponse::default().with_error_code(error.code())),
+    );
 }
 
 fn member_identity(member: &MemberIdentity) -> (Arc<str>, Option<Arc<str>>) {
@@ -108,13 +115,13 @@ fn build_response(
         return LeaveGroupResponse::default()
             .with_error_code(errors.first().map_or(0, |error| error.code()));
     }
-    let one = |(member, error): (&MemberIdentity, &ErrorCode)| {
+    let members = members.iter().zip(errors).map(|(member, error)| {
         MemberResponse::default()
             .with_member_id(member.member_id.clone())
             .with_group_instance_id(member.group_instance_id.clone())
             .with_error_code(error.code())
-    };
-    LeaveGroupResponse::default().with_members(members.iter().zip(errors).map(one).collect())
+    });
+    LeaveGroupResponse::default().with_members(members.collect())
 }
 
 /// The member that leaves, with its reason if it has one.

@@ -10,11 +10,12 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 
-const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
-const BROKER_LOGGER: i8 = 8;
-const CLIENT_METRICS: i8 = 16;
-const GROUP: i8 = 32;
+// The values of Kafka's `ConfigResource.Type`.
+pub(super) const TOPIC: i8 = 2;
+pub(super) const BROKER: i8 = 4;
+pub(super) const BROKER_LOGGER: i8 = 8;
+pub(super) const CLIENT_METRICS: i8 = 16;
+pub(super) const GROUP: i8 = 32;
 const KINDS: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
 impl MetadataBackedRequestHandler for ListConfigResourcesRequest {
@@ -33,11 +34,7 @@ impl MetadataBackedRequestHandler for ListConfigResourcesRequest {
             let code = ErrorCode::UnsupportedVersion.code();
             return Response::ListConfigResources(response.with_error_code(code));
         }
-        let resource = |kind: i8, name: String| {
-            ConfigResource::default()
-                .with_resource_type(kind)
-                .with_resource_name(StrBytes::from_string(name))
-        };
+
         let mut resources = Vec::new();
         for kind in KINDS.into_iter().filter(|kind| kinds.contains(kind)) {
             match kind {
@@ -60,6 +57,13 @@ impl MetadataBackedRequestHandler for ListConfigResourcesRequest {
                 _ => {}
             }
         }
+
         Response::ListConfigResources(response.with_config_resources(resources))
     }
+}
+
+fn resource(kind: i8, name: String) -> ConfigResource {
+    ConfigResource::default()
+        .with_resource_type(kind)
+        .with_resource_name(StrBytes::from_string(name))
 }

@@ -4,7 +4,6 @@
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
-use crate::group::classic::ClassicGroup;
 use crate::group::shard::GroupShard;
 use crate::io::Ctx;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
@@ -33,68 +32,69 @@ impl GroupRequestHandler for ListGroupsRequest {
             response.error_code = ErrorCode::CoordinatorLoadInProgress.code();
             return cx.respond(token, Response::ListGroups(response));
         }
-        let allows = |filter: &[StrBytes], value: &str| {
-            filter.is_empty() || filter.iter().any(|entry| entry.eq_ignore_ascii_case(value))
-        };
-        let matches_filters = |group: &&ClassicGroup| {
-            allows(&request.states_filter, group.state().name())
-                && allows(&request.types_filter, CLASSIC)
-        };
-        let listed = |group: &ClassicGroup| {
-            let kind = group.protocol_type().map(|kind| to_str_bytes(kind)).unwrap_or_default();
-            let mut listed = ListedGroup::default()
-                .with_group_id(GroupId(to_str_bytes(group.id())))
-                .with_protocol_type(kind);
-            if header.version >= 4 {
-                listed.group_state = StrBytes::from_static_str(group.state().name());
+        let classic = groups.shards().flat_map(GroupShard::classic_groups).map(|group| {
+            let protocol_type = group.protocol_type().map_or("", |kind| &**kind);
+            GroupListing {
+                id: group.id(),
+                protocol_type,
+                kind: CLASSIC,
+                state: group.state().name(),
             }
-            if header.version >= 5 {
-                listed.group_type = StrBytes::from_static_str(CLASSIC);
-            }
-            listed
-        };
-        response.groups = groups
+        });
+        let consumers = groups
             .shards()
-            .flat_map(GroupShard::classic_groups)
-            .filter(matches_filters)
-            .map(listed)
+            .flat_map(GroupShard::committed_consumer_groups)
+            .map(|(id, group)| GroupListing::modern(id, CONSUMER, group.state().name()));
+        let shares = groups
+            .shards()
+            .flat_map(GroupShard::committed_share_groups)
+            .map(|(id, group)| GroupListing::modern(id, SHARE_GROUP_TYPE, group.state_name()));
+        let streams = groups
+            .shards()
+            .flat_map(GroupShard::committed_streams_groups)
+            .map(|(id, group)| GroupListing::modern(id, STREAMS_GROUP_TYPE, group.state().name()));
+
+        response.groups = classic
+            .chain(consumers)
+            .chain(shares)
+            .chain(streams)
+            .filter(|group| allows(&request.states_filter, group.state))
+            .filter(|group| allows(&request.types_filter, group.kind))
+            .map(|group| group.to_wire(header.version))
             .collect();
-        let consumers =
-            groups.shards().flat_map(GroupShard::committed_consumer_groups).filter(|(_, group)| {
-                allows(&request.states_filter, group.state().name())
-                    && allows(&request.types_filter, CONSUMER)
-            });
-        let newer = |id: &str, kind: &'static str, state: &'static str| {
-            let mut listed = ListedGroup::default()
-                .with_group_id(GroupId(to_str_bytes(id)))
-                .with_protocol_type(StrBytes::from_static_str(kind));
-            if header.version >= 4 {
-                listed.group_state = StrBytes::from_static_str(state);
-            }
-            if header.version >= 5 {
-                listed.group_type = StrBytes::from_static_str(kind);
-            }
-            listed
-        };
-        response
-            .groups
-            .extend(consumers.map(|(id, group)| newer(id, CONSUMER, group.state().name())));
-        let shares =
-            groups.shards().flat_map(GroupShard::committed_share_groups).filter(|(_, group)| {
-                allows(&request.states_filter, group.state_name())
-                    && allows(&request.types_filter, SHARE_GROUP_TYPE)
-            });
-        response
-            .groups
-            .extend(shares.map(|(id, group)| newer(id, SHARE_GROUP_TYPE, group.state_name())));
-        let streams =
-            groups.shards().flat_map(GroupShard::committed_streams_groups).filter(|(_, group)| {
-                allows(&request.states_filter, group.state().name())
-                    && allows(&request.types_filter, STREAMS_GROUP_TYPE)
-            });
-        response
-            .groups
-            .extend(streams.map(|(id, group)| newer(id, STREAMS_GROUP_TYPE, group.state().name())));
         cx.respond(token, Response::ListGroups(response));
     }
+}
+
+/// What the response has about a group of any type.
+struct GroupListing<'a> {
+    id: &'a str,
+    protocol_type: &'a str,
+    kind: &'static str,
+    state: &'static str,
+}
+
+impl<'a> GroupListing<'a> {
+    /// A group that is not a classic one. Its protocol type is the name of its type.
+    fn modern(id: &'a str, kind: &'static str, state: &'static str) -> GroupListing<'a> {
+        GroupListing { id, protocol_type: kind, kind, state }
+    }
+
+    fn to_wire(&self, version: i16) -> ListedGroup {
+        let mut listed = ListedGroup::default()
+            .with_group_id(GroupId(to_str_bytes(self.id)))
+            .with_protocol_type(to_str_bytes(self.protocol_type));
+        if version >= 4 {
+            listed.group_state = StrBytes::from_static_str(self.state);
+        }
+        if version >= 5 {
+            listed.group_type = StrBytes::from_static_str(self.kind);
+        }
+        listed
+    }
+}
+
+/// Whether a filter of the request lets a value pass. An empty filter allows all.
+fn allows(filter: &[StrBytes], value: &str) -> bool {
+    filter.is_empty() || filter.iter().any(|entry| entry.eq_ignore_ascii_case(value))
 }

@@ -48,6 +48,7 @@ impl ReplicaManagerRequest for ListOffsetsRequest {
         &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
+        // A partition that is requested twice is refused both times, as in Kafka.
         let mut unique = BTreeSet::new();
         let mut duplicates = BTreeSet::new();
         for topic in &request.topics {
@@ -57,6 +58,7 @@ impl ReplicaManagerRequest for ListOffsetsRequest {
                 }
             }
         }
+
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {
             let mut partitions = Vec::with_capacity(topic.partitions.len());
@@ -83,6 +85,7 @@ impl ReplicaManagerRequest for ListOffsetsRequest {
                     .with_partitions(partitions),
             );
         }
+
         cx.respond(
             token,
             Response::ListOffsets(ListOffsetsResponse::default().with_topics(topics)),
@@ -139,6 +142,7 @@ fn list_offset(
     if min_version_for(requested.timestamp).is_none_or(|min_version| version < min_version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
+
     let is_debugging = request.replica_id.0 == DEBUGGING_REPLICA;
     let access =
         if is_debugging { RequiredReplicaRole::AnyReplica } else { RequiredReplicaRole::Leader };
@@ -148,11 +152,13 @@ fn list_offset(
     } else {
         replica.readable_end(request.isolation_level == 1)
     };
+
     let epoch_start = replica.as_leader().map_or(0, |leader| leader.epoch_start);
     // Not the last stable offset: a transaction may be open since an earlier epoch.
     let is_behind = !is_debugging && epoch_start > replica.high_watermark;
     let not_yet =
         if version >= 5 { ErrorCode::OffsetNotAvailable } else { ErrorCode::LeaderNotAvailable };
+
     match requested.timestamp {
         LATEST if is_behind => Err(not_yet),
         LATEST => Ok(Some(ListedOffset {

@@ -42,28 +42,22 @@ fn list_transactions(
     if !txns.shards().all(TxnCoordinatorShard::is_active) {
         return Err(ErrorCode::CoordinatorLoadInProgress);
     }
+
     let pattern = request.transactional_id_pattern.as_ref().filter(|pattern| !pattern.is_empty());
     let pattern = pattern.map(|pattern| pattern::compile_full_match(pattern)).transpose();
     let pattern = pattern.map_err(|_| ErrorCode::InvalidRegularExpression)?;
+
     let parse_status = |name: &StrBytes| TransactionStatus::from_name(name);
     let unknown =
         request.state_filters.iter().filter(|name| parse_status(name).is_none()).cloned().collect();
     let states: Vec<TransactionStatus> =
         request.state_filters.iter().filter_map(parse_status).collect();
     let matches_filters = |id: &str, state: &TransactionMetadata| {
-        let of_state = request.state_filters.is_empty() || states.contains(&state.status);
-        let producer = ProducerId(state.producer_id);
-        let of_producer = request.producer_id_filters.is_empty()
-            || request.producer_id_filters.contains(&producer);
-        // Since its start, open or not: the state has its own filter
-        // (`TransactionStateManager.listTransactionStates`).
-        let of_duration = request.duration_filter < 0
-            || now_ms.saturating_sub(state.started_at_ms) > request.duration_filter;
-        of_state
-            && of_producer
-            && of_duration
+        (request.state_filters.is_empty() || states.contains(&state.status))
+            && matches_producer_and_duration(request, state, now_ms)
             && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
     };
+
     let found = txns
         .shards()
         .flat_map(TxnCoordinatorShard::committed_states)
@@ -77,4 +71,20 @@ fn list_transactions(
     Ok(ListTransactionsResponse::default()
         .with_unknown_state_filters(unknown)
         .with_transaction_states(listed.collect()))
+}
+
+fn matches_producer_and_duration(
+    request: &ListTransactionsRequest,
+    state: &TransactionMetadata,
+    now_ms: i64,
+) -> bool {
+    let producers = &request.producer_id_filters;
+    if !producers.is_empty() && !producers.contains(&ProducerId(state.producer_id)) {
+        return false;
+    }
+
+    // The duration counts from the start, even if the transaction has ended: the state has its own
+    // filter (`TransactionStateManager.listTransactionStates`).
+    request.duration_filter < 0
+        || now_ms.saturating_sub(state.started_at_ms) > request.duration_filter
 }

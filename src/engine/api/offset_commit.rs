@@ -38,6 +38,7 @@ impl GroupRequestHandler for OffsetCommitRequest {
             generation: request.generation_id_or_member_epoch,
             version: header.version,
         };
+
         let result =
             groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
                 commit_offsets(shard, cx, context, group, token, &committer, request)
@@ -73,14 +74,17 @@ fn commit_offsets(
         .map(|topic| (topic, resolve_offsets_topic(image, version, &topic.name)));
     let requested: Vec<(&OffsetCommitRequestTopic, Result<&TopicImage, ErrorCode>)> =
         requested.collect();
+
     let topics =
         requested.iter().filter_map(|(topic, found)| Some((found.ok()?, &topic.partitions)));
-    let partitions =
-        topics.flat_map(|(topic, of)| of.iter().map(move |one| (topic, one.partition_index)));
+    let partitions = topics.flat_map(|(topic, partitions)| {
+        partitions.iter().map(move |one| (topic, one.partition_index))
+    });
     let checked = validate_commit(shard, group, committer, false, partitions);
     if !cx.has_mutant(Mutant::OldGenerationCommits) {
         checked?;
     }
+
     // A commit restarts the member's session.
     shard.with_classic_group(cx, context, group, |group, at, _| {
         if matches!(
@@ -90,6 +94,7 @@ fn commit_offsets(
             group.renew_session(&committer.member, at.now);
         }
     });
+
     let mut records = Vec::new();
     let mut response = OffsetCommitResponse::default();
     for (topic, found) in requested {
@@ -126,6 +131,7 @@ fn commit_offsets(
         }
         response.topics.push(result);
     }
+
     let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
     shard.apply_operation_result(
         cx,
@@ -169,19 +175,24 @@ fn error_response(
 ) -> OffsetCommitResponse {
     let topics = request.topics.iter().map(|topic| {
         let found = resolve_offsets_topic(image, version, &topic.name);
-        let partition = |partition: &OffsetCommitRequestPartition| {
-            let error = match found {
-                Ok(found) if found.partitions.contains_key(&partition.partition_index) => error,
-                Ok(_) => ErrorCode::UnknownTopicOrPartition,
-                Err(unknown) => unknown,
-            };
-            OffsetCommitResponsePartition::default()
-                .with_partition_index(partition.partition_index)
-                .with_error_code(error.code())
-        };
-        OffsetCommitResponseTopic::default()
-            .with_name(topic.name.clone())
-            .with_partitions(topic.partitions.iter().map(partition).collect())
+        OffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(
+            topic
+                .partitions
+                .iter()
+                .map(|partition| {
+                    let error = match found {
+                        Ok(found) if found.partitions.contains_key(&partition.partition_index) => {
+                            error
+                        }
+                        Ok(_) => ErrorCode::UnknownTopicOrPartition,
+                        Err(unknown) => unknown,
+                    };
+                    OffsetCommitResponsePartition::default()
+                        .with_partition_index(partition.partition_index)
+                        .with_error_code(error.code())
+                })
+                .collect(),
+        )
     });
     OffsetCommitResponse::default().with_topics(topics.collect())
 }

@@ -56,6 +56,7 @@ fn delete_offsets(
     {
         return Err(ErrorCode::GroupIdNotFound);
     }
+
     let image = shard.appended_image().group(group);
     let mut outcome = GroupOperationResult::default();
     let mut response = OffsetDeleteResponse::default();
@@ -72,10 +73,12 @@ fn delete_offsets(
             }
             (None, None) => Ok(()),
         };
+        // A group that is not empty refuses the whole request, and any other error only this topic.
         let refused = match checked {
             Err(ErrorCode::NonEmptyGroup) => return Err(ErrorCode::NonEmptyGroup),
             checked => checked.err(),
         };
+
         let metadata = context.env.image.topic_by_name(&name);
         let mut result = OffsetDeleteResponseTopic::default().with_name(topic.name.clone());
         for partition in &topic.partitions {

@@ -16,6 +16,7 @@ use crate::group::image::CoordinatorGroupImage;
 use crate::group::offsets::{has_mismatched_topic_id, validate_fetch};
 use crate::group::record::CommittedOffset;
 use crate::io::Ctx;
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
     OffsetFetchResponseTopic, OffsetFetchResponseTopics,
@@ -49,54 +50,49 @@ impl GroupRequestHandler for OffsetFetchRequest {
             // Returns each group once, because a response may be thousands of times as large as the
             // request.
             let mut unique = BTreeSet::new();
-            let results =
-                request.groups.iter().filter(|group| unique.insert(group.group_id.as_str())).map(
-                    |group| {
-                        let topics = group.topics.as_ref();
-                        let mut requested: OffsetFetchTopics = topics.map(|topics| {
-                            dedup_partitions(
-                                topics.iter().map(|topic| (&topic.name, &topic.partition_indexes)),
-                            )
-                        });
-                        let has_ids = header.version >= TOPIC_IDS_FROM;
-                        let unknown = if has_ids {
-                            resolve_topic_ids(context.env.image, &mut requested)
-                        } else {
-                            Vec::new()
-                        };
-                        let reader = (group.member_id.as_deref(), group.member_epoch);
-                        let found = fetch_group_offsets(
-                            groups,
-                            context,
-                            &group.group_id,
-                            requested,
-                            request.require_stable,
-                            reader,
-                        );
-                        let result = OffsetFetchResponseGroup::default()
-                            .with_group_id(group.group_id.clone());
-                        match found {
-                            Ok(topics) if has_ids => {
-                                let unknown = topic_error_entries(
-                                    context.env.image,
-                                    Some(unknown),
-                                    ErrorCode::UnknownTopicId,
-                                );
-                                let topics = topics.into_iter().filter_map(|topic| {
-                                    replace_name_with_id(context.env.image, topic)
-                                });
-                                result.with_topics(topics.chain(unknown).collect())
-                            }
-                            Ok(topics) => result.with_topics(topics),
-                            Err(error) => result.with_error_code(error.code()),
-                        }
-                    },
-                );
+            let results = request
+                .groups
+                .iter()
+                .filter(|group| unique.insert(group.group_id.as_str()))
+                .map(|group| {
+                    group_response(groups, context, header.version, group, request.require_stable)
+                });
             OffsetFetchResponse::default().with_groups(results.collect())
         } else {
             single_group_response(groups, context, header.version, request)
         };
         cx.respond(token, Response::OffsetFetch(response));
+    }
+}
+
+/// The offsets of one group in a request that can name several.
+fn group_response(
+    groups: &mut GroupCoordinators,
+    context: &CoordinatorContext,
+    version: i16,
+    group: &OffsetFetchRequestGroup,
+    require_stable: bool,
+) -> OffsetFetchResponseGroup {
+    let image = context.env.image;
+    let has_ids = version >= TOPIC_IDS_FROM;
+    let mut requested: OffsetFetchTopics = group.topics.as_ref().map(|topics| {
+        dedup_partitions(topics.iter().map(|topic| (&topic.name, &topic.partition_indexes)))
+    });
+    let unknown = if has_ids { resolve_topic_ids(image, &mut requested) } else { Vec::new() };
+
+    let reader = (group.member_id.as_deref(), group.member_epoch);
+    let found =
+        fetch_group_offsets(groups, context, &group.group_id, requested, require_stable, reader);
+
+    let result = OffsetFetchResponseGroup::default().with_group_id(group.group_id.clone());
+    match found {
+        Ok(topics) if has_ids => {
+            let unknown = topic_error_entries(image, Some(unknown), ErrorCode::UnknownTopicId);
+            let topics = topics.into_iter().filter_map(|topic| replace_name_with_id(image, topic));
+            result.with_topics(topics.chain(unknown).collect())
+        }
+        Ok(topics) => result.with_topics(topics),
+        Err(error) => result.with_error_code(error.code()),
     }
 }
 
@@ -152,6 +148,7 @@ fn single_group_response(
     let requested: OffsetFetchTopics = topics.map(|topics| {
         dedup_partitions(topics.iter().map(|topic| (&topic.name, &topic.partition_indexes)))
     });
+
     let (topics, error) = match fetch_group_offsets(
         groups,
         context,
@@ -164,6 +161,7 @@ fn single_group_response(
         Err(error) if version >= GROUP_ERROR_FROM => (Vec::new(), error),
         Err(error) => (topic_error_entries(context.env.image, requested, error), error),
     };
+
     let response = OffsetFetchResponse::default()
         .with_topics(topics.into_iter().map(|topic| to_legacy_topic(topic, version)).collect());
     if version >= GROUP_ERROR_FROM { response.with_error_code(error.code()) } else { response }
@@ -179,7 +177,10 @@ fn fetch_group_offsets(
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
     let shard = groups.shard_for_read(context, group)?;
     let image = shard.committed_image().group(group);
-    image.map_or(Ok(()), |image| validate_fetch(image, member, epoch))?;
+    if let Some(image) = image {
+        validate_fetch(image, member, epoch)?;
+    }
+
     let mut topics = committed_offsets(context.env.image, image, requested);
     if require_stable {
         for topic in &mut topics {
@@ -213,28 +214,29 @@ fn committed_offsets(
 ) -> Vec<OffsetFetchResponseTopics> {
     let Some(requested) = requested else {
         let all = image.into_iter().flat_map(|image| &image.offsets).map(|(topic, partitions)| {
-            let of_this = partitions
+            let current = partitions
                 .iter()
                 .filter(|(_, offset)| !has_mismatched_topic_id(metadata, topic, offset));
             let partitions =
-                of_this.map(|(number, offset)| partition_response(*number, Some(offset)));
+                current.map(|(number, offset)| partition_response(*number, Some(offset)));
             OffsetFetchResponseTopics::default()
                 .with_name(TopicName(to_str_bytes(topic)))
                 .with_partitions(partitions.collect())
         });
         return all.collect();
     };
-    let topic = |(name, numbers): (TopicName, Vec<i32>)| {
-        let is_of_this =
-            |offset: &&CommittedOffset| !has_mismatched_topic_id(metadata, name.as_str(), offset);
-        let find = |number: i32| {
-            image.and_then(|image| image.offset(name.as_str(), number)).filter(is_of_this)
-        };
-        let partitions =
-            numbers.into_iter().map(|number| partition_response(number, find(number))).collect();
-        OffsetFetchResponseTopics::default().with_partitions(partitions).with_name(name)
-    };
-    requested.into_iter().map(topic).collect()
+    let mut topics = Vec::with_capacity(requested.len());
+    for (name, numbers) in requested {
+        let partitions = numbers.into_iter().map(|number| {
+            let offset = image
+                .and_then(|image| image.offset(name.as_str(), number))
+                .filter(|offset| !has_mismatched_topic_id(metadata, name.as_str(), offset));
+            partition_response(number, offset)
+        });
+        let topic = OffsetFetchResponseTopics::default().with_partitions(partitions.collect());
+        topics.push(topic.with_name(name));
+    }
+    topics
 }
 
 fn topic_error_entries(
@@ -264,19 +266,27 @@ fn partition_response(
 
 /// The topic in the format of versions before 8.
 fn to_legacy_topic(topic: OffsetFetchResponseTopics, version: i16) -> OffsetFetchResponseTopic {
-    let partition = |partition: OffsetFetchResponsePartitions| {
-        let legacy = OffsetFetchResponsePartition::default()
-            .with_partition_index(partition.partition_index)
-            .with_committed_offset(partition.committed_offset)
-            .with_metadata(partition.metadata)
-            .with_error_code(partition.error_code);
-        if version >= 5 {
-            legacy.with_committed_leader_epoch(partition.committed_leader_epoch)
-        } else {
-            legacy
-        }
-    };
-    OffsetFetchResponseTopic::default()
-        .with_name(topic.name)
-        .with_partitions(topic.partitions.into_iter().map(partition).collect())
+    OffsetFetchResponseTopic::default().with_name(topic.name).with_partitions(
+        topic
+            .partitions
+            .into_iter()
+            .map(|partition| to_legacy_partition(partition, version))
+            .collect(),
+    )
+}
+
+fn to_legacy_partition(
+    partition: OffsetFetchResponsePartitions,
+    version: i16,
+) -> OffsetFetchResponsePartition {
+    let legacy = OffsetFetchResponsePartition::default()
+        .with_partition_index(partition.partition_index)
+        .with_committed_offset(partition.committed_offset)
+        .with_metadata(partition.metadata)
+        .with_error_code(partition.error_code);
+    if version >= 5 {
+        legacy.with_committed_leader_epoch(partition.committed_leader_epoch)
+    } else {
+        legacy
+    }
 }

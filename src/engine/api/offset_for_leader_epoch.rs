@@ -28,32 +28,24 @@ impl ReplicaManagerRequest for OffsetForLeaderEpochRequest {
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {
             let found = resolve_topic_id(env.image, &topic.topic, uuid::Uuid::nil());
-            let partition_result = |requested: &OffsetForLeaderPartition| {
-                let outcome = found.and_then(|topic| {
-                    end_offset_for_epoch(
-                        replicas,
-                        env,
-                        PartitionId::new(topic, requested.partition),
-                        requested,
-                    )
-                });
-                let (error, end) = match outcome {
-                    Ok(end) => (ErrorCode::None, end),
-                    Err(error) => (error, EpochEnd { epoch: -1, end_offset: -1 }),
-                };
-                EpochEndOffset::default()
-                    .with_error_code(error.code())
-                    .with_partition(requested.partition)
-                    .with_leader_epoch(end.epoch)
-                    .with_end_offset(end.end_offset)
-            };
-            let partitions = topic.partitions.iter().map(partition_result).collect();
+            let partitions = topic
+                .partitions
+                .iter()
+                .map(|requested| {
+                    let end = found.and_then(|topic| {
+                        let id = PartitionId::new(topic, requested.partition);
+                        end_offset_for_epoch(replicas, env, id, requested)
+                    });
+                    partition_result(requested.partition, end)
+                })
+                .collect();
             topics.push(
                 OffsetForLeaderTopicResult::default()
                     .with_topic(topic.topic.clone())
                     .with_partitions(partitions),
             );
         }
+
         cx.respond(
             token,
             Response::OffsetForLeaderEpoch(
@@ -61,6 +53,18 @@ impl ReplicaManagerRequest for OffsetForLeaderEpochRequest {
             ),
         );
     }
+}
+
+fn partition_result(partition: i32, end: Result<EpochEnd, ErrorCode>) -> EpochEndOffset {
+    let (error, end) = match end {
+        Ok(end) => (ErrorCode::None, end),
+        Err(error) => (error, EpochEnd { epoch: -1, end_offset: -1 }),
+    };
+    EpochEndOffset::default()
+        .with_error_code(error.code())
+        .with_partition(partition)
+        .with_leader_epoch(end.epoch)
+        .with_end_offset(end.end_offset)
 }
 
 fn end_offset_for_epoch(

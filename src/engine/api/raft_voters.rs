@@ -100,6 +100,7 @@ impl Broker {
                 R::build_response(ErrorCode::InconsistentClusterId, Some(message)),
             );
         }
+
         match request.start_change(&mut self.quorum, cx) {
             Ok(offset) => {
                 if let Some(controller) = &mut self.controller {
@@ -111,6 +112,7 @@ impl Broker {
                 }
             }
             Err(VoterChangeError::IsLeader) => {
+                // The request is retried, and then reaches the next leader.
                 self.quorum.hand_over_leadership(cx, &mut self.rpc);
                 self.deliver_controller_response(cx, ReadyControllerReply { origin, reply: None });
             }

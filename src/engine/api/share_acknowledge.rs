@@ -45,22 +45,25 @@ fn start_acknowledge(
         return Err(ErrorCode::InvalidShareSessionEpoch);
     }
     shares.update_session(cx, context, &member, epoch, caller.connection)?;
+
     let mut acks = Vec::new();
     let mut ack_batches = Vec::new();
     for topic in &request.topics {
         for partition in &topic.partitions {
             acks.push((PartitionId::new(TopicId(topic.topic_id), partition.partition_index), None));
             let batches = partition.acknowledgement_batches.iter();
-            let batch = |batch: &kafka_protocol::messages::share_acknowledge_request::AcknowledgementBatch| {
-                AcknowledgementBatch {
-                    first: batch.first_offset,
-                    last: batch.last_offset,
-                    types: batch.acknowledge_types.clone(),
-                }
-            };
-            ack_batches.push(batches.map(batch).collect());
+            ack_batches.push(
+                batches
+                    .map(|batch| AcknowledgementBatch {
+                        first: batch.first_offset,
+                        last: batch.last_offset,
+                        types: batch.acknowledge_types.clone(),
+                    })
+                    .collect(),
+            );
         }
     }
+
     let request = PendingShareRequest {
         token: caller.token,
         connection: caller.connection,

@@ -64,6 +64,7 @@ fn start_fetch(
     let member = member_key(context, request.group_id.as_ref(), request.member_id.as_ref())?;
     let epoch = request.share_session_epoch;
     let is_renew_ack = FETCH_IS_RENEW_ACK.get(&request.unknown_tagged_fields) != 0;
+
     // A renewal gets no records, since the wait for them could outlast the renewed locks.
     if is_renew_ack
         && [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms]
@@ -71,6 +72,7 @@ fn start_fetch(
     {
         return Err(ErrorCode::InvalidRequest);
     }
+
     let mut acks = Vec::new();
     let mut ack_batches = Vec::new();
     let mut read = Vec::new();
@@ -87,6 +89,7 @@ fn start_fetch(
     if epoch == INITIAL_EPOCH && !acks.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
+
     let session = shares.update_session(cx, context, &member, epoch, caller.connection)?;
     if epoch != FINAL_EPOCH {
         read.into_iter().for_each(|id| session.add_partition(id));
@@ -98,6 +101,7 @@ fn start_fetch(
             ids.for_each(|id| session.remove_partition(id));
         }
     }
+
     let max_bytes = usize::try_from(context.env.config.fetch_max_bytes).unwrap_or(usize::MAX);
     let limit = |bytes: i32| usize::try_from(bytes).unwrap_or(0).min(max_bytes);
     let limits = ShareFetchLimits {
@@ -107,6 +111,7 @@ fn start_fetch(
         is_strict: ACQUIRE_MODE.get(&request.unknown_tagged_fields) == 1,
         batch_size: i64::from(request.batch_size.max(1)),
     };
+
     let wait_ms = u64::try_from(request.max_wait_ms).unwrap_or(0);
     let request = PendingShareRequest {
         token: caller.token,

@@ -42,6 +42,7 @@ impl GroupRequestHandler for ShareGroupDescribeRequest {
                 );
                 described.with_group_id(id.clone())
             });
+
         let response = ShareGroupDescribeResponse::default().with_groups(described.collect());
         cx.respond(token, response);
     }
@@ -54,32 +55,44 @@ fn group_error_entry(error: ErrorCode, message: Option<String>) -> DescribedGrou
 }
 
 fn describe_group(metadata: &MetadataImage, group: &ShareGroupImage) -> DescribedGroup {
-    let member = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
-        let current = group.current_assignment(id);
-        let topics = current.assigned.iter().filter_map(|(id, numbers)| {
-            let topic = metadata.topics.get(id)?;
-            Some(
-                TopicPartitions::default()
-                    .with_topic_id(id.0)
-                    .with_topic_name(TopicName(to_str_bytes(&topic.name)))
-                    .with_partitions(numbers.iter().copied().collect()),
-            )
-        });
-        Member::default()
-            .with_member_id(to_str_bytes(id))
-            .with_rack_id(member.rack.as_deref().map(to_str_bytes))
-            .with_member_epoch(current.epoch)
-            .with_client_id(to_str_bytes(&member.client_id))
-            .with_client_host(to_str_bytes(&member.client_host))
-            .with_subscribed_topic_names(
-                member.topics.iter().map(|name| TopicName(to_str_bytes(name))).collect(),
-            )
-            .with_assignment(Assignment::default().with_topic_partitions(topics.collect()))
-    };
     DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state_name()))
         .with_group_epoch(group.epoch())
         .with_assignment_epoch(group.target_epoch())
         .with_assignor_name(StrBytes::from_static_str(assignor::ASSIGNOR_NAME))
-        .with_members(group.members().map(member).collect())
+        .with_members(
+            group
+                .members()
+                .map(|(id, member)| describe_member(metadata, group, id, member))
+                .collect(),
+        )
+}
+
+fn describe_member(
+    metadata: &MetadataImage,
+    group: &ShareGroupImage,
+    id: &Arc<str>,
+    member: &ShareMember,
+) -> Member {
+    let current = group.current_assignment(id);
+    let topics = current.assigned.iter().filter_map(|(id, numbers)| {
+        let topic = metadata.topics.get(id)?;
+        Some(
+            TopicPartitions::default()
+                .with_topic_id(id.0)
+                .with_topic_name(TopicName(to_str_bytes(&topic.name)))
+                .with_partitions(numbers.iter().copied().collect()),
+        )
+    });
+
+    Member::default()
+        .with_member_id(to_str_bytes(id))
+        .with_rack_id(member.rack.as_deref().map(to_str_bytes))
+        .with_member_epoch(current.epoch)
+        .with_client_id(to_str_bytes(&member.client_id))
+        .with_client_host(to_str_bytes(&member.client_host))
+        .with_subscribed_topic_names(
+            member.topics.iter().map(|name| TopicName(to_str_bytes(name))).collect(),
+        )
+        .with_assignment(Assignment::default().with_topic_partitions(topics.collect()))
 }

@@ -31,6 +31,7 @@ impl GroupRequestHandler for ShareGroupHeartbeatRequest {
         if let Some(api_error) = api_error {
             return cx.respond(token, heartbeat_error_response(&api_error));
         }
+
         let topics = request.subscribed_topic_names.as_ref();
         let heartbeat = ShareHeartbeat {
             member: Arc::from(request.member_id.as_str()),
@@ -40,6 +41,7 @@ impl GroupRequestHandler for ShareGroupHeartbeatRequest {
             client_id: Arc::from(header.client_id.as_deref().unwrap_or_default()),
             client_host: client_host(header),
         };
+
         let found =
             groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
                 shard.handle_share_heartbeat(cx, context, group, &heartbeat, token);
@@ -64,6 +66,7 @@ fn validate_request(request: &ShareGroupHeartbeatRequest) -> Result<(), GroupCoo
     if request.rack_id.as_ref().is_some_and(|rack| rack.trim().is_empty()) {
         return invalid("RackId can't be empty.");
     }
+
     match request.member_epoch {
         0 if request.subscribed_topic_names.as_ref().is_none_or(Vec::is_empty) => {
             invalid("SubscribedTopicNames must be set in first request.")

@@ -60,6 +60,7 @@ impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
                 .map(|requested| resolve_group_partitions(groups, context, requested))
                 .collect::<Vec<DescribeShareOffsetsGroup>>()
         });
+
         let mut requests = Vec::new();
         for group in &groups {
             let id: Arc<str> = Arc::from(group.id.as_str());
@@ -68,12 +69,12 @@ impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
             for partition in partitions {
                 let request = |op| ShareStateRequest { group: Arc::clone(&id), partition, op };
                 requests.push(request(ShareStateOperation::Summary));
-                requests.extend(
-                    (caller.header.version >= LAG_FROM)
-                        .then(|| request(ShareStateOperation::HighWatermark)),
-                );
+                if caller.header.version >= LAG_FROM {
+                    requests.push(request(ShareStateOperation::HighWatermark));
+                }
             }
         }
+
         let kind = ShareStateOperationPurpose::Describe {
             token: caller.token,
             version: caller.header.version,
@@ -97,9 +98,11 @@ fn resolve_group_partitions(
         Ok(shard) => shard,
         Err(error) => return refused(error),
     };
+
     // An unknown group has no offsets, which is not an error, as in OffsetFetch.
-    let image = shard.committed_image().group(&requested.group_id).map(|of| &of.share);
-    let Some(image) = image.filter(|of| of.exists()) else { return refused(ErrorCode::None) };
+    let image = shard.committed_image().group(&requested.group_id).map(|group| &group.share);
+    let Some(image) = image.filter(|share| share.exists()) else { return refused(ErrorCode::None) };
+
     let metadata = context.env.image;
     let name_of =
         |id: &TopicId| metadata.topics.get(id).map(|topic| Arc::from(topic.name.as_str()));
@@ -144,49 +147,64 @@ pub(crate) fn build_describe_response(
         .collect();
     let summaries =
         results.iter().filter(|(request, _)| request.op == ShareStateOperation::Summary);
+
     let states = summaries
         .map(|(requested, state)| ((Arc::clone(&requested.group), requested.partition), state));
     let states: BTreeMap<(Arc<str>, PartitionId), &ShareStateResponse> = states.collect();
-    let group = |group: &DescribeShareOffsetsGroup| {
-        let id: Arc<str> = Arc::from(group.id.as_str());
-        let mut topics: Vec<described::DescribeShareGroupOffsetsResponseTopic> = Vec::new();
-        for (name, number, partition_id) in &group.partitions {
-            if topics.last().is_none_or(|last| last.topic_name.as_str() != &**name) {
-                let topic = described::DescribeShareGroupOffsetsResponseTopic::default()
-                    .with_topic_name(m::TopicName(to_str_bytes(name)))
-                    .with_topic_id(
-                        partition_id.map_or(uuid::Uuid::nil(), |partition_id| partition_id.topic.0),
-                    );
-                topics.push(topic);
-            }
-            let state = partition_id
-                .ok()
-                .and_then(|partition_id| states.get(&(Arc::clone(&id), partition_id)));
-            let error = partition_id
-                .err()
-                .or_else(|| state.map(|state| state.error))
-                .unwrap_or(ErrorCode::None);
-            let mut partition = described::DescribeShareGroupOffsetsResponsePartition::default()
-                .with_partition_index(*number)
-                .with_start_offset(state.map_or(NO_START_OFFSET, |state| state.start_offset))
-                .with_leader_epoch(state.map_or(0, |state| state.leader_epoch))
-                .with_error_code(error.code())
-                .with_error_message(error_message(error));
-            let lag = partition_id.ok().zip(state).and_then(|(partition_id, state)| {
-                share_lag(*high_watermarks.get(&partition_id)?, state)
-            });
-            if let Some(lag) = lag.filter(|_| version >= LAG_FROM) {
-                LAG.set_tagged_value(&mut partition.unknown_tagged_fields, lag);
-            }
-            topics.last_mut().expect("just made").partitions.push(partition);
+    let groups = groups
+        .iter()
+        .map(|group| describe_group_offsets(version, group, &states, &high_watermarks));
+    m::DescribeShareGroupOffsetsResponse::default().with_groups(groups.collect())
+}
+
+/// The start offsets and lags of one group, by topic.
+fn describe_group_offsets(
+    version: i16,
+    group: &DescribeShareOffsetsGroup,
+    states: &BTreeMap<(Arc<str>, PartitionId), &ShareStateResponse>,
+    high_watermarks: &BTreeMap<PartitionId, i64>,
+) -> described::DescribeShareGroupOffsetsResponseGroup {
+    let id: Arc<str> = Arc::from(group.id.as_str());
+    let mut topics: Vec<described::DescribeShareGroupOffsetsResponseTopic> = Vec::new();
+    for (name, number, partition_id) in &group.partitions {
+        if topics.last().is_none_or(|last| last.topic_name.as_str() != &**name) {
+            let topic = described::DescribeShareGroupOffsetsResponseTopic::default()
+                .with_topic_name(m::TopicName(to_str_bytes(name)))
+                .with_topic_id(
+                    partition_id.map_or(uuid::Uuid::nil(), |partition_id| partition_id.topic.0),
+                );
+            topics.push(topic);
         }
-        described::DescribeShareGroupOffsetsResponseGroup::default()
-            .with_group_id(group.id.clone())
-            .with_topics(topics)
-            .with_error_code(group.error.code())
-            .with_error_message(error_message(group.error))
-    };
-    m::DescribeShareGroupOffsetsResponse::default().with_groups(groups.iter().map(group).collect())
+
+        let state =
+            partition_id.ok().and_then(|partition_id| states.get(&(Arc::clone(&id), partition_id)));
+        let error = partition_id
+            .err()
+            .or_else(|| state.map(|state| state.error))
+            .unwrap_or(ErrorCode::None);
+
+        let mut partition = described::DescribeShareGroupOffsetsResponsePartition::default()
+            .with_partition_index(*number)
+            .with_start_offset(state.map_or(NO_START_OFFSET, |state| state.start_offset))
+            .with_leader_epoch(state.map_or(0, |state| state.leader_epoch))
+            .with_error_code(error.code())
+            .with_error_message(error_message(error));
+        let lag = partition_id.ok().zip(state).and_then(|(partition_id, state)| {
+            share_lag(*high_watermarks.get(&partition_id)?, state)
+        });
+        if let Some(lag) = lag
+            && version >= LAG_FROM
+        {
+            LAG.set_tagged_value(&mut partition.unknown_tagged_fields, lag);
+        }
+        topics.last_mut().expect("just made").partitions.push(partition);
+    }
+
+    described::DescribeShareGroupOffsetsResponseGroup::default()
+        .with_group_id(group.id.clone())
+        .with_topics(topics)
+        .with_error_code(group.error.code())
+        .with_error_message(error_message(group.error))
 }
 
 /// The unfinished records below the high watermark `end`, if the group has a start offset.
@@ -225,6 +243,7 @@ impl BrokerWideRequestHandler for m::AlterShareGroupOffsetsRequest {
             }
             response.responses.push(topic);
         }
+
         let started = broker.with_group_coordinators(cx, |groups, cx, context| {
             check_group_id(&request.group_id)?;
             let started =
@@ -240,6 +259,7 @@ impl BrokerWideRequestHandler for m::AlterShareGroupOffsetsRequest {
                 });
             started.flatten()
         });
+
         if let Err(error) = started {
             let refused =
                 m::AlterShareGroupOffsetsResponse::default().with_error_code(error.code());
@@ -285,6 +305,7 @@ impl BrokerWideRequestHandler for m::DeleteShareGroupOffsetsRequest {
                     .with_error_message(error_message(error)),
             );
         }
+
         let started = broker.with_group_coordinators(cx, |groups, cx, context| {
             check_group_id(&request.group_id)?;
             let started =
@@ -306,6 +327,7 @@ impl BrokerWideRequestHandler for m::DeleteShareGroupOffsetsRequest {
                 });
             started.flatten()
         });
+
         if let Err(error) = started {
             let refused =
                 m::DeleteShareGroupOffsetsResponse::default().with_error_code(error.code());

@@ -42,6 +42,7 @@ impl GroupRequestHandler for StreamsGroupDescribeRequest {
                 );
                 DescribedGroup { group_id: id.clone(), authorized_operations, ..described }
             });
+
         let groups = described.collect();
         cx.respond(token, StreamsGroupDescribeResponse { throttle_time_ms: 0, groups });
     }
@@ -76,12 +77,15 @@ fn describe_topology(
         resolve_topology(topology, context.env.image).ok().filter(ConfiguredTopology::is_ready);
     let counts = configured.map(|configured| configured.partitions).unwrap_or_default();
     let sized = |infos: &[TopicInfo]| {
-        let size = |info: &TopicInfo| {
-            let partitions = counts.get(info.name.as_str()).copied().unwrap_or(info.partitions);
-            TopicInfo { partitions, ..info.clone() }
-        };
-        infos.iter().map(size).collect()
+        infos
+            .iter()
+            .map(|info| TopicInfo {
+                partitions: counts.get(info.name.as_str()).copied().unwrap_or(info.partitions),
+                ..info.clone()
+            })
+            .collect()
     };
+
     let subtopologies = topology.subtopologies.iter().map(|one| DescribedSubtopology {
         subtopology_id: one.subtopology_id.clone(),
         source_topics: one.source_topics.clone(),
@@ -98,11 +102,6 @@ fn describe_member(
     member: &StreamsMember,
 ) -> DescribedMember {
     let current = group.current_assignment(id);
-    let assignment = |tasks: &TasksByRole| Assignment {
-        active_tasks: tasks_to_wire(&tasks.active),
-        standby_tasks: tasks_to_wire(&tasks.standby),
-        warmup_tasks: tasks_to_wire(&tasks.warmup),
-    };
     DescribedMember {
         member_id: to_str_bytes(id),
         member_epoch: current.epoch,
@@ -123,8 +122,16 @@ fn describe_member(
             .collect(),
         task_offsets: Vec::new(),
         task_end_offsets: Vec::new(),
-        assignment: assignment(&current.assigned),
-        target_assignment: assignment(&group.target_assignment(id)),
+        assignment: to_assignment(&current.assigned),
+        target_assignment: to_assignment(&group.target_assignment(id)),
         is_classic: false,
+    }
+}
+
+fn to_assignment(tasks: &TasksByRole) -> Assignment {
+    Assignment {
+        active_tasks: tasks_to_wire(&tasks.active),
+        standby_tasks: tasks_to_wire(&tasks.standby),
+        warmup_tasks: tasks_to_wire(&tasks.warmup),
     }
 }

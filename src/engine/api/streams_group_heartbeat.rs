@@ -37,6 +37,7 @@ impl BrokerWideRequestHandler for StreamsGroupHeartbeatRequest {
         if let Some(api_error) = api_error {
             return cx.respond(caller.token, heartbeat_error_response(&api_error));
         }
+
         let heartbeat = StreamsHeartbeat {
             client: caller.client.clone(),
             creation_errors: broker.auto_create_errors(cx.now),
@@ -64,19 +65,16 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
         |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
     let is_blank =
         |text: &Option<StrBytes>| text.as_ref().is_some_and(|text| text.trim().is_empty());
+
     let subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
     let has_warmup_tasks = request.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty());
-    for (is_used, message) in [
-        (has_warmup_tasks, "WarmupTasks are not supported yet."),
-        (
-            subtopologies.clone().any(|one| !one.source_topic_regex.is_empty()),
-            "Regular expressions for source topics are not supported yet.",
-        ),
-    ] {
-        if is_used {
-            return invalid(message);
-        }
+    if has_warmup_tasks {
+        return invalid("WarmupTasks are not supported yet.");
     }
+    if subtopologies.clone().any(|one| !one.source_topic_regex.is_empty()) {
+        return invalid("Regular expressions for source topics are not supported yet.");
+    }
+
     if request.member_id.trim().is_empty() {
         return invalid("MemberId can't be empty.");
     }
@@ -89,6 +87,7 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
     if is_blank(&request.rack_id) {
         return invalid("RackId can't be empty.");
     }
+
     let tasks = [
         (&request.active_tasks, "ActiveTasks"),
         (&request.standby_tasks, "StandbyTasks"),
@@ -133,6 +132,7 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
         }
         _ => {}
     }
+
     let present = tasks.iter().filter(|(tasks, _)| tasks.is_some()).count();
     if present != 0 && present != tasks.len() {
         return invalid("If one task-type is non-null, all must be non-null.");
@@ -145,17 +145,12 @@ fn parse_heartbeat(
     request: &StreamsGroupHeartbeatRequest,
 ) -> StreamsHeartbeat {
     let arc = |text: &StrBytes| Arc::from(text.as_str());
-    let tasks = |ids: &Option<Vec<TaskIds>>| -> SubtopologyTasks {
-        let filled = ids.iter().flatten().filter(|ids| !ids.partitions.is_empty());
-        filled
-            .map(|ids| (arc(&ids.subtopology_id), ids.partitions.iter().copied().collect()))
-            .collect()
-    };
     let owned = || TasksByRole {
-        active: tasks(&request.active_tasks),
-        standby: tasks(&request.standby_tasks),
-        warmup: tasks(&request.warmup_tasks),
+        active: parse_tasks(&request.active_tasks),
+        standby: parse_tasks(&request.standby_tasks),
+        warmup: parse_tasks(&request.warmup_tasks),
     };
+
     StreamsHeartbeat {
         member: arc(&request.member_id),
         epoch: request.member_epoch,
@@ -180,6 +175,15 @@ fn parse_heartbeat(
         client_host: client_host(header),
         ..StreamsHeartbeat::default()
     }
+}
+
+fn parse_tasks(ids: &Option<Vec<TaskIds>>) -> SubtopologyTasks {
+    let filled = ids.iter().flatten().filter(|ids| !ids.partitions.is_empty());
+    filled
+        .map(|ids| {
+            (Arc::from(ids.subtopology_id.as_str()), ids.partitions.iter().copied().collect())
+        })
+        .collect()
 }
 
 /// A copy of a topology with sorted subtopologies, which does not keep the request's bytes in

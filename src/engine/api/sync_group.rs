@@ -37,10 +37,7 @@ impl GroupRequestHandler for SyncGroupRequest {
         {
             return reject(cx, ErrorCode::InconsistentGroupProtocol);
         }
-        let assignment =
-            |given: &kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment| {
-                (Arc::from(given.member_id.as_str()), Bytes::copy_from_slice(&given.assignment))
-            };
+
         let sync = SyncGroupParams {
             request: WaitingGroupRequest { token, version: header.version },
             member: Arc::from(request.member_id.as_str()),
@@ -48,8 +45,15 @@ impl GroupRequestHandler for SyncGroupRequest {
             generation: request.generation_id,
             protocol_type: request.protocol_type.as_deref().map(Arc::from),
             protocol: request.protocol_name.as_deref().map(Arc::from),
-            assignment: request.assignments.iter().map(assignment).collect(),
+            assignment: request
+                .assignments
+                .iter()
+                .map(|given| {
+                    (Arc::from(given.member_id.as_str()), Bytes::copy_from_slice(&given.assignment))
+                })
+                .collect(),
         };
+
         let found =
             groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
                 if shard.consumer_group(group).is_some() {
@@ -62,6 +66,7 @@ impl GroupRequestHandler for SyncGroupRequest {
                     group.sync(at, sync, out)
                 })
             });
+
         match found {
             Ok(Some(())) => {}
             Ok(None) => reject(cx, ErrorCode::UnknownMemberId),

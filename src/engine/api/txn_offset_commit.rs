@@ -86,6 +86,7 @@ pub(crate) fn commit_verified_offsets(
             })
             .flatten()
     });
+
     if let Err(error) = result {
         let error = if caller.header.version < LOAD_IN_PROGRESS_FROM {
             to_legacy_error(error)
@@ -128,13 +129,15 @@ fn commit_offsets(
         generation: request.generation_id,
         version: caller.header.version,
     };
+
     let image = context.env.image;
     let topics = request
         .topics
         .iter()
         .filter_map(|topic| Some((image.topic_by_name(&topic.name)?, &topic.partitions)));
-    let partitions =
-        topics.flat_map(|(topic, of)| of.iter().map(move |one| (&**topic, one.partition_index)));
+    let partitions = topics.flat_map(|(topic, partitions)| {
+        partitions.iter().map(move |one| (&**topic, one.partition_index))
+    });
     let checked = validate_commit(shard, group, &committer, true, partitions);
     if !cx.has_mutant(Mutant::OldGenerationCommitsInTransaction) {
         checked?;
@@ -142,6 +145,7 @@ fn commit_offsets(
     if is_enabled(context.env) {
         context.replicas.check_offsets_verified(shard.id(), producer, guard)?;
     }
+
     let mut records = Vec::new();
     let mut response = TxnOffsetCommitResponse::default();
     for topic in &request.topics {
@@ -176,6 +180,7 @@ fn commit_offsets(
         }
         response.topics.push(result);
     }
+
     let follow_ups =
         vec![GroupWriteFollowUp::Respond { token: caller.token, response: response.into() }];
     shard.apply_operation_result(
@@ -220,15 +225,18 @@ fn to_committed_offset(
 }
 
 fn error_response(request: &TxnOffsetCommitRequest, error: ErrorCode) -> TxnOffsetCommitResponse {
-    let partition = |partition: &TxnOffsetCommitRequestPartition| {
-        TxnOffsetCommitResponsePartition::default()
-            .with_partition_index(partition.partition_index)
-            .with_error_code(error.code())
-    };
     let topics = request.topics.iter().map(|topic| {
-        TxnOffsetCommitResponseTopic::default()
-            .with_name(topic.name.clone())
-            .with_partitions(topic.partitions.iter().map(partition).collect())
+        TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(
+            topic
+                .partitions
+                .iter()
+                .map(|partition| {
+                    TxnOffsetCommitResponsePartition::default()
+                        .with_partition_index(partition.partition_index)
+                        .with_error_code(error.code())
+                })
+                .collect(),
+        )
     });
     TxnOffsetCommitResponse::default().with_topics(topics.collect())
 }

@@ -30,9 +30,11 @@ impl Broker {
         cx: &mut Ctx,
         deferred: DeferredTxnRequest,
     ) {
+        // The requests of a connection keep their order.
         if let Some(queued) = self.verifications.queued.get_mut(&deferred.caller.connection) {
             return queued.push_back(deferred);
         }
+
         let version = deferred.caller.header.version;
         let verification = match &deferred.request {
             TransactionalWriteRequest::Produce(request) => self
@@ -93,6 +95,7 @@ impl Broker {
             verify_only: !verification.adds_partitions,
             partitions: verification.partitions.iter().map(|(name, _, _)| name.clone()).collect(),
         };
+
         match coordinator_of(&self.image, &verification.id) {
             None => {
                 let results = vec![ErrorCode::CoordinatorNotAvailable; request.partitions.len()];
@@ -138,6 +141,7 @@ impl Broker {
         results: Option<Vec<ErrorCode>>,
     ) {
         let Some(pending) = self.verifications.pending.get(&number) else { return };
+        // The previous transaction is still ending, which takes only a moment.
         let is_busy = results
             .as_ref()
             .is_some_and(|results| results.contains(&ErrorCode::ConcurrentTransactions));
@@ -145,6 +149,7 @@ impl Broker {
             self.verifications.retries.insert((cx.now.plus_millis(RETRY_MS), number));
             return;
         }
+
         let PendingTxnVerification { deferred, verification, .. } =
             self.verifications.pending.remove(&number).expect("just seen");
         let results = results
@@ -158,6 +163,7 @@ impl Broker {
         for ((_, id, guard), result) in verification.partitions.into_iter().zip(results) {
             verified.insert(id, if result.is_none() { Ok(guard) } else { Err(result) });
         }
+
         let connection = deferred.caller.connection;
         self.handle_verified_request(cx, deferred, &verified);
         // Handles the connection's later requests, up to the next one that has to wait.

@@ -33,26 +33,26 @@ impl BrokerWideRequestHandler for WriteTxnMarkersRequest {
         RequestContext { token, .. }: RequestContext,
         request: Self,
     ) {
-        let topic = |topic: &WritableTxnMarkerTopic| {
-            let name: Arc<str> = Arc::from(topic.name.as_str());
-            topic
-                .partition_indexes
-                .iter()
-                .map(|number| (Arc::clone(&name), *number))
-                .collect::<Vec<_>>()
-        };
-        let marker = |marker: &WritableTxnMarker| TxnMarker {
-            producer_id: marker.producer_id.0,
-            producer_epoch: marker.producer_epoch,
-            commits: marker.transaction_result,
-            coordinator_epoch: marker.coordinator_epoch,
-            // Version 1 does not have it: transaction version 0 applies.
-            transaction_version: i16::try_from(MARKER_VERSION.get(&marker.unknown_tagged_fields))
-                .unwrap_or(0),
-            partitions: marker.topics.iter().flat_map(topic).collect(),
-        };
-        let markers = request.markers.iter().map(marker).collect();
+        let markers = request.markers.iter().map(parse_marker).collect();
         broker.write_markers(cx, TxnMarkerRequester::Client(token), markers);
+    }
+}
+
+fn topic_partitions(topic: &WritableTxnMarkerTopic) -> Vec<(Arc<str>, i32)> {
+    let name: Arc<str> = Arc::from(topic.name.as_str());
+    topic.partition_indexes.iter().map(|number| (Arc::clone(&name), *number)).collect::<Vec<_>>()
+}
+
+fn parse_marker(marker: &WritableTxnMarker) -> TxnMarker {
+    TxnMarker {
+        producer_id: marker.producer_id.0,
+        producer_epoch: marker.producer_epoch,
+        commits: marker.transaction_result,
+        coordinator_epoch: marker.coordinator_epoch,
+        // Version 1 does not have it: transaction version 0 applies.
+        transaction_version: i16::try_from(MARKER_VERSION.get(&marker.unknown_tagged_fields))
+            .unwrap_or(0),
+        partitions: marker.topics.iter().flat_map(topic_partitions).collect(),
     }
 }
 
@@ -73,6 +73,7 @@ impl Broker {
             write,
             PendingMarkerWrite { requester, markers: markers.clone(), results, left },
         );
+
         for (at, marker) in markers.iter().enumerate() {
             for (index, (topic, number)) in marker.partitions.iter().enumerate() {
                 let marker_id = TxnMarkerId { write, marker: at, partition: index };
@@ -144,24 +145,29 @@ impl Broker {
 }
 
 fn to_wire_response(markers: &[TxnMarker], results: &[Vec<ErrorCode>]) -> WireResponse {
-    let one = |(marker, results): (&TxnMarker, &Vec<ErrorCode>)| {
-        let mut topics: IndexMap<&str, Vec<wire::WritableTxnMarkerPartitionResult>> =
-            IndexMap::new();
-        for ((topic, number), error) in marker.partitions.iter().zip(results) {
-            let result = wire::WritableTxnMarkerPartitionResult::default()
-                .with_partition_index(*number)
-                .with_error_code(error.code());
-            topics.entry(topic).or_default().push(result);
-        }
-        let of_topic = |(topic, partitions): (&str, Vec<_>)| {
+    let markers =
+        markers.iter().zip(results).map(|(marker, results)| marker_result(marker, results));
+    WireResponse::default().with_markers(markers.collect())
+}
+
+fn marker_result(marker: &TxnMarker, results: &[ErrorCode]) -> wire::WritableTxnMarkerResult {
+    let mut topics: IndexMap<&str, Vec<wire::WritableTxnMarkerPartitionResult>> = IndexMap::new();
+    for ((topic, number), error) in marker.partitions.iter().zip(results) {
+        let result = wire::WritableTxnMarkerPartitionResult::default()
+            .with_partition_index(*number)
+            .with_error_code(error.code());
+        topics.entry(topic).or_default().push(result);
+    }
+
+    let topics = topics
+        .into_iter()
+        .map(|(topic, partitions)| {
             wire::WritableTxnMarkerTopicResult::default()
                 .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
                 .with_partitions(partitions)
-        };
-        let topics = topics.into_iter().map(of_topic).collect();
-        wire::WritableTxnMarkerResult::default()
-            .with_producer_id(ProducerId(marker.producer_id))
-            .with_topics(topics)
-    };
-    WireResponse::default().with_markers(markers.iter().zip(results).map(one).collect())
+        })
+        .collect();
+    wire::WritableTxnMarkerResult::default()
+        .with_producer_id(ProducerId(marker.producer_id))
+        .with_topics(topics)
 }

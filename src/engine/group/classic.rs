@@ -141,6 +141,7 @@ impl ClassicGroup {
             Some(Arc::clone(&metadata.protocol_type)).filter(|kind| !kind.is_empty());
         group.protocol.clone_from(&metadata.protocol);
         group.leader.clone_from(&metadata.leader);
+
         for member in &metadata.members {
             let id = Arc::clone(&member.member);
             if let Some(instance) = &member.instance {
@@ -149,6 +150,7 @@ impl ClassicGroup {
             group.members.insert(Arc::clone(&id), member_from_metadata(member, &protocol));
             group.renew_session(&id, now);
         }
+
         group.state = if group.members.is_empty() {
             ClassicGroupState::Empty
         } else {
@@ -240,24 +242,18 @@ impl ClassicGroup {
     /// The group's current state with an assignment, as a record.
     pub fn to_record(&self, assignment: &BTreeMap<Arc<str>, Bytes>) -> GroupRecord {
         let protocol = self.protocol.as_deref().unwrap_or_default();
-        let clamp = |milliseconds: u64| i32::try_from(milliseconds).unwrap_or(i32::MAX);
-        let member = |member: &ClassicGroupMember| ClassicGroupMemberRecord {
-            member: Arc::clone(&member.id),
-            instance: member.instance.clone(),
-            client_id: Arc::clone(&member.client_id),
-            client_host: Arc::clone(&member.client_host),
-            rebalance_timeout_ms: clamp(member.rebalance_timeout_ms),
-            session_timeout_ms: clamp(member.session_timeout_ms),
-            subscription: member.protocol_metadata(protocol),
-            assignment: assignment.get(&member.id).cloned().unwrap_or_default(),
-        };
+
         let value = ClassicGroupMetadata {
             protocol_type: self.protocol_type.clone().unwrap_or_else(|| Arc::from("")),
             generation: self.generation,
             protocol: self.protocol.clone(),
             leader: self.leader.clone(),
             state_since_ms: self.state_since_ms,
-            members: self.members.values().map(member).collect(),
+            members: self
+                .members
+                .values()
+                .map(|member| member_to_record(member, protocol, assignment))
+                .collect(),
         };
         GroupRecord::Group { group: Arc::clone(&self.id), value: Some(value) }
     }
@@ -481,18 +477,20 @@ impl ClassicGroup {
     /// The members, as the JoinGroup response to the leader lists them.
     pub(super) fn join_response_members(&self, version: i16) -> Vec<JoinGroupResponseMember> {
         let protocol = self.protocol.as_deref().unwrap_or_default();
-        let one = |member: &ClassicGroupMember| {
-            let entry = JoinGroupResponseMember::default()
-                .with_member_id(to_str_bytes(&member.id))
-                .with_metadata(member.protocol_metadata(protocol));
-            match &member.instance {
-                Some(instance) if version >= 5 => {
-                    entry.with_group_instance_id(Some(to_str_bytes(instance)))
+        self.members
+            .values()
+            .map(|member| {
+                let entry = JoinGroupResponseMember::default()
+                    .with_member_id(to_str_bytes(&member.id))
+                    .with_metadata(member.protocol_metadata(protocol));
+                match &member.instance {
+                    Some(instance) if version >= 5 => {
+                        entry.with_group_instance_id(Some(to_str_bytes(instance)))
+                    }
+                    _ => entry,
                 }
-                _ => entry,
-            }
-        };
-        self.members.values().map(one).collect()
+            })
+            .collect()
     }
 
     /// The topics of all members, if they are consumers and their subscriptions can be read.
@@ -506,6 +504,23 @@ impl ClassicGroup {
             topics.extend(decode_subscription_topics(&member.protocol_metadata(protocol))?);
         }
         Some(topics)
+    }
+}
+
+fn member_to_record(
+    member: &ClassicGroupMember,
+    protocol: &str,
+    assignment: &BTreeMap<Arc<str>, Bytes>,
+) -> ClassicGroupMemberRecord {
+    ClassicGroupMemberRecord {
+        member: Arc::clone(&member.id),
+        instance: member.instance.clone(),
+        client_id: Arc::clone(&member.client_id),
+        client_host: Arc::clone(&member.client_host),
+        rebalance_timeout_ms: i32::try_from(member.rebalance_timeout_ms).unwrap_or(i32::MAX),
+        session_timeout_ms: i32::try_from(member.session_timeout_ms).unwrap_or(i32::MAX),
+        subscription: member.protocol_metadata(protocol),
+        assignment: assignment.get(&member.id).cloned().unwrap_or_default(),
     }
 }
 

@@ -194,6 +194,7 @@ impl GroupShardImage {
                 None => self.remove_txn_offsets(&key),
             }
         }
+
         match record {
             GroupRecord::Offset { group, topic, partition, value: Some(value) } => {
                 self.put_offset(group, topic, *partition, value.clone());
@@ -234,17 +235,19 @@ impl GroupShardImage {
     }
 
     fn remove_if_empty(&mut self, group: &str) {
-        let is_empty = |found: &CoordinatorGroupImage| {
-            let is_classic = found.metadata.is_some() || !found.offsets.is_empty();
-            !is_classic
-                && found.consumer.has_no_records()
-                && found.share.has_no_records()
-                && found.streams.has_no_records()
-        };
-        if self.groups.get(group).is_some_and(is_empty) {
+        if self.groups.get(group).is_some_and(has_no_records) {
             self.groups.remove(group);
         }
     }
+}
+
+/// Whether nothing is stored for a group of any type.
+fn has_no_records(found: &CoordinatorGroupImage) -> bool {
+    let is_classic = found.metadata.is_some() || !found.offsets.is_empty();
+    !is_classic
+        && found.consumer.has_no_records()
+        && found.share.has_no_records()
+        && found.streams.has_no_records()
 }
 
 #[cfg(test)]

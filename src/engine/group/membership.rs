@@ -35,6 +35,7 @@ impl GroupStabilityStatus {
         let GroupStabilityStatus { epoch, is_stable, members } = self;
         let mut events = Vec::new();
         let group = || id.to_owned();
+
         if epoch > before.epoch {
             events.push(GroupCoordinatorEvent::Rebalancing {
                 group: group(),
@@ -133,8 +134,10 @@ impl GroupShard {
                 self.cancel_removed_member_timers(kind, id, &[member]);
                 continue;
             }
+
             let cause = format!("{member} {}", timer.expiry_reason());
             self.remove_members_of_kind(cx, context, kind, id, &[Arc::clone(&member)], &cause);
+            // The tombstones could not be written, so the removal is tried again.
             if self.has_member(kind, id, &member)
                 && let Some(timers) = self.in_memory_state_mut(kind, id)
             {
@@ -188,12 +191,14 @@ impl GroupShard {
         let Some(first) = members.first() else { return };
         let kinds = [ModernGroupKind::Consumer, ModernGroupKind::Share, ModernGroupKind::Streams];
         let kind = kinds.into_iter().find(|kind| self.has_member(*kind, id, first));
+
         members.retain(|member| evicted.contains(member));
         let cause = match &members[..] {
             [] if evicted.is_empty() => "a command forced it".to_owned(),
             [] => return,
             members => format!("a command evicted {}", members.join(", ")),
         };
+
         if let Some(kind) = kind {
             return self.remove_members_of_kind(cx, context, kind, id, &members, &cause);
         }

@@ -112,6 +112,7 @@ impl GroupCoordinators {
             _ if id.is_empty() => return Err((ErrorCode::InvalidGroupId, None)),
             found => found.map_err(|error| (error, None))?,
         };
+
         let reason = match (shard.committed_image().group(id), kind) {
             (Some(group), ModernGroupKind::Consumer) if group.consumer.exists() => {
                 return Ok(group);

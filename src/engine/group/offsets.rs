@@ -48,17 +48,18 @@ pub(super) fn check_classic_commit(
             _ => Err(ErrorCode::IllegalGeneration),
         };
     };
+
     if committer.generation < 0 && group.state() == ClassicGroupState::Empty {
         return Ok(());
     }
-    if committer.generation >= 0 || !committer.member.is_empty() || committer.instance.is_some() {
-        group.check_member(&committer.member, committer.instance.as_deref())?;
-        if committer.generation != group.generation() {
-            return Err(ErrorCode::IllegalGeneration);
-        }
-    } else {
+    if committer.generation < 0 && committer.member.is_empty() && committer.instance.is_none() {
         return Err(ErrorCode::UnknownMemberId);
     }
+    group.check_member(&committer.member, committer.instance.as_deref())?;
+    if committer.generation != group.generation() {
+        return Err(ErrorCode::IllegalGeneration);
+    }
+
     // The member has joined this generation but has no assignment yet, so it has to rejoin first.
     if group.state() == ClassicGroupState::CompletingRebalance {
         return Err(ErrorCode::RebalanceInProgress);
@@ -141,6 +142,7 @@ pub(crate) fn group_tombstones(
             partitions.keys().map(|partition| offset_tombstone(group, topic, *partition))
         })
         .collect();
+
     let consumer = image.map(|image| &image.consumer).filter(|consumer| consumer.exists());
     let of_consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };
     let streams = image.map(|image| &image.streams).filter(|streams| streams.exists());
@@ -175,11 +177,13 @@ pub(super) fn check_consumer_commit(
     if is_transactional && is_anonymous {
         return Ok(());
     }
+
     let member = group.member(&committer.member).ok_or(ErrorCode::UnknownMemberId)?;
     let is_classic = member.classic.is_some();
     if !is_transactional && !is_classic && committer.version < MEMBER_EPOCHS_FROM {
         return Err(ErrorCode::UnsupportedVersion);
     }
+
     let epoch = group.member_epoch(&committer.member);
     let was_assigned = |partition| {
         group
@@ -215,16 +219,17 @@ pub(super) fn check_streams_commit<'a>(
     {
         return Ok(());
     }
+
     group.member(&committer.member).ok_or(ErrorCode::UnknownMemberId)?;
     if !is_transactional && committer.version < MEMBER_EPOCHS_FROM {
         return Err(ErrorCode::UnsupportedVersion);
     }
+
     let current = group.current_assignment(&committer.member);
     let was_assigned = |(topic, number)| {
-        let assigned_in = |id| current.assignment_epochs.get(&(Arc::from(id), number));
         group
             .subtopologies_reading(topic)
-            .filter_map(assigned_in)
+            .filter_map(|id| current.assignment_epochs.get(&(Arc::from(id), number)))
             .any(|epoch| *epoch <= committer.generation)
     };
     if committer.generation == current.epoch
@@ -249,6 +254,7 @@ pub(crate) fn validate_fetch(
     let Some(member) = member.filter(|member| !member.is_empty() || epoch >= 0) else {
         return Ok(());
     };
+
     let (own_epoch, is_classic) = if group.consumer.exists() {
         let found = group.consumer.member(member).ok_or(ErrorCode::UnknownMemberId)?;
         (group.consumer.member_epoch(member), found.classic.is_some())
@@ -258,6 +264,7 @@ pub(crate) fn validate_fetch(
     } else {
         return Ok(());
     };
+
     match (own_epoch == epoch, is_classic) {
         (true, _) => Ok(()),
         (false, true) => Err(ErrorCode::IllegalGeneration),
@@ -273,31 +280,26 @@ pub(crate) fn expired_consumer_tombstones(
     wall_ms: i64,
     retention_ms: i64,
 ) -> Vec<GroupRecord> {
-    let is_expired = |topic: &str, offset: &CommittedOffset| {
-        let is_due = match offset.expires_at_ms {
-            Some(expires_at_ms) => wall_ms >= expires_at_ms,
-            None => wall_ms.saturating_sub(offset.committed_at_ms) >= retention_ms,
-        };
-        is_due && !image.consumer.is_subscribed_to(topic) && !image.streams.is_subscribed_to(topic)
-    };
-    let all = || {
-        image
-            .offsets
-            .iter()
-            .flat_map(|(topic, of)| of.iter().map(move |(number, at)| (topic, *number, at)))
-    };
-    let (expired, left): (Vec<_>, Vec<_>) =
-        all().partition(|(topic, _, offset)| is_expired(topic, offset));
-    let mut records: Vec<GroupRecord> = expired
-        .into_iter()
-        .map(|(topic, number, _)| offset_tombstone(group, topic, number))
-        .collect();
-    if left.is_empty() && image.consumer.member_count() == 0 && image.streams.members().len() == 0 {
+    let mut records = Vec::new();
+    let mut is_any_left = false;
+    for (topic, partitions) in &image.offsets {
+        for (number, offset) in partitions {
+            let is_expired = is_due(offset, offset.committed_at_ms, wall_ms, retention_ms)
+                && !image.consumer.is_subscribed_to(topic)
+                && !image.streams.is_subscribed_to(topic);
+            if is_expired {
+                records.push(offset_tombstone(group, topic, *number));
+            } else {
+                is_any_left = true;
+            }
+        }
+    }
+
+    if !is_any_left && image.consumer.member_count() == 0 && image.streams.members().len() == 0 {
         let of_streams = |record| GroupRecord::Streams { group: Arc::clone(group), record };
-        let streams = Some(&image.streams)
-            .filter(|streams| streams.exists())
-            .map(StreamsGroupImage::tombstones);
-        records.extend(streams.unwrap_or_default().into_iter().map(of_streams));
+        if image.streams.exists() {
+            records.extend(image.streams.tombstones().into_iter().map(of_streams));
+        }
         if image.consumer.has_no_records() {
             return records;
         }
@@ -305,6 +307,14 @@ pub(crate) fn expired_consumer_tombstones(
         records.extend(image.consumer.tombstones().into_iter().map(of_consumer));
     }
     records
+}
+
+/// Whether an offset has reached its own expiry time, or else the retention since `since_ms`.
+fn is_due(offset: &CommittedOffset, since_ms: i64, wall_ms: i64, retention_ms: i64) -> bool {
+    match offset.expires_at_ms {
+        Some(expires_at_ms) => wall_ms >= expires_at_ms,
+        None => wall_ms.saturating_sub(since_ms) >= retention_ms,
+    }
 }
 
 /// The tombstones of state that expired by `offsets.retention.minutes` (KIP-211). Offsets of an
@@ -317,37 +327,36 @@ pub(crate) fn expired_classic_tombstones(
     wall_ms: i64,
     retention_ms: i64,
 ) -> Vec<GroupRecord> {
-    let is_old = |since_ms: i64| wall_ms.saturating_sub(since_ms) >= retention_ms;
-    let is_expired = |topic: &str, offset: &CommittedOffset| {
-        let is_due = |since_ms: i64| match offset.expires_at_ms {
-            Some(expires_at_ms) => wall_ms >= expires_at_ms,
-            None => is_old(since_ms),
-        };
-        match (group.state(), group.protocol_type()) {
-            (_, None) => is_due(offset.committed_at_ms),
-            (ClassicGroupState::Empty, Some(_)) => {
-                is_due(group.state_since_ms().unwrap_or(offset.committed_at_ms))
-            }
-            (ClassicGroupState::Stable, Some(kind)) if **kind == *CONSUMER_PROTOCOL_TYPE => {
-                group.subscribed_topics().is_some_and(|topics| !topics.contains(topic))
-                    && is_due(offset.committed_at_ms)
-            }
-            _ => false,
-        }
-    };
     let mut records = Vec::new();
     let mut is_any_left = false;
     for (topic, partitions) in image.into_iter().flat_map(|image| &image.offsets) {
         for (partition, offset) in partitions {
-            if is_expired(topic, offset) {
+            let since_ms = retention_start_ms(group, topic, offset);
+            if since_ms.is_some_and(|since_ms| is_due(offset, since_ms, wall_ms, retention_ms)) {
                 records.push(offset_tombstone(group.id(), topic, *partition));
             } else {
                 is_any_left = true;
             }
         }
     }
+
     if !is_any_left && group.state() == ClassicGroupState::Empty && group.has_no_pending_members() {
         records.push(GroupRecord::Group { group: Arc::clone(group.id()), value: None });
     }
     records
+}
+
+/// The time from which the retention of an offset counts, or `None` while the group may need it.
+fn retention_start_ms(group: &ClassicGroup, topic: &str, offset: &CommittedOffset) -> Option<i64> {
+    match (group.state(), group.protocol_type()) {
+        (_, None) => Some(offset.committed_at_ms),
+        (ClassicGroupState::Empty, Some(_)) => {
+            Some(group.state_since_ms().unwrap_or(offset.committed_at_ms))
+        }
+        (ClassicGroupState::Stable, Some(kind)) if **kind == *CONSUMER_PROTOCOL_TYPE => {
+            let is_unused = !group.subscribed_topics()?.contains(topic);
+            is_unused.then_some(offset.committed_at_ms)
+        }
+        _ => None,
+    }
 }

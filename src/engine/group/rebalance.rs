@@ -41,6 +41,7 @@ impl ClassicGroup {
         let reject = |out: &mut GroupOperationResult, member: &str, error: ErrorCode| {
             out.respond(join.request.token, join_error_response(join.request, member, error));
         };
+
         if !self.has_capacity_for(&join.member, env.config.group_max_size) {
             self.take_member(&join.member);
             return reject(out, "", ErrorCode::GroupMaxSizeReached);
@@ -48,6 +49,7 @@ impl ClassicGroup {
         if !self.supports_protocols(&join.protocol_type, &join.protocols) {
             return reject(out, &join.member, ErrorCode::InconsistentGroupProtocol);
         }
+
         if join.member.is_empty() {
             return self.join_new_member(env, &join, out);
         }
@@ -94,6 +96,7 @@ impl ClassicGroup {
         let member = &self.members[&join.member];
         let is_same = member.protocols == join.protocols;
         let reason = join.reason.as_deref().unwrap_or("not given");
+
         match self.state {
             ClassicGroupState::Empty => {
                 let error = ErrorCode::UnknownMemberId;
@@ -196,6 +199,7 @@ impl ClassicGroup {
         }
         self.renew_session(&new, env.now);
         self.update_member(&new, join, out);
+
         let reason = join.reason.as_deref().unwrap_or("not given");
         match self.state {
             ClassicGroupState::Stable
@@ -209,6 +213,7 @@ impl ClassicGroup {
                     // new assignment.
                     self.join_response_without_members(join.request, &new, &old_leader)
                 };
+
                 out.records.push(self.to_record(&self.member_assignments()));
                 let group = Arc::clone(&self.id);
                 let old = Arc::clone(old);
@@ -275,6 +280,7 @@ impl ClassicGroup {
         if !waits {
             return;
         }
+
         if let Some(member) = self.members.get_mut(new) {
             member.joining = None;
         }
@@ -312,12 +318,14 @@ impl ClassicGroup {
             self.reset_assignment(env, ErrorCode::RebalanceInProgress, out);
         }
         self.clear_sync_deadline();
+
         let is_first = self.state == ClassicGroupState::Empty;
         if is_first {
             let delay_ms = env.config.group_initial_rebalance_delay_ms;
             self.initial_delay_left_ms = self.rebalance_timeout_ms().saturating_sub(delay_ms);
             self.set_join_deadline(env.now.plus_millis(delay_ms), ClassicGroupTimer::InitialDelay);
         }
+
         self.transition_to(env, ClassicGroupState::PreparingRebalance);
         let group = self.id.to_string();
         let generation = self.generation;
@@ -383,6 +391,7 @@ impl ClassicGroup {
 
     /// Starts the next generation with the members that have joined, and with all static members.
     pub(super) fn complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
+        // Members that have not joined in time are removed, unless they are static.
         self.clear_join_deadline();
         let is_late = |member: &&crate::group::member::ClassicGroupMember| {
             member.joining.is_none() && member.instance.is_none()
@@ -392,6 +401,7 @@ impl ClassicGroup {
         for id in late {
             self.take_member(&id);
         }
+
         if !self.elect_leader() && !self.members.is_empty() {
             // Only static members are left and none has joined: waits until they join or their
             // sessions expire.
@@ -399,6 +409,7 @@ impl ClassicGroup {
             self.set_join_deadline(env.now.plus_millis(pause_ms), ClassicGroupTimer::Join);
             return;
         }
+
         self.generation += 1;
         self.pending_sync.clear();
         self.has_new_member = false;
@@ -413,9 +424,11 @@ impl ClassicGroup {
             });
             return;
         }
+
         self.protocol = self.choose_protocol();
         self.subscribed_topics = self.decode_subscribed_topics();
         self.transition_to(env, ClassicGroupState::CompletingRebalance);
+
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
             if let Some(request) =
@@ -429,6 +442,7 @@ impl ClassicGroup {
             self.renew_session(&id, env.now);
             self.pending_sync.insert(id);
         }
+
         self.set_sync_deadline(env.now.plus_millis(self.rebalance_timeout_ms()));
     }
 

@@ -170,20 +170,24 @@ impl GroupRecord {
             let value = value.map(decode_offset_value).transpose()?;
             return Ok(Some(GroupRecord::Offset { group, topic, partition, value }));
         }
+
         if kind == GROUP_KEY {
             let value = value.map(decode_group_metadata).transpose()?;
             return Ok(Some(GroupRecord::Group { group: key.read_string()?, value }));
         }
+
         if ShareGroupRecord::KINDS.contains(&kind) {
             let group = key.read_string()?;
             let record = ShareGroupRecord::read(kind, &mut key, value)?;
             return Ok(Some(GroupRecord::Share { group, record }));
         }
+
         if StreamsGroupRecord::KINDS.contains(&kind) {
             let group = key.read_string()?;
             let record = StreamsGroupRecord::read(kind, &mut key, value)?;
             return Ok(Some(GroupRecord::Streams { group, record }));
         }
+
         if !ConsumerGroupRecord::KINDS.contains(&kind) {
             return Ok(None);
         }
@@ -202,14 +206,17 @@ fn encode_offset_value(value: &CommittedOffset) -> Bytes {
     if version == OFFSET_VALUE_VERSION {
         to.put_i32(value.leader_epoch);
     }
+
     if let Some(expires_at_ms) = value.expires_at_ms {
         put_legacy_string(&mut to, &value.metadata);
         to.put_i64(value.committed_at_ms);
         to.put_i64(expires_at_ms);
         return to.freeze();
     }
+
     put_compact_string(&mut to, &value.metadata);
     to.put_i64(value.committed_at_ms);
+    // The topic's id is the only tagged field.
     if value.topic_id.is_none() {
         put_varint(&mut to, 0);
     } else {
@@ -247,6 +254,7 @@ fn encode_group_metadata(value: &ClassicGroupMetadata) -> Bytes {
     put_legacy_nullable_string(&mut to, value.protocol.as_deref());
     put_legacy_nullable_string(&mut to, value.leader.as_deref());
     to.put_i64(value.state_since_ms.unwrap_or(-1));
+
     put_count(&mut to, value.members.len());
     for member in &value.members {
         put_legacy_string(&mut to, &member.member);
@@ -271,6 +279,7 @@ fn decode_group_metadata(bytes: &[u8]) -> Result<ClassicGroupMetadata, Coordinat
     let leader = from.read_nullable_string()?;
     let state_since_ms =
         if version >= 2 { Some(from.read_i64()?).filter(|at| *at >= 0) } else { None };
+
     let count = from.read_array_length()?.ok_or(CoordinatorDecodeError)?;
     // Limits the preallocation, because the count may be wrong.
     let mut members = Vec::with_capacity(count.min(64));
@@ -300,6 +309,7 @@ fn read_member(
     let subscription = from.read_bytes()?;
     let assignment = from.read_bytes()?;
     from.skip_tagged_fields()?;
+
     Ok(ClassicGroupMemberRecord {
         member,
         instance,

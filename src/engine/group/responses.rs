@@ -54,6 +54,7 @@ pub(crate) fn join_response(
         .with_leader(to_str_bytes(result.leader))
         .with_member_id(to_str_bytes(result.member))
         .with_members(result.members);
+
     if request.version < NULL_PROTOCOL_FROM {
         response.protocol_name.get_or_insert_default();
     } else {

@@ -35,7 +35,7 @@ pub struct SyncGroupParams {
 }
 
 impl ClassicGroup {
-    /// SyncGroup.
+    /// Handles a SyncGroup. Its response waits until the leader's assignment is committed.
     pub fn sync(
         &mut self,
         env: &ClassicGroupEnv,
@@ -43,30 +43,24 @@ impl ClassicGroup {
         out: &mut GroupOperationResult,
     ) {
         let request = sync.request;
-        let reject = |out: &mut GroupOperationResult, error: ErrorCode| {
-            out.respond(
-                request.token,
-                responses::sync_response(request.version, error, None, None, Bytes::new()),
-            );
-        };
         let checked = self
             .check_member(&sync.member, sync.instance.as_deref())
             .and_then(|()| self.check_sync(&sync));
         if let Err(error) = checked {
-            return reject(out, error);
+            return reject_sync(request, error, out);
         }
+
         match self.state {
-            ClassicGroupState::Empty => reject(out, ErrorCode::UnknownMemberId),
-            ClassicGroupState::PreparingRebalance => reject(out, ErrorCode::RebalanceInProgress),
+            ClassicGroupState::Empty => reject_sync(request, ErrorCode::UnknownMemberId, out),
+            ClassicGroupState::PreparingRebalance => {
+                reject_sync(request, ErrorCode::RebalanceInProgress, out)
+            }
             ClassicGroupState::CompletingRebalance => {
                 self.mark_synced(&sync.member);
                 if let Some(member) = self.members.get_mut(&sync.member)
                     && let Some(earlier) = member.syncing.replace(request)
                 {
-                    let error = ErrorCode::RebalanceInProgress;
-                    let response =
-                        responses::sync_response(earlier.version, error, None, None, Bytes::new());
-                    out.respond(earlier.token, response);
+                    reject_sync(earlier, ErrorCode::RebalanceInProgress, out);
                 }
                 if self.is_leader(&sync.member) {
                     self.store_assignment(sync.assignment, out);
@@ -137,6 +131,7 @@ impl ClassicGroup {
         if self.state != ClassicGroupState::CompletingRebalance || self.generation != generation {
             return;
         }
+
         match outcome {
             Ok(mut assignment) => {
                 for member in self.members.values_mut() {
@@ -185,6 +180,7 @@ impl ClassicGroup {
         for id in ids {
             let Some(member) = self.members.get_mut(&id) else { continue };
             let Some(request) = member.syncing.take() else { continue };
+
             let assignment = member.assignment.clone();
             let response = match error {
                 ErrorCode::None => self.sync_response(request, assignment),
@@ -218,6 +214,7 @@ impl ClassicGroup {
         if generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
+
         match self.state {
             ClassicGroupState::Empty => Err(ErrorCode::UnknownMemberId),
             ClassicGroupState::PreparingRebalance => {
@@ -245,6 +242,7 @@ impl ClassicGroup {
         if self.remove_pending_member(member) {
             return Ok(());
         }
+
         let id = match instance {
             Some(instance) if member.is_empty() => {
                 self.static_members.get(instance).cloned().ok_or(ErrorCode::UnknownMemberId)?
@@ -370,4 +368,11 @@ impl ClassicGroup {
             }
         }
     }
+}
+
+fn reject_sync(request: WaitingGroupRequest, error: ErrorCode, out: &mut GroupOperationResult) {
+    out.respond(
+        request.token,
+        responses::sync_response(request.version, error, None, None, Bytes::new()),
+    );
 }

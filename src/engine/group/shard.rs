@@ -199,12 +199,10 @@ impl GroupShard {
             for (token, response) in outcome.responses {
                 cx.respond(token, response);
             }
+
             let result = if outcome.records.is_empty() {
-                if let Some(end) = self
-                    .uncommitted
-                    .back()
-                    .map(|(end, _)| *end)
-                    .filter(|_| outcome.waits_for_earlier)
+                if outcome.waits_for_earlier
+                    && let Some(&(end, _)) = self.uncommitted.back()
                 {
                     let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
                     self.partition.add_commit_follow_up(end, deadline, outcome.follow_ups);
@@ -223,6 +221,8 @@ impl GroupShard {
                     Err(error) => Err(error),
                 }
             };
+
+            // Nothing has to be committed, or the write has failed, so the follow-ups run at once.
             for after in outcome.follow_ups {
                 queue.push_back(self.run_follow_up(cx, context, after, result));
             }
@@ -244,6 +244,7 @@ impl GroupShard {
             .max_batch_bytes;
         let batches = build_batches(&records, producer, cx.wall.0, limit)?;
         let end = self.partition.append(cx, context, batches, BelowMinIsr::Append)?;
+
         let in_transaction = |producer_id, end| GroupImageChange::InTransaction {
             producer_id,
             end,
@@ -264,6 +265,7 @@ impl GroupShard {
             }
             None => self.apply_uncommitted(end, GroupImageChange::Plain(records.clone())),
         }
+
         records.iter().for_each(|record| self.update_in_memory_groups(cx, context, record));
         Ok(end)
     }
@@ -329,6 +331,7 @@ impl GroupShard {
             }
             _ => return,
         }
+
         self.reschedule_group_timer(&Arc::clone(id));
     }
 
@@ -368,12 +371,14 @@ impl GroupShard {
             self.marker_results.push((slot, ErrorCode::None));
             return Ok(());
         }
+
         let end = appended?;
         let commits = marker.commits || cx.has_mutant(Mutant::AbortedOffsetsCount);
         self.apply_uncommitted(
             end,
             GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits },
         );
+
         let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
         self.partition.add_commit_follow_up(
             end,
@@ -394,6 +399,7 @@ impl GroupShard {
         let mut out = GroupOperationResult::default();
         let result = result.map_err(map_write_error);
         let env = classic_env(cx, context);
+
         let touched = match follow_up {
             GroupWriteFollowUp::Respond { token, response: deferred } => {
                 out.respond(token, deferred.into_response(result));
@@ -445,6 +451,7 @@ impl GroupShard {
                 None
             }
         };
+
         if let Some(id) = touched {
             self.reschedule_group_timer(&id);
         }
@@ -470,11 +477,13 @@ impl GroupShard {
             );
             return cx.respond(join.request.token, rejection);
         }
+
         if !self.classic_groups.contains_key(id) {
             let rejection = if self.shares.contains_key(id) {
                 Err(ErrorCode::InconsistentGroupProtocol)
             } else if join.member.is_empty() {
                 let group = ClassicGroup::new(Arc::clone(id));
+                // An empty group of another type gives up its name.
                 let mut records = self.consumer_group_tombstones(id);
                 records.extend(self.streams_group_tombstones(id));
                 records.push(group.to_record(&BTreeMap::new()));
@@ -491,6 +500,7 @@ impl GroupShard {
                 );
             }
         }
+
         self.with_classic_group(cx, context, id, |group, env, out| group.join(env, join, out));
     }
 
@@ -514,6 +524,7 @@ impl GroupShard {
                 Err(error) => self.deletion_results.push((request, index, error)),
             };
         }
+
         let is_empty = match (self.classic_groups.get(id), self.consumer_group(id)) {
             (Some(group), _) => Some(group.state() == ClassicGroupState::Empty),
             (None, Some(group)) => Some(group.state() == ConsumerGroupState::Empty),
@@ -527,6 +538,7 @@ impl GroupShard {
         if let Some(error) = rejection {
             return self.deletion_results.push((request, index, error));
         }
+
         let image = self.appended.group(id);
         let outcome = GroupOperationResult {
             records: self
@@ -564,6 +576,7 @@ impl GroupShard {
                 || (offset.topic_id.is_none()
                     && (removed.contains(&**topic) || !image.topic_ids.contains_key(&**topic)))
         };
+
         let pending =
             self.appended.txn_offsets().filter(|((_, topic, _), offset)| is_deleted(topic, offset));
         let mut records: Vec<GroupRecord> = pending
@@ -579,6 +592,7 @@ impl GroupShard {
                 );
             }
         }
+
         self.apply_operation_result(
             cx,
             context,
@@ -615,18 +629,21 @@ impl GroupShard {
         let minutes =
             i64::try_from(context.env.config.offsets_retention_minutes).unwrap_or(i64::MAX);
         let retention_ms = minutes.saturating_mul(60_000);
-        let of = |group: &ClassicGroup| {
-            offsets::expired_classic_tombstones(
-                group,
-                self.appended.group(group.id()),
-                cx.wall.0,
-                retention_ms,
-            )
-        };
+
         // The offsets of a group with open transactions are not known yet.
-        let is_settled = |group: &&ClassicGroup| !self.appended.has_txn_offsets(group.id());
-        let mut records: Vec<GroupRecord> =
-            self.classic_groups.values().filter(is_settled).flat_map(of).collect();
+        let mut records = Vec::new();
+        for group in self.classic_groups.values() {
+            if !self.appended.has_txn_offsets(group.id()) {
+                let image = self.appended.group(group.id());
+                records.extend(offsets::expired_classic_tombstones(
+                    group,
+                    image,
+                    cx.wall.0,
+                    retention_ms,
+                ));
+            }
+        }
+
         let modern = self.consumers.keys().chain(self.streams.keys());
         for id in modern.filter(|id| !self.appended.has_txn_offsets(id)) {
             let image = self.appended.group(id);
@@ -634,6 +651,7 @@ impl GroupShard {
                 offsets::expired_consumer_tombstones(id, image, cx.wall.0, retention_ms)
             }));
         }
+
         self.apply_operation_result(
             cx,
             context,
@@ -693,13 +711,11 @@ impl CoordinatorShard for GroupShard {
             }
             return;
         }
+
         let Ok(found) = records::iter_records(batch) else { return };
-        let read = |record: records::Record| {
-            let key = record.key?;
-            // Skips records that cannot be read: no group here could use them.
-            GroupRecord::decode(&key, record.value.as_deref()).ok().flatten()
-        };
-        let records: Vec<GroupRecord> = found.map_while(Result::ok).filter_map(read).collect();
+        let records: Vec<GroupRecord> =
+            found.map_while(Result::ok).filter_map(decode_record).collect();
+
         let is_in_transaction = batch.header.is_transactional();
         let change = match is_in_transaction {
             true => GroupImageChange::InTransaction { producer_id, end, records },
@@ -741,6 +757,8 @@ impl CoordinatorShard for GroupShard {
             };
             self.classic_groups.insert(Arc::clone(id), group);
         }
+
+        // A group may have nothing but offsets in an open transaction.
         let pending = self.appended.txn_offsets().map(|((id, _, _), _)| id);
         for id in pending
             .filter(|id| !self.consumers.contains_key(*id) && !self.streams.contains_key(*id))
@@ -749,6 +767,7 @@ impl CoordinatorShard for GroupShard {
                 .entry(Arc::clone(id))
                 .or_insert_with(|| ClassicGroup::new(Arc::clone(id)));
         }
+
         let all = self
             .classic_groups
             .keys()
@@ -762,6 +781,7 @@ impl CoordinatorShard for GroupShard {
             partition: self.id(),
             groups,
         }));
+
         // Topics may have been deleted while no coordinator was active.
         self.report_deleted_topic_offsets(cx, context);
         self.remove_deleted_topic_offsets(cx, context, &BTreeSet::new());
@@ -847,17 +867,25 @@ impl CoordinatorShard for GroupShard {
                 | GroupWriteFollowUp::StaticMemberReplaced { .. } => {}
             }
         }
+
         for group in self.classic_groups.values_mut() {
             group.fail_waiting_requests(error, &mut out);
         }
         for (token, response) in out.responses {
             cx.respond(token, response);
         }
+
         cx.emit(EventKind::Group(GroupCoordinatorEvent::CoordinatorUnloaded { partition: id }));
         shared.finish_group_deletions(cx, self.deletion_results);
         shared.marker_results.extend(self.marker_results);
         shared.share_operations.extend(self.share_operations);
     }
+}
+
+/// The content of a record; `None` if it cannot be read, since no group here could use it.
+fn decode_record(record: records::Record) -> Option<GroupRecord> {
+    let key = record.key?;
+    GroupRecord::decode(&key, record.value.as_deref()).ok().flatten()
 }
 
 /// Checks a commit by the rules of the group's type. Share groups have no committed offsets
@@ -908,6 +936,7 @@ fn build_batches(
         None => BatchBuilder::new(),
     };
     let mut builder = empty.clone();
+
     for record in records {
         let key = record.encode_key();
         let value = record.encode_value();
@@ -917,6 +946,7 @@ fn build_batches(
         }
         builder.push(wall_ms, Some(&key), value.as_deref(), &[]);
     }
+
     batches.push(builder);
     batches
         .into_iter()

@@ -19,18 +19,16 @@ use crate::group::member::ClassicGroupMember;
 use crate::group::shard::GroupShard;
 use crate::group::share::assignor;
 use crate::group::share::image::ShareGroupImage;
-use crate::group::share::record::ShareMember;
 use crate::group::streams::handlers::task_partitions;
 use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
 use crate::group::streams::reconcile::iter_tasks;
-use crate::group::streams::record::{StreamsMember, TasksByRole};
+use crate::group::streams::record::TasksByRole;
 use crate::share::settings::share_group_config;
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// One member of a group.
@@ -181,30 +179,35 @@ fn share_snapshot(
 ) -> GroupSnapshot {
     let timers = shard.share_in_memory_state(id);
     let session_timeout_ms = share_group_config(metadata, config, id).session_timeout_ms;
-    let member = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
-        let current = group.current_assignment(id);
-        let owns = named_partitions(metadata, &current.assigned);
-        GroupMemberSnapshot {
-            tasks: Vec::new(),
-            member: Arc::clone(id),
-            instance: None,
-            client_id: Arc::clone(&member.client_id),
-            host: Arc::clone(&member.client_host),
-            subscribes: member.topics.iter().cloned().collect(),
-            rebalance_timeout_ms: 0,
-            expires_at: timers.and_then(|timers| timers.timer_deadline(id, MemberTimer::Session)),
-            session_timeout_ms,
-            progress: Some(MemberReconciliation {
-                epoch: current.epoch,
-                state: MemberReconciliationState::Stable,
-                pending_revocation: Vec::new(),
-                target: owns.clone(),
-                is_classic: false,
-            }),
-            owns,
-        }
-    };
-    let members: Vec<GroupMemberSnapshot> = group.members().map(member).collect();
+
+    let members: Vec<GroupMemberSnapshot> = group
+        .members()
+        .map(|(id, member)| {
+            let current = group.current_assignment(id);
+            let owns = named_partitions(metadata, &current.assigned);
+            GroupMemberSnapshot {
+                tasks: Vec::new(),
+                member: Arc::clone(id),
+                instance: None,
+                client_id: Arc::clone(&member.client_id),
+                host: Arc::clone(&member.client_host),
+                subscribes: member.topics.iter().cloned().collect(),
+                rebalance_timeout_ms: 0,
+                expires_at: timers
+                    .and_then(|timers| timers.timer_deadline(id, MemberTimer::Session)),
+                session_timeout_ms,
+                progress: Some(MemberReconciliation {
+                    epoch: current.epoch,
+                    state: MemberReconciliationState::Stable,
+                    pending_revocation: Vec::new(),
+                    target: owns.clone(),
+                    is_classic: false,
+                }),
+                owns,
+            }
+        })
+        .collect();
+
     let is_committed = |rebalance: &&RebalanceStart| rebalance.generation < group.epoch();
     GroupSnapshot {
         group: Arc::clone(id),
@@ -244,28 +247,7 @@ fn consumer_snapshot(
     let classic_timeout_ms = |member: &ConsumerGroupMember| {
         u64::try_from(member.classic.as_ref()?.session_timeout_ms).ok()
     };
-    let member = |(id, member): (&Arc<str>, &Arc<ConsumerGroupMember>)| {
-        let current = group.current_assignment(id);
-        GroupMemberSnapshot {
-            member: Arc::clone(id),
-            instance: member.instance.clone(),
-            client_id: Arc::clone(&member.client_id),
-            host: Arc::clone(&member.client_host),
-            subscribes: member.topics.iter().chain(&member.regex).cloned().collect(),
-            rebalance_timeout_ms: u64::try_from(member.rebalance_timeout_ms).unwrap_or(0),
-            expires_at: timers.and_then(|timers| timers.timer_deadline(id, MemberTimer::Session)),
-            session_timeout_ms: classic_timeout_ms(member).unwrap_or(timeouts.session_timeout_ms),
-            owns: with_topic_names(&current.assigned),
-            progress: Some(MemberReconciliation {
-                epoch: current.epoch,
-                state: current.state,
-                pending_revocation: with_topic_names(&current.pending_revocation),
-                target: with_topic_names(&group.target_assignment(id)),
-                is_classic: member.classic.is_some(),
-            }),
-            tasks: Vec::new(),
-        }
-    };
+
     let state = group.state();
     // An uncommitted rebalance would look like the cause of the previous state.
     let is_committed = |rebalance: &&RebalanceStart| rebalance.generation < group.epoch();
@@ -288,7 +270,33 @@ fn consumer_snapshot(
         protocol: Some(Arc::from(update::select_assignor(group, config).name())),
         generation: group.epoch(),
         leader: None,
-        members: group.members().map(member).collect(),
+        members: group
+            .members()
+            .map(|(id, member)| {
+                let current = group.current_assignment(id);
+                GroupMemberSnapshot {
+                    member: Arc::clone(id),
+                    instance: member.instance.clone(),
+                    client_id: Arc::clone(&member.client_id),
+                    host: Arc::clone(&member.client_host),
+                    subscribes: member.topics.iter().chain(&member.regex).cloned().collect(),
+                    rebalance_timeout_ms: u64::try_from(member.rebalance_timeout_ms).unwrap_or(0),
+                    expires_at: timers
+                        .and_then(|timers| timers.timer_deadline(id, MemberTimer::Session)),
+                    session_timeout_ms: classic_timeout_ms(member)
+                        .unwrap_or(timeouts.session_timeout_ms),
+                    owns: with_topic_names(&current.assigned),
+                    progress: Some(MemberReconciliation {
+                        epoch: current.epoch,
+                        state: current.state,
+                        pending_revocation: with_topic_names(&current.pending_revocation),
+                        target: with_topic_names(&group.target_assignment(id)),
+                        is_classic: member.classic.is_some(),
+                    }),
+                    tasks: Vec::new(),
+                }
+            })
+            .collect(),
         offsets: shard
             .committed_image()
             .group(id)
@@ -310,41 +318,14 @@ fn streams_snapshot(
     metadata: &MetadataImage,
     config: &ClusterConfig,
 ) -> GroupSnapshot {
-    let count = |topic: &str| i32::try_from(metadata.topic_by_name(topic)?.partitions.len()).ok();
-    let read = |tasks: &TasksByRole| {
-        let partitions = task_partitions(group, count, [&tasks.active]);
-        let of = |(topic, numbers): (Arc<str>, BTreeSet<i32>)| {
-            numbers.into_iter().map(|number| (topic.to_string(), number)).collect::<Vec<_>>()
-        };
-        partitions.into_iter().flat_map(of).collect::<Vec<_>>()
-    };
+    let read = |tasks: &TasksByRole| active_partitions(group, metadata, tasks);
+
     let timers = shard.streams_in_memory_state(id);
     let timeouts = streams_group_settings(metadata, config, id).timeouts;
     let topics = group.topology().into_iter().flat_map(|topology| &topology.subtopologies);
     let topics: Vec<Arc<str>> =
         topics.flat_map(|one| &one.source_topics).map(|topic| Arc::from(topic.as_str())).collect();
-    let member = |(id, member): (&Arc<str>, &Arc<StreamsMember>)| {
-        let current = group.current_assignment(id);
-        GroupMemberSnapshot {
-            member: Arc::clone(id),
-            instance: member.instance.clone(),
-            client_id: Arc::clone(&member.client_id),
-            host: Arc::clone(&member.client_host),
-            subscribes: topics.clone(),
-            rebalance_timeout_ms: u64::try_from(member.rebalance_timeout_ms).unwrap_or(0),
-            expires_at: timers.and_then(|timers| timers.timer_deadline(id, MemberTimer::Session)),
-            session_timeout_ms: timeouts.session_timeout_ms,
-            owns: read(&current.assigned),
-            tasks: task_names(&current.assigned),
-            progress: Some(MemberReconciliation {
-                epoch: current.epoch,
-                state: current.state,
-                pending_revocation: read(&current.pending_revocation),
-                target: read(&group.target_assignment(id)),
-                is_classic: false,
-            }),
-        }
-    };
+
     let (state, nearest) = match group.state() {
         StreamsGroupState::Empty => (ConsumerGroupState::Empty, ClassicGroupState::Empty),
         StreamsGroupState::NotReady | StreamsGroupState::Assigning => {
@@ -369,7 +350,32 @@ fn streams_snapshot(
         protocol: Some(Arc::from("sticky")),
         generation: group.epoch(),
         leader: None,
-        members: group.members().map(member).collect(),
+        members: group
+            .members()
+            .map(|(id, member)| {
+                let current = group.current_assignment(id);
+                GroupMemberSnapshot {
+                    member: Arc::clone(id),
+                    instance: member.instance.clone(),
+                    client_id: Arc::clone(&member.client_id),
+                    host: Arc::clone(&member.client_host),
+                    subscribes: topics.clone(),
+                    rebalance_timeout_ms: u64::try_from(member.rebalance_timeout_ms).unwrap_or(0),
+                    expires_at: timers
+                        .and_then(|timers| timers.timer_deadline(id, MemberTimer::Session)),
+                    session_timeout_ms: timeouts.session_timeout_ms,
+                    owns: read(&current.assigned),
+                    tasks: task_names(&current.assigned),
+                    progress: Some(MemberReconciliation {
+                        epoch: current.epoch,
+                        state: current.state,
+                        pending_revocation: read(&current.pending_revocation),
+                        target: read(&group.target_assignment(id)),
+                        is_classic: false,
+                    }),
+                }
+            })
+            .collect(),
         offsets: shard
             .committed_image()
             .group(id)
@@ -381,6 +387,20 @@ fn streams_snapshot(
             .cloned()
             .collect(),
     }
+}
+
+/// The partitions that the active ones of these tasks read.
+fn active_partitions(
+    group: &StreamsGroupImage,
+    metadata: &MetadataImage,
+    tasks: &TasksByRole,
+) -> Vec<(String, i32)> {
+    let count = |topic: &str| i32::try_from(metadata.topic_by_name(topic)?.partitions.len()).ok();
+    let mut partitions = Vec::new();
+    for (topic, numbers) in task_partitions(group, count, [&tasks.active]) {
+        partitions.extend(numbers.into_iter().map(|number| (topic.to_string(), number)));
+    }
+    partitions
 }
 
 /// The tasks as `SUBTOPOLOGY_PARTITION`, with the role of those that are not active.
@@ -409,23 +429,6 @@ fn subscribed_topics(member: &ClassicGroupMember) -> Vec<Arc<str>> {
 
 fn classic_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
     let is_consumers = group.protocol_type().is_some_and(|kind| **kind == *CONSUMER_PROTOCOL_TYPE);
-    let member = |member: &ClassicGroupMember| GroupMemberSnapshot {
-        member: Arc::clone(&member.id),
-        instance: member.instance.clone(),
-        client_id: Arc::clone(&member.client_id),
-        host: Arc::clone(&member.client_host),
-        subscribes: if is_consumers { subscribed_topics(member) } else { Vec::new() },
-        rebalance_timeout_ms: member.rebalance_timeout_ms,
-        expires_at: member.expires_at.filter(|_| !member.has_waiting_request()),
-        session_timeout_ms: member.session_timeout_ms,
-        owns: if is_consumers {
-            decode_assignment(member.assignment.clone()).unwrap_or_default()
-        } else {
-            Vec::new()
-        },
-        progress: None,
-        tasks: Vec::new(),
-    };
     GroupSnapshot {
         group: Arc::clone(group.id()),
         partition: shard.id().partition,
@@ -436,12 +439,35 @@ fn classic_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
         protocol: group.protocol().cloned(),
         generation: group.generation(),
         leader: group.leader().cloned(),
-        members: group.members().map(member).collect(),
+        members: group
+            .members()
+            .map(|member| classic_member_snapshot(member, is_consumers))
+            .collect(),
         offsets: shard
             .committed_image()
             .group(group.id())
             .map(|image| image.offsets.clone())
             .unwrap_or_default(),
         rebalances: group.recent_rebalances().cloned().collect(),
+    }
+}
+
+fn classic_member_snapshot(member: &ClassicGroupMember, is_consumers: bool) -> GroupMemberSnapshot {
+    GroupMemberSnapshot {
+        member: Arc::clone(&member.id),
+        instance: member.instance.clone(),
+        client_id: Arc::clone(&member.client_id),
+        host: Arc::clone(&member.client_host),
+        subscribes: if is_consumers { subscribed_topics(member) } else { Vec::new() },
+        rebalance_timeout_ms: member.rebalance_timeout_ms,
+        expires_at: if member.has_waiting_request() { None } else { member.expires_at },
+        session_timeout_ms: member.session_timeout_ms,
+        owns: if is_consumers {
+            decode_assignment(member.assignment.clone()).unwrap_or_default()
+        } else {
+            Vec::new()
+        },
+        progress: None,
+        tasks: Vec::new(),
     }
 }

@@ -2,7 +2,7 @@
 //! evictions.
 //!
 //! Invariants: an injected error is in the field where Kafka returns it, in every version. It
-//! leaves the state that it stands for in Kafka; `docs/testing.md` has the table.
+//! leaves the state that it stands for in Kafka; `docs/reference/kits.md` has the table.
 //!
 //! `responses.rs` builds the responses, and `fencing.rs` fences producers. Only the handlers of
 //! Fetch, ShareFetch and ShareAcknowledge know the partitions of a session, so they get the error

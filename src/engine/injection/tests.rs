@@ -78,7 +78,7 @@ fn every_version_of_every_api_returns_the_error_and_writes_nothing() {
                     add.transactions[0].topics = std::mem::take(&mut add.v3_and_below_topics);
                 }
                 Request::ShareAcknowledge(_) => {
-                    drop(call!(cluster, ShareFetch, 1, requests::share_fetch("billing", 0, &[])))
+                    call!(cluster, ShareFetch, 1, requests::share_fetch("billing", 0, &[]));
                 }
                 _ => {}
             }

@@ -5,7 +5,9 @@ use core::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 /// The type of a quota, with Kafka's name (`QuotaConfig`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::VariantArray,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum QuotaType {
     /// Bytes per second that producers write to a broker.
@@ -21,13 +23,7 @@ pub enum QuotaType {
 }
 
 impl QuotaType {
-    pub const ALL: [QuotaType; 5] = [
-        QuotaType::ProducerByteRate,
-        QuotaType::ConsumerByteRate,
-        QuotaType::RequestPercentage,
-        QuotaType::ControllerMutationRate,
-        QuotaType::ConnectionCreationRate,
-    ];
+    pub const ALL: &[QuotaType] = <QuotaType as strum::VariantArray>::VARIANTS;
 
     /// Kafka's name.
     pub fn name(self) -> &'static str {
@@ -41,7 +37,7 @@ impl QuotaType {
     }
 
     pub fn by_name(name: &str) -> Option<QuotaType> {
-        QuotaType::ALL.into_iter().find(|key| key.name() == name)
+        QuotaType::ALL.iter().copied().find(|key| key.name() == name)
     }
 
     /// Whether it applies to addresses; the others apply to users and clients.

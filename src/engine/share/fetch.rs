@@ -49,6 +49,7 @@ impl SharePartitionManager {
             .get_mut(member)
             .map(|session| session.rotated_partitions())
             .unwrap_or_default();
+
         let mut results = Vec::new();
         let mut batches = Vec::new();
         let mut bytes = 0;
@@ -80,6 +81,7 @@ impl SharePartitionManager {
                 }
             }
         }
+
         // A partition without the right stays in the session. If it ended the wait for others, the
         // client would spin.
         let is_urgent = |found: &ShareFetchResult| {
@@ -96,6 +98,7 @@ impl SharePartitionManager {
             }
             return None;
         }
+
         let mut left = limits.max_records;
         for (key, found, ranges) in batches {
             if left <= 0 {
@@ -113,6 +116,7 @@ impl SharePartitionManager {
                 delivery_limit: settings.delivery_limit,
                 batch_size: limits.batch_size,
             };
+
             let Some(partition) = self.partitions.get_mut(&key) else { continue };
             let acquired = partition.in_flight.acquire(&ranges, &request);
             left -= acquired.iter().map(|acquired| acquired.last + 1 - acquired.first).sum::<i64>();
@@ -142,6 +146,7 @@ impl SharePartitionManager {
             Ok(leader_epoch) => leader_epoch,
             Err(error) => return ShareLogReadOutcome::Error(error),
         };
+
         let partition = self.get_or_load(context.replicas, key, leader_epoch);
         partition.members.insert(Arc::clone(member));
         match partition.phase {
@@ -154,6 +159,7 @@ impl SharePartitionManager {
             }
             SharePartitionPhase::Active => {}
         }
+
         let Ok(replica) = context.replicas.find_serving_replica(
             context.env,
             key.partition,
@@ -162,12 +168,14 @@ impl SharePartitionManager {
         ) else {
             return ShareLogReadOutcome::Empty;
         };
+
         if cx.has_mutant(Mutant::ShareLocksIgnored) {
             partition.in_flight.expire_locks(Instant(u64::MAX), i16::MAX);
         }
         let start = partition.in_flight.start_offset();
         partition.in_flight.archive_before(replica.log.start_offset());
         let limit = replica.readable_end(settings.read_committed);
+
         let outcome = loop {
             let from = partition.in_flight.next_available_offset();
             let is_new = from == partition.in_flight.end_offset();
@@ -176,6 +184,7 @@ impl SharePartitionManager {
             {
                 break ShareLogReadOutcome::Empty;
             }
+
             let results = match replica.log.read(cx.log_reader(), from, max_bytes, limit) {
                 Ok(results) => results,
                 Err(error) => {
@@ -186,6 +195,7 @@ impl SharePartitionManager {
                 partition.in_flight.archive_available_until(limit);
                 continue;
             };
+
             let end = last.header.next_offset();
             let aborted = match settings.read_committed {
                 true => replica.log.aborted_transactions(from, end),
@@ -193,11 +203,14 @@ impl SharePartitionManager {
             };
             let ranges: Vec<ShareLogBatchOffsets> =
                 results.iter().map(|batch| to_batch_range(batch, &aborted)).collect();
+            // If no record of these batches can be delivered, they are skipped, and the search goes
+            // on.
             if ranges.iter().any(|batch| partition.in_flight.has_available_in(batch)) {
                 break ShareLogReadOutcome::Batches(results, ranges);
             }
             partition.in_flight.archive_available_until(end);
         };
+
         if partition.in_flight.start_offset() != start {
             // The coordinator reports the lag of the group, so it has to get the new start.
             partition.is_dirty = true;

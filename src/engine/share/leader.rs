@@ -100,6 +100,7 @@ impl SharePartitionManager {
         {
             self.try_complete(cx, context, earlier, true);
         }
+
         if epoch == INITIAL_EPOCH {
             let is_full = self.sessions.len() >= context.env.config.share.max_sessions;
             if is_full && !self.sessions.contains_key(key) {
@@ -107,6 +108,7 @@ impl SharePartitionManager {
             }
             self.sessions.insert(key.clone(), ShareSession::new(connection));
         }
+
         let session = self.sessions.get_mut(key).ok_or(ErrorCode::ShareSessionNotFound)?;
         if epoch != INITIAL_EPOCH && epoch != FINAL_EPOCH {
             session.advance_epoch(epoch)?;
@@ -132,6 +134,7 @@ impl SharePartitionManager {
             matches!(request.kind, ShareRequestKind::Fetch(Some(_))).then_some(request.deadline);
         self.timers.set(&ShareTimer::Request(number), waits);
         self.requests.insert(number, request);
+
         for (index, (id, acks)) in ids.into_iter().zip(acks).enumerate() {
             let key = SharePartitionKey::new(&group, id);
             let origin = ShareAckOrigin { request: number, index };
@@ -140,11 +143,10 @@ impl SharePartitionManager {
                 match (request.is_read_authorized(context, id), request.injected.acknowledge) {
                     // The error reports that the member has lost the records.
                     (true, Some(ErrorCode::InvalidRecordState)) => {
-                        let release = |batch: &AcknowledgementBatch| AcknowledgementBatch {
-                            types: vec![RELEASE],
-                            ..*batch
-                        };
-                        let releases: Vec<_> = acks.iter().map(release).collect();
+                        let releases: Vec<_> = acks
+                            .iter()
+                            .map(|batch| AcknowledgementBatch { types: vec![RELEASE], ..*batch })
+                            .collect();
                         self.acknowledge(cx, context, &key, &member, &releases, origin, &settings)
                     }
                     (true, Some(error)) => Some(error),
@@ -157,6 +159,7 @@ impl SharePartitionManager {
                 request.acks[index].1 = result;
             }
         }
+
         self.try_complete(cx, context, number, false);
         self.recheck_waiting_requests(cx, context);
     }
@@ -182,6 +185,7 @@ impl SharePartitionManager {
             let error = parse_acks(acks, is_renew_ack).err().or(leader.err());
             return Some(error.unwrap_or(ErrorCode::InvalidRecordState));
         };
+
         let renewed_until = settings.allows_renewal.then(|| cx.now.plus_millis(settings.lock_ms));
         let params = ShareGroupDeliveryConfig {
             delivery_limit: settings.delivery_limit,
@@ -189,6 +193,7 @@ impl SharePartitionManager {
             is_renew_ack,
         };
         let write = partition.next_write;
+
         let result = match partition.in_flight.acknowledge(member, acks, write, params) {
             Err(error) => Some(error),
             Ok(false) => Some(ErrorCode::None),
@@ -271,6 +276,7 @@ impl SharePartitionManager {
         if request.acks.iter().any(|(_, result)| result.is_none()) {
             return;
         }
+
         let member = (Arc::clone(&request.group), Arc::clone(&request.member));
         let is_last = is_forced || request.deadline <= cx.now;
         let found = match request.kind {
@@ -291,6 +297,7 @@ impl SharePartitionManager {
             }
             ShareRequestKind::Fetch(None) | ShareRequestKind::Acknowledge => Vec::new(),
         };
+
         let request = self.requests.remove(&number).expect("just seen");
         self.timers.set(&ShareTimer::Request(number), None);
         if let Some(session) =
@@ -298,6 +305,7 @@ impl SharePartitionManager {
         {
             session.parked = None;
         }
+
         let lock_ms =
             share_group_config(context.env.image, context.env.config, &request.group).lock_ms;
         super::request::respond(cx, context, &request, found, lock_ms);
@@ -385,6 +393,7 @@ impl SharePartitionManager {
                     lost.push(key.clone());
                 }
             }
+
             for key in lost {
                 self.unload_partition(&key, ErrorCode::NotLeaderOrFollower);
             }
@@ -441,12 +450,14 @@ impl SharePartitionManager {
         leader_epoch: i32,
         response: &ShareStateResponse,
     ) {
-        let is_expected = |of: &SharePartition| {
-            of.phase == SharePartitionPhase::Loading && of.leader_epoch == leader_epoch
+        let is_expected = |partition: &SharePartition| {
+            partition.phase == SharePartitionPhase::Loading
+                && partition.leader_epoch == leader_epoch
         };
         if !self.partitions.get(key).is_some_and(is_expected) {
             return;
         }
+
         let loaded = match response.error {
             ErrorCode::None => load_in_flight_records(cx, context, key, response),
             error => Err(to_client_error(error)),
@@ -461,15 +472,16 @@ impl SharePartitionManager {
 
     fn on_state_written(&mut self, key: &SharePartitionKey, leader_epoch: i32, error: ErrorCode) {
         let Some(partition) =
-            self.partitions.get_mut(key).filter(|of| of.leader_epoch == leader_epoch)
+            self.partitions.get_mut(key).filter(|partition| partition.leader_epoch == leader_epoch)
         else {
             return;
         };
         let Some(write) = partition.writing.take() else { return };
         partition.in_flight.on_write_done(write, error.is_none());
         let origins = partition.take_written_acks(write);
+
         let may_be_written = is_retriable(error);
-        let mut is_over = false;
+        let mut must_unload = false;
         match (partition.phase, error) {
             (SharePartitionPhase::Initializing, ErrorCode::None) => {
                 partition.phase = SharePartitionPhase::Active
@@ -480,10 +492,11 @@ impl SharePartitionManager {
             (_, ErrorCode::None) => {}
             // The next write contains the whole state, whatever the result of this one.
             _ if may_be_written => partition.is_dirty = true,
-            _ => is_over = true,
+            _ => must_unload = true,
         }
+
         self.complete_acks(&origins, to_client_error(error));
-        if is_over {
+        if must_unload {
             self.unload_partition(key, to_client_error(error));
         } else {
             self.on_share_state_changed(key);
@@ -546,6 +559,7 @@ fn load_in_flight_records(
         -1,
         RequiredReplicaRole::Leader,
     )?;
+
     if stored.start_offset > replica.log.end_offset() {
         let difference = FailoverDifference::ShareStartOffsetLowered;
         cx.emit(EventKind::KafkaDiffers { partition: key.partition, difference });
@@ -557,6 +571,8 @@ fn load_in_flight_records(
             replica.log.end_offset(),
         ));
     }
+
+    // The group has not read this partition yet.
     let settings = share_group_config(context.env.image, context.env.config, &key.group);
     let start = match settings.reset {
         ShareOffsetReset::Earliest => replica.log.start_offset(),

@@ -87,12 +87,14 @@ impl SharePartition {
         {
             return None;
         }
+
         self.is_dirty = false;
         // The numbers wrap around.
         let own = u32::try_from(self.next_write & u64::from(u32::MAX)).expect("32 bits");
         let number = Some(self.last_write_number.wrapping_add(own.cast_signed()));
         self.writing = Some(self.next_write);
         self.next_write += 1;
+
         let (start_offset, complete_count, batches) = self.in_flight.to_stored();
         let state_epoch = self.state_epoch;
         let leader_epoch = self.leader_epoch;

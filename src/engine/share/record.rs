@@ -70,6 +70,7 @@ impl ShareStateRecord {
         to.put_i64(value.start_offset);
         to.put_i64(value.created_at_ms);
         to.put_i64(value.written_at_ms);
+
         put_compact_length(&mut to, value.batches.len());
         for batch in &value.batches {
             to.put_i64(batch.first);
@@ -78,6 +79,7 @@ impl ShareStateRecord {
             to.put_i16(batch.count);
             put_varint(&mut to, 0);
         }
+
         if value.complete_count < 0 {
             put_varint(&mut to, 0);
         } else {
@@ -122,6 +124,7 @@ fn decode_state(bytes: &[u8]) -> Result<StoredShareState, CoordinatorDecodeError
         written_at_ms: from.read_i64()?,
         batches: Vec::new(),
     };
+
     for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
         let first = from.read_i64()?;
         let last = from.read_i64()?;
@@ -134,6 +137,7 @@ fn decode_state(bytes: &[u8]) -> Result<StoredShareState, CoordinatorDecodeError
         });
         from.skip_tagged_fields()?;
     }
+
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == COMPLETE_COUNT {
             state.complete_count =
@@ -155,6 +159,8 @@ pub(crate) fn merge_state_batches(
             .iter()
             .fold(old.to_vec(), |state, one| merge_state_batches(&state, &[*one], start));
     }
+
+    // What the new batches cover is cut out of the old ones.
     let mut all: Vec<ShareStateBatch> = Vec::with_capacity(old.len() + new.len());
     for batch in old {
         let mut first = batch.first;
@@ -171,6 +177,8 @@ pub(crate) fn merge_state_batches(
     }
     all.extend(new);
     all.sort_unstable_by_key(|batch| batch.first);
+
+    // Neighbours with the same state and delivery count become one batch.
     let mut merged: Vec<ShareStateBatch> = Vec::with_capacity(all.len());
     for batch in all.into_iter().filter(|batch| batch.last >= start && batch.first <= batch.last) {
         let batch = ShareStateBatch { first: batch.first.max(start), ..batch };

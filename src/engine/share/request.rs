@@ -185,21 +185,30 @@ fn build_acknowledge_response(
         }
         topics.entry(id.topic).or_default().push(partition);
     }
-    let topic = |(id, partitions): (TopicId, Vec<_>)| {
-        acknowledged::ShareAcknowledgeTopicResponse::default()
-            .with_topic_id(id.0)
-            .with_partitions(partitions)
-    };
-    let endpoint = |(id, broker): (BrokerId, &BrokerImage)| {
-        acknowledged::NodeEndpoint::default()
-            .with_node_id(WireBroker(id.0))
-            .with_host(StrBytes::from_string(broker.host.clone()))
-            .with_port(i32::from(broker.port))
-            .with_rack(broker.rack.clone().map(StrBytes::from_string))
-    };
+
     ShareAcknowledgeResponse::default()
-        .with_responses(topics.into_iter().map(topic).collect())
-        .with_node_endpoints(leader_endpoints(context, &moved).into_iter().map(endpoint).collect())
+        .with_responses(
+            topics
+                .into_iter()
+                .map(|(id, partitions)| {
+                    acknowledged::ShareAcknowledgeTopicResponse::default()
+                        .with_topic_id(id.0)
+                        .with_partitions(partitions)
+                })
+                .collect(),
+        )
+        .with_node_endpoints(
+            leader_endpoints(context, &moved)
+                .into_iter()
+                .map(|(id, broker)| {
+                    acknowledged::NodeEndpoint::default()
+                        .with_node_id(WireBroker(id.0))
+                        .with_host(StrBytes::from_string(broker.host.clone()))
+                        .with_port(i32::from(broker.port))
+                        .with_rack(broker.rack.clone().map(StrBytes::from_string))
+                })
+                .collect(),
+        )
 }
 
 fn build_fetch_response(
@@ -211,19 +220,15 @@ fn build_fetch_response(
         context,
         ack_results(request).chain(results.iter().map(|results| (results.id, results.error))),
     );
+
     let mut partitions: BTreeMap<PartitionId, fetched::PartitionData> = BTreeMap::new();
-    let blank = |id: PartitionId| {
-        fetched::PartitionData::default()
-            .with_partition_index(id.partition)
-            .with_records(Some(Bytes::new()))
-    };
     for (id, error) in ack_results(request) {
-        let partition = partitions.entry(id).or_insert_with(|| blank(id));
+        let partition = partitions.entry(id).or_insert_with(|| empty_partition(id));
         partition.acknowledge_error_code = error.code();
         partition.acknowledge_error_message = error_message(error);
     }
     for ShareFetchResult { id, error, records, acquired } in results {
-        let partition = partitions.entry(id).or_insert_with(|| blank(id));
+        let partition = partitions.entry(id).or_insert_with(|| empty_partition(id));
         partition.error_code = error.code();
         partition.error_message = error_message(error);
         partition.records = Some(records);
@@ -235,6 +240,7 @@ fn build_fetch_response(
         });
         partition.acquired_records = acquired.collect();
     }
+
     let mut topics: BTreeMap<TopicId, Vec<fetched::PartitionData>> = BTreeMap::new();
     for (id, mut partition) in partitions {
         if let Some((leader, epoch)) = moved.get(&id) {
@@ -243,19 +249,34 @@ fn build_fetch_response(
         }
         topics.entry(id.topic).or_default().push(partition);
     }
-    let topic = |(id, partitions): (TopicId, Vec<_>)| {
-        fetched::ShareFetchableTopicResponse::default()
-            .with_topic_id(id.0)
-            .with_partitions(partitions)
-    };
-    let endpoint = |(id, broker): (BrokerId, &BrokerImage)| {
-        fetched::NodeEndpoint::default()
-            .with_node_id(WireBroker(id.0))
-            .with_host(StrBytes::from_string(broker.host.clone()))
-            .with_port(i32::from(broker.port))
-            .with_rack(broker.rack.clone().map(StrBytes::from_string))
-    };
+
     ShareFetchResponse::default()
-        .with_responses(topics.into_iter().map(topic).collect())
-        .with_node_endpoints(leader_endpoints(context, &moved).into_iter().map(endpoint).collect())
+        .with_responses(
+            topics
+                .into_iter()
+                .map(|(id, partitions)| {
+                    fetched::ShareFetchableTopicResponse::default()
+                        .with_topic_id(id.0)
+                        .with_partitions(partitions)
+                })
+                .collect(),
+        )
+        .with_node_endpoints(
+            leader_endpoints(context, &moved)
+                .into_iter()
+                .map(|(id, broker)| {
+                    fetched::NodeEndpoint::default()
+                        .with_node_id(WireBroker(id.0))
+                        .with_host(StrBytes::from_string(broker.host.clone()))
+                        .with_port(i32::from(broker.port))
+                        .with_rack(broker.rack.clone().map(StrBytes::from_string))
+                })
+                .collect(),
+        )
+}
+
+fn empty_partition(id: PartitionId) -> fetched::PartitionData {
+    fetched::PartitionData::default()
+        .with_partition_index(id.partition)
+        .with_records(Some(Bytes::new()))
 }

@@ -60,6 +60,7 @@ pub(crate) fn share_group_config(
     let number = |name: &str, default: u64| {
         text(name).and_then(|value| value.parse().ok()).unwrap_or(default)
     };
+
     let own_ms = |name: &str| text(name)?.parse().ok();
     let timeouts = GroupHeartbeatTimeouts::share_defaults(cluster)
         .with_overrides(own_ms(HEARTBEAT_INTERVAL_CONFIG), own_ms(SESSION_TIMEOUT_CONFIG));

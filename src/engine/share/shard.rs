@@ -65,15 +65,14 @@ impl ShareCoordinators {
             .shards()
             .flat_map(|shard| &shard.states)
             .filter(|(_, state)| state.start_offset >= 0);
-        let to_progress = |(key, state): (&SharePartitionKey, &StoredShareState)| {
-            SharePartitionProgressSnapshot {
+        states
+            .map(|(key, state)| SharePartitionProgressSnapshot {
                 group: key.group.clone(),
                 partition: key.partition,
                 start: state.start_offset,
                 finished: state.complete_count.max(0).into(),
-            }
-        };
-        states.map(to_progress).collect()
+            })
+            .collect()
     }
 
     /// Handles a request about a share partition. [`ShareCoordinatorResponseQueue`] gets the
@@ -122,12 +121,14 @@ impl ShareCoordinatorShard {
             requester,
             response: ShareStateResponse::from_error(api_name, error),
         };
+
         // The sender may know a new topic before this broker, which would remove its state as that
         // of a deleted topic.
         let begins = matches!(request.op, ShareStateOperation::Initialize { .. });
         if begins && context.env.image.partition(key.partition).is_none() {
             return self.ready.push(error_response(ErrorCode::UnknownTopicOrPartition));
         }
+
         let decided = match state_change_for_request(self.states.get(key), &request.op, cx.wall.0) {
             Ok(decided) => decided,
             Err(error) => return self.ready.push(error_response(error)),
@@ -138,6 +139,7 @@ impl ShareCoordinatorShard {
         {
             return self.ready.push(error_response(map_write_error(error)));
         }
+
         let mut response = ShareStateResponse::from_error(api_name, ErrorCode::None);
         if let Some(state) = self.states.get(key) {
             response.state_epoch = state.state_epoch;
@@ -149,6 +151,7 @@ impl ShareCoordinatorShard {
                 response.batches.clone_from(&state.batches);
             }
         }
+
         let addressed = OutgoingShareResponse { requester, response };
         let high_watermark = context
             .replicas
@@ -179,6 +182,7 @@ impl ShareCoordinatorShard {
             );
         }
         let batch = builder.build().map_err(|_| ErrorCode::UnknownServerError)?;
+
         self.end = self.partition.append(cx, context, vec![batch], BelowMinIsr::Append)?;
         written.into_iter().for_each(|record| self.apply(record));
         Ok(())
@@ -216,11 +220,6 @@ fn state_change_for_request(
     operation: &ShareStateOperation,
     wall_ms: i64,
 ) -> Result<Option<Option<StoredShareState>>, ErrorCode> {
-    let next = |before: &StoredShareState| StoredShareState {
-        snapshot_epoch: before.snapshot_epoch.wrapping_add(1),
-        written_at_ms: wall_ms,
-        ..before.clone()
-    };
     match *operation {
         ShareStateOperation::Initialize { state_epoch, start_offset } => match before {
             Some(before) if state_epoch < before.state_epoch => Err(ErrorCode::FencedStateEpoch),
@@ -244,7 +243,8 @@ fn state_change_for_request(
                 return Err(ErrorCode::FencedLeaderEpoch);
             }
             let is_new = leader_epoch > before.leader_epoch;
-            Ok(is_new.then(|| Some(StoredShareState { leader_epoch, ..next(before) })))
+            Ok(is_new
+                .then(|| Some(StoredShareState { leader_epoch, ..next_snapshot(before, wall_ms) })))
         }
         ShareStateOperation::Write {
             number,
@@ -264,6 +264,7 @@ fn state_change_for_request(
             if batches.iter().any(|batch| batch.first < 0 || batch.last < batch.first) {
                 return Err(ErrorCode::InvalidRequest);
             }
+
             let number = number.unwrap_or(before.snapshot_epoch.wrapping_add(1));
             // Each write contains the whole state, so late or repeated ones are ignored. The
             // numbers wrap around.
@@ -278,11 +279,20 @@ fn state_change_for_request(
                 start_offset,
                 complete_count,
                 batches: merge_state_batches(&before.batches, batches, start_offset),
-                ..next(before)
+                ..next_snapshot(before, wall_ms)
             })))
         }
         ShareStateOperation::Delete => Ok(before.map(|_| None)),
         ShareStateOperation::Summary | ShareStateOperation::HighWatermark => Ok(None),
+    }
+}
+
+/// The same state as the next snapshot.
+fn next_snapshot(before: &StoredShareState, wall_ms: i64) -> StoredShareState {
+    StoredShareState {
+        snapshot_epoch: before.snapshot_epoch.wrapping_add(1),
+        written_at_ms: wall_ms,
+        ..before.clone()
     }
 }
 

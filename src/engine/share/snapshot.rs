@@ -2,6 +2,7 @@
 
 use crate::controller::image::MetadataImage;
 use crate::share::in_flight::InFlightState;
+use crate::share::in_flight::ShareInFlightRange;
 use crate::share::leader::SharePartitionManager;
 use crate::share::partition::SharePartitionPhase;
 use crate::share::settings::share_group_config;
@@ -60,36 +61,35 @@ impl SharePartitionManager {
             .partitions
             .iter()
             .filter(|(_, partition)| partition.phase == SharePartitionPhase::Active);
-        open.map(|(key, partition)| {
-            let to_range = |(first, of): (i64, &crate::share::in_flight::ShareInFlightRange)| {
-                let (state, lock) = match &of.state {
-                    InFlightState::Available => (ShareRecordState::Available, None),
-                    InFlightState::Acquired(lock) | InFlightState::Acknowledging { lock, .. } => {
-                        (ShareRecordState::Acquired, Some(lock))
-                    }
-                    InFlightState::Acknowledged => (ShareRecordState::Acknowledged, None),
-                    InFlightState::Archived => (ShareRecordState::Archived, None),
-                };
-                ShareRecordRange {
-                    first,
-                    last: of.last,
-                    state,
-                    deliveries: of.delivery_count,
-                    member: lock.map(|lock| Arc::clone(&lock.member)),
-                    until: lock.map(|lock| lock.until),
-                }
-            };
-            SharePartitionSnapshot {
-                group: Arc::clone(&key.group),
-                partition: key.partition,
-                start: partition.in_flight.start_offset(),
-                end: partition.in_flight.end_offset(),
-                acknowledged: partition.in_flight.finished_counts().acknowledged,
-                archived: partition.in_flight.finished_counts().archived,
-                delivery_limit: share_group_config(image, cluster, &key.group).delivery_limit,
-                ranges: partition.in_flight.ranges().take(RANGES_MAX).map(to_range).collect(),
-            }
+        open.map(|(key, partition)| SharePartitionSnapshot {
+            group: Arc::clone(&key.group),
+            partition: key.partition,
+            start: partition.in_flight.start_offset(),
+            end: partition.in_flight.end_offset(),
+            acknowledged: partition.in_flight.finished_counts().acknowledged,
+            archived: partition.in_flight.finished_counts().archived,
+            delivery_limit: share_group_config(image, cluster, &key.group).delivery_limit,
+            ranges: partition.in_flight.ranges().take(RANGES_MAX).map(to_range).collect(),
         })
         .collect()
+    }
+}
+
+fn to_range((first, range): (i64, &ShareInFlightRange)) -> ShareRecordRange {
+    let (state, lock) = match &range.state {
+        InFlightState::Available => (ShareRecordState::Available, None),
+        InFlightState::Acquired(lock) | InFlightState::Acknowledging { lock, .. } => {
+            (ShareRecordState::Acquired, Some(lock))
+        }
+        InFlightState::Acknowledged => (ShareRecordState::Acknowledged, None),
+        InFlightState::Archived => (ShareRecordState::Archived, None),
+    };
+    ShareRecordRange {
+        first,
+        last: range.last,
+        state,
+        deliveries: range.delivery_count,
+        member: lock.map(|lock| Arc::clone(&lock.member)),
+        until: lock.map(|lock| lock.until),
     }
 }

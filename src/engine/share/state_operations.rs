@@ -44,6 +44,7 @@ impl Broker {
         if requests.is_empty() {
             return self.end_share_operation(cx, kind, Vec::new());
         }
+
         let operations = &mut self.share_state_client.operations;
         operations.last += 1;
         let number = operations.last;
@@ -55,6 +56,7 @@ impl Broker {
                 left: requests.len(),
             },
         );
+
         for (index, request) in requests.into_iter().enumerate() {
             self.submit_share_state_request(cx, ShareStateCaller::Work(number, index), request);
         }
@@ -107,10 +109,12 @@ impl Broker {
     ) {
         let error = responses.iter().map(|(_, result)| result.error).find(|error| !error.is_none());
         let error = error.unwrap_or(ErrorCode::None);
+
         match kind {
             ShareStateOperationPurpose::Initialize { group } => {
                 let initialized = initialized_partitions(&responses);
-                // Another coordinator finds out by itself.
+                // If this broker is no longer the group's coordinator, the next one requests the
+                // states again.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_share_states_initialized(cx, context, id, &initialized)
                 });
@@ -133,7 +137,7 @@ impl Broker {
             }
             ShareStateOperationPurpose::Alter { token, group, response } => {
                 let initialized = initialized_partitions(&responses);
-                // Another coordinator finds out by itself.
+                // A broker that is no longer the group's coordinator has nothing to update.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_share_states_initialized(cx, context, id, &initialized)
                 });
@@ -147,7 +151,7 @@ impl Broker {
                 };
                 let topics = responses.iter().map(|(request, _)| request.partition.topic);
                 let ended: BTreeSet<TopicId> = topics.filter(|topic| !is_left(topic)).collect();
-                // Another coordinator finds out by itself.
+                // A broker that is no longer the group's coordinator has nothing to update.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_share_states_deleted(cx, context, id, &ended)
                 });
@@ -214,12 +218,13 @@ impl Broker {
                 states.operation(cx, context, requester, request)
             });
         }
+
         let found = self.with_coordinator_context(cx, |_, context| {
             let role = RequiredReplicaRole::Leader;
             context
                 .replicas
                 .find_serving_replica(context.env, request.partition, -1, role)
-                .map(|of| of.high_watermark)
+                .map(|replica| replica.high_watermark)
         });
         let empty = ShareStateResponse::from_error(
             request.api_name(),
@@ -258,6 +263,7 @@ impl Broker {
                 .or(Some(self.config.broker)),
             _ => ShareCoordinators::coordinator_of(&self.image, &key.coordinator_key()),
         };
+
         match target {
             None => {
                 let header = RequestHeader {
@@ -316,6 +322,7 @@ impl Broker {
             self.share_state_client.retries.insert((cx.now.plus_millis(RETRY_MS), number));
             return;
         }
+
         let PendingShareStateRequest { caller, request, .. } =
             self.share_state_client.pending.remove(&number).expect("just seen");
         let response =
@@ -340,6 +347,7 @@ impl Broker {
                 shares.on_replicas_changed(cx, context, &changed)
             });
         }
+
         let responses = std::mem::take(&mut self.share_coordinators.shared.ready);
         let requests = self.shares.take_state_requests();
         let operations = std::mem::take(&mut self.groups.shared.share_operations);
@@ -347,6 +355,7 @@ impl Broker {
             && responses.is_empty()
             && requests.is_empty()
             && operations.is_empty());
+
         for OutgoingShareResponse { requester, response } in responses {
             match requester {
                 ShareStateRequestOrigin::Peer(broker, id) => {

@@ -75,6 +75,7 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
     to.put_i16(value.producer_epoch);
     to.put_i32(value.timeout_ms);
     to.put_i8(value.status.code());
+
     if value.status == TransactionStatus::Empty {
         put_varint(&mut to, 0);
     } else {
@@ -90,8 +91,11 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
             put_varint(&mut to, 0);
         }
     }
+
     to.put_i64(value.updated_at_ms);
     to.put_i64(value.started_at_ms);
+
+    // A tagged field is written only if it differs from its default.
     let tagged = [
         (PREVIOUS_PRODUCER_ID, value.previous_producer_id != NO_PRODUCER),
         (NEXT_PRODUCER_ID, value.next_producer_id != NO_PRODUCER),
@@ -130,6 +134,7 @@ fn decode_value(
     let producer_epoch = from.read_i16()?;
     let timeout_ms = from.read_i32()?;
     let status = TransactionStatus::from_code(from.read_i8()?).ok_or(CoordinatorDecodeError)?;
+
     let mut partitions: BTreeSet<TopicPartition> = BTreeSet::new();
     for _ in 0..from.read_array_length()?.unwrap_or(0) {
         let topic = from.read_string()?;
@@ -138,6 +143,7 @@ fn decode_value(
         }
         from.skip_tagged_fields()?;
     }
+
     let updated_at_ms = from.read_i64()?;
     let started_at_ms = from.read_i64()?;
     let mut found = TransactionMetadata {
@@ -153,6 +159,7 @@ fn decode_value(
         updated_at_ms,
         client_version: 0,
     };
+
     for (tag, bytes) in from.read_tagged_fields()? {
         let mut value = CoordinatorRecordFieldReader::for_tagged_field(bytes);
         match tag {

@@ -203,6 +203,7 @@ impl TxnCoordinatorShard {
                 transaction_version: state.client_version,
                 partitions: Vec::new(),
             };
+
             let mut by_leader: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
             for partition in std::mem::take(&mut markers.unsent) {
                 let Some(topic) = context.env.image.topic_ids.get(&*partition.0) else { continue };
@@ -225,10 +226,12 @@ impl TxnCoordinatorShard {
                     }
                 }
             }
+
             for (leader, partitions) in by_leader {
                 let marker = TxnMarker { partitions, ..marker.clone() };
                 by_broker.entry(leader).or_default().push((Arc::clone(&id), marker));
             }
+
             if !markers.unsent.is_empty() {
                 self.retry_markers_later(cx, &id);
             } else if markers.in_flight.is_empty() {
@@ -258,7 +261,8 @@ impl TxnCoordinatorShard {
         id: &Arc<str>,
     ) {
         let entry = &self.entries[id];
-        let Some(state) = entry.state.as_ref().filter(|_| entry.pending.is_none()) else { return };
+        let (Some(state), None) = (&entry.state, &entry.pending) else { return };
+
         let complete = state.complete(cx.wall.0);
         let commits = complete.status == TransactionStatus::CompleteCommit;
         if self.write_state(cx, context, id, Some(complete), TxnWriteFollowUp::Nothing) {
@@ -283,6 +287,8 @@ impl TxnCoordinatorShard {
         {
             return;
         }
+
+        // A missing result counts as a failure, so that its marker is sent again.
         let results = results.iter().copied().chain(std::iter::repeat(ErrorCode::NetworkException));
         for (partition, result) in marker.partitions.iter().zip(results) {
             match result {
@@ -307,6 +313,7 @@ impl TxnCoordinatorShard {
                 }
             }
         }
+
         if !markers.unsent.is_empty() {
             self.retry_markers_later(cx, id);
         } else if markers.in_flight.is_empty() {
@@ -319,6 +326,7 @@ impl TxnCoordinatorShard {
         let now_ms = cx.wall.0;
         let expiration_ms =
             i64::try_from(context.env.config.transactional_id_expiration_ms).unwrap_or(i64::MAX);
+
         let mut overdue = Vec::new();
         let mut expired = Vec::new();
         for (id, entry) in self.entries.iter_mut().filter(|(_, entry)| entry.pending.is_none()) {
@@ -332,6 +340,7 @@ impl TxnCoordinatorShard {
                 expired.push(Arc::clone(id));
             }
         }
+
         for id in overdue {
             // After a failure the next sweep retries.
             if self.abort_if_ongoing(cx, context, &id) {
@@ -360,6 +369,7 @@ impl TxnCoordinatorShard {
         let Some(state) = state.filter(|state| state.status == TransactionStatus::Ongoing) else {
             return false;
         };
+
         let Ok(fenced) =
             state.prepare_fencing_abort(cx.wall.0, &mut || context.producer_ids.next_id())
         else {
@@ -369,8 +379,8 @@ impl TxnCoordinatorShard {
         self.write_state(cx, context, id, Some(fenced), TxnWriteFollowUp::Nothing)
     }
 
-    /// Takes its epoch from a producer, and aborts its transaction. Succeeds if the committed state
-    /// has another one.
+    /// Raises a producer's epoch and aborts its transaction. Succeeds once the committed state has
+    /// another epoch.
     ///
     /// # Errors
     /// `CONCURRENT_TRANSACTIONS` or `COORDINATOR_LOAD_IN_PROGRESS` until then: the caller repeats
@@ -388,6 +398,7 @@ impl TxnCoordinatorShard {
         else {
             return Ok(());
         };
+
         let fenced =
             state.fence(request.has_successor, cx.wall.0, &mut || context.producer_ids.next_id());
         if fenced == Err(ErrorCode::CoordinatorLoadInProgress) {
@@ -414,6 +425,7 @@ impl TxnCoordinatorShard {
             Ok(batch) => self.partition.append(cx, context, vec![batch], BelowMinIsr::Refuse),
             Err(_) => Err(ErrorCode::UnknownServerError),
         };
+
         match appended {
             Ok(end) => {
                 self.apply(end, id, record.value);
@@ -520,6 +532,7 @@ impl CoordinatorShard for TxnCoordinatorShard {
             if entry.pending.as_ref().is_none_or(|(pending, _)| *pending != end) {
                 continue;
             }
+
             entry.pending = None;
             match &entry.state {
                 None => {

@@ -24,14 +24,14 @@ impl TransactionalIdSnapshot {
 impl TransactionCoordinators {
     /// The transactional ids that are coordinated here, by partition and name.
     pub fn snapshot(&self) -> Vec<TransactionalIdSnapshot> {
-        let of =
-            |shard: &super::shard::TxnCoordinatorShard| {
-                let partition = shard.partition_id().partition;
-                let one = |(id, state): (&Arc<str>, &TransactionMetadata)| {
-                    TransactionalIdSnapshot { id: Arc::clone(id), partition, state: state.clone() }
-                };
-                shard.committed_states().map(one).collect::<Vec<_>>()
-            };
-        self.shards().flat_map(of).collect()
+        let mut snapshots = Vec::new();
+        for shard in self.shards() {
+            let partition = shard.partition_id().partition;
+            for (id, state) in shard.committed_states() {
+                let id = Arc::clone(id);
+                snapshots.push(TransactionalIdSnapshot { id, partition, state: state.clone() });
+            }
+        }
+        snapshots
     }
 }

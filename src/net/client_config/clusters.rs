@@ -54,9 +54,9 @@ impl ClustersFile {
             std::env::var_os(PATH_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
         let default_path =
             || Some(etcetera::base_strategy::Xdg::new().ok()?.config_dir().join(DEFAULT_PATH));
-        let path = named
-            .or_else(default_path)
-            .ok_or_else(|| format!("no home folder is known: {PATH_VARIABLE} may name a file"))?;
+        let path = named.or_else(default_path).ok_or_else(|| {
+            format!("there is no home folder: set {PATH_VARIABLE} to the path of a file")
+        })?;
         ClustersFile::load(&path)
     }
 
@@ -86,21 +86,7 @@ impl ClustersFile {
 
     /// Every cluster, in the file's order.
     pub fn entries(&self) -> Vec<ClustersFileEntry> {
-        let entry = |(name, item): (&str, &Item)| {
-            let table = item.as_table_like()?;
-            let mut pairs = Vec::new();
-            flatten_table(table, "", &mut pairs).ok()?;
-            let text = |key: &str| {
-                pairs.iter().find(|(name, _)| name == key).map(|(_, text)| text.clone())
-            };
-            Some(ClustersFileEntry {
-                name: name.to_owned(),
-                servers: text("bootstrap.servers"),
-                config: text(CONFIG),
-                is_read_only: text(READ_ONLY).and_then(|text| text.parse().ok()),
-            })
-        };
-        self.document.iter().filter_map(entry).collect()
+        self.document.iter().filter_map(parse_entry).collect()
     }
 
     /// The connection settings of a cluster.
@@ -113,16 +99,19 @@ impl ClustersFile {
             let known: Vec<&str> = self.document.iter().map(|(name, _)| name).collect();
             let known = match known.as_slice() {
                 [] => format!(
-                    "{} has none: `kafkarium clusters add {name}` makes one",
+                    "{} has none: `kafkarium clusters add {name}` adds one",
                     self.path.display()
                 ),
                 known => format!("there are {}", known.join(", ")),
             };
             return Err(format!("no cluster is named {name}: {known}"));
         };
+
         let table = item.as_table_like().ok_or_else(|| format!("{location}: it is not a table"))?;
         let mut pairs = Vec::new();
         flatten_table(table, "", &mut pairs).map_err(|reason| format!("{location}: {reason}"))?;
+
+        // The settings of the entry are added to those of the file that it names.
         let folder = self.path.parent().map(Path::to_owned).unwrap_or_default();
         let own =
             ClientProperties { name: location.clone(), folder, ..ClientProperties::default() };
@@ -140,13 +129,15 @@ impl ClustersFile {
                 ClientProperties { added_by: Some(location.clone()), ..read }
             }
         };
+
         let has_secret = pairs.iter().any(|(key, text)| is_secret_key(key) && !text.is_empty());
         if has_secret && self.is_readable_by_others() {
             let path = self.path.display();
             settings.exposure_warning = Some(format!(
-                "{location}: others can read the password in it: `chmod 600 {path}` ends that"
+                "{location}: others can read the password in it: run `chmod 600 {path}`"
             ));
         }
+
         for (key, text) in pairs {
             match key.as_str() {
                 CONFIG => {}
@@ -178,15 +169,17 @@ impl ClustersFile {
         pairs: &[(String, String)],
         is_read_only: Option<bool>,
     ) -> Result<(), String> {
-        let is_name = |sign: char| sign.is_alphanumeric() || matches!(sign, '-' | '_' | '.');
+        let is_name =
+            |character: char| character.is_alphanumeric() || matches!(character, '-' | '_' | '.');
         if name.is_empty() || !name.chars().all(is_name) {
             return Err(format!(
-                "`{name}` is not a valid name: letters, digits, `-`, `_` and `.` make one"
+                "`{name}` is not a valid name: use letters, digits, `-`, `_` and `.`"
             ));
         }
         if self.document.contains_key(name) {
             return Err(format!("there is a cluster {name} already, in {}", self.path.display()));
         }
+
         let mut table = Table::new();
         for (key, text) in pairs {
             table.insert(key, value(text));
@@ -208,17 +201,32 @@ impl ClustersFile {
     /// # Errors
     /// Why it cannot be written.
     pub fn save(&self) -> Result<(), String> {
-        let path = &self.path;
-        let write = || {
-            if let Some(folder) = path.parent() {
-                fs::create_dir_all(folder)?;
-            }
-            // Only its owner can read a new file, which may get passwords.
-            fs::OpenOptions::new().append(true).create(true).mode(0o600).open(path)?;
-            replace_file(path, self.document.to_string()).map(drop)
-        };
-        write().map_err(|error: io::Error| format!("{}: {error}", path.display()))
+        self.write().map_err(|error| format!("{}: {error}", self.path.display()))
     }
+
+    fn write(&self) -> io::Result<()> {
+        if let Some(folder) = self.path.parent() {
+            fs::create_dir_all(folder)?;
+        }
+        // Only its owner can read a new file, which may get passwords.
+        fs::OpenOptions::new().append(true).create(true).mode(0o600).open(&self.path)?;
+        replace_file(&self.path, self.document.to_string()).map(drop)
+    }
+}
+
+/// The entry for a table of the file; `None` if it is no valid one.
+fn parse_entry((name, item): (&str, &Item)) -> Option<ClustersFileEntry> {
+    let table = item.as_table_like()?;
+    let mut pairs = Vec::new();
+    flatten_table(table, "", &mut pairs).ok()?;
+
+    let text = |key: &str| pairs.iter().find(|(name, _)| name == key).map(|(_, text)| text.clone());
+    Some(ClustersFileEntry {
+        name: name.to_owned(),
+        servers: text("bootstrap.servers"),
+        config: text(CONFIG),
+        is_read_only: text(READ_ONLY).and_then(|text| text.parse().ok()),
+    })
 }
 
 /// Whether a setting is or contains a password.
@@ -239,6 +247,7 @@ fn flatten_table(
             flatten_table(inner, &name, pairs)?;
             continue;
         }
+
         let text = match item.as_value() {
             Some(toml_edit::Value::String(text)) => text.value().clone(),
             Some(toml_edit::Value::Integer(number)) => number.value().to_string(),
@@ -246,10 +255,10 @@ fn flatten_table(
             Some(toml_edit::Value::Array(list)) => {
                 let parts: Option<Vec<&str>> = list.iter().map(|part| part.as_str()).collect();
                 parts
-                    .ok_or_else(|| format!("{name} is a list of something else than text"))?
+                    .ok_or_else(|| format!("{name} is a list with an item that is not a string"))?
                     .join(",")
             }
-            _ => return Err(format!("{name} is neither text nor a number nor a truth value")),
+            _ => return Err(format!("{name} is not a string, an integer or a boolean")),
         };
         pairs.push((name, text));
     }

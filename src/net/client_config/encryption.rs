@@ -121,11 +121,13 @@ pub(crate) fn decrypt(
     let text = password.text.as_bytes();
     let unsupported = || KeyStoreDecryptionError::UnsupportedEncryption(oid.clone());
     let parameters = algorithm.parameters.as_ref().ok_or_else(unsupported)?;
+
     if algorithm.oid == pbes2::PBES2_OID {
         let parameters: pbes2::Parameters = parameters.decode_as()?;
         check_kdf(&parameters.kdf)?;
         return require_der(parameters.decrypt(text, data).ok());
     }
+
     let Pkcs12PbeParams { salt, iterations } = parameters.decode_as().map_err(|_| unsupported())?;
     check_iterations(iterations)?;
     let salt = salt.as_bytes();
@@ -133,6 +135,7 @@ pub(crate) fn decrypt(
         |purpose, length| derive_key::<Sha1>(&password.utf16, salt, purpose, iterations, length);
     let key = |length| derive(Pkcs12KeyType::EncryptionKey, length);
     let iv = || derive(Pkcs12KeyType::Iv, 8);
+
     require_der(match oid.as_str() {
         // RFC 7292, appendix C.
         "1.2.840.113549.1.12.1.3" => decrypt_cbc::<TdesEde3>(&key(24)?, &iv()?, data),
@@ -173,10 +176,12 @@ pub(crate) fn decrypt_legacy_pem(
 ) -> Result<Vec<u8>, KeyStoreDecryptionError> {
     let (cipher, iv) = dek_info.split_once(',').ok_or(KeyStoreDecryptionError::Damaged)?;
     let iv = hex::decode(iv.trim()).map_err(|_| KeyStoreDecryptionError::Damaged)?;
+
     // OpenSSL's `EVP_BytesToKey`, with MD5 and one iteration.
     let seed = [password.as_bytes(), iv.get(..8).ok_or(KeyStoreDecryptionError::Damaged)?].concat();
     let first = Md5::digest(&seed);
     let key = [first, Md5::new().chain_update(first).chain_update(&seed).finalize()].concat();
+
     require_der(match cipher {
         "AES-128-CBC" => decrypt_cbc::<Aes128>(&key[..16], &iv, data),
         "AES-192-CBC" => decrypt_cbc::<Aes192>(&key[..24], &iv, data),

@@ -55,8 +55,9 @@ fn parse_login(tokens: &mut JaasTokenizer<'_>) -> Result<JaasConfig, String> {
         .iter()
         .any(|known| flag.eq_ignore_ascii_case(known))
     {
-        return Err("after the login module there is no `required`".to_owned());
+        return Err("`required` is missing after the login module".to_owned());
     }
+
     let mut options = BTreeMap::new();
     while let Some(name) = tokens.next()? {
         tokens.rest = tokens.rest.trim_start();
@@ -111,32 +112,35 @@ impl JaasTokenizer<'_> {
         let Some(first) = self.rest.chars().next().filter(|first| *first != ';') else {
             return Ok(None);
         };
+
         if first != '"' && first != '\'' {
-            let end =
-                self.rest.find(|sign: char| sign.is_whitespace() || matches!(sign, '=' | ';'));
+            let end = self.rest.find(|character: char| {
+                character.is_whitespace() || matches!(character, '=' | ';')
+            });
             let (word, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
             self.rest = rest;
             return Ok(Some(word.to_owned()));
         }
+
         let mut word = String::new();
-        let mut signs = self.rest[1..].char_indices();
-        while let Some((at, sign)) = signs.next() {
-            match sign {
-                '\\' => match signs.next() {
+        let mut characters = self.rest[1..].char_indices();
+        while let Some((at, character)) = characters.next() {
+            match character {
+                '\\' => match characters.next() {
                     Some((_, 'n')) => word.push('\n'),
                     Some((_, 't')) => word.push('\t'),
                     Some((_, 'r')) => word.push('\r'),
                     Some((_, other)) => word.push(other),
                     None => break,
                 },
-                sign if sign == first => {
+                character if character == first => {
                     self.rest = &self.rest[at + 2..];
                     return Ok(Some(word));
                 }
-                sign => word.push(sign),
+                character => word.push(character),
             }
         }
-        Err("a quote has no end".to_owned())
+        Err("a closing quote is missing".to_owned())
     }
 }
 

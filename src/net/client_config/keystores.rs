@@ -43,6 +43,7 @@ fn detect_format(bytes: &[u8]) -> Result<KeyStoreFormat, String> {
     if bytes.windows(11).any(|window| window == b"-----BEGIN ") {
         return Ok(KeyStoreFormat::Pem);
     }
+
     match bytes {
         _ if bytes.starts_with(&JKS_MAGIC) || bytes.starts_with(&JCEKS_MAGIC) => {
             Ok(KeyStoreFormat::Jks)
@@ -129,20 +130,13 @@ fn identity_with_public_key(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> TlsIdentity {
-    let complete = |sec1: &[u8]| {
-        let key = EcPrivateKey::from_der(sec1).ok().filter(|key| key.public_key.is_none())?;
-        let certificate = x509::parse(chain.first()?)?;
-        EcPrivateKey { public_key: Some(&certificate.public_key().subject_public_key.data), ..key }
-            .to_der()
-            .ok()
-    };
     let completed = match &key {
         PrivateKeyDer::Sec1(key) => {
-            complete(key.secret_sec1_der()).map(|key| PrivateKeyDer::Sec1(key.into()))
+            add_public_key(key.secret_sec1_der(), &chain).map(|key| PrivateKeyDer::Sec1(key.into()))
         }
         PrivateKeyDer::Pkcs8(key) => {
             PrivateKeyInfoRef::from_der(key.secret_pkcs8_der()).ok().and_then(|info| {
-                let sec1 = complete(info.private_key.as_bytes())?;
+                let sec1 = add_public_key(info.private_key.as_bytes(), &chain)?;
                 let info = PrivateKeyInfoRef::new(info.algorithm, OctetStringRef::new(&sec1).ok()?);
                 Some(PrivateKeyDer::Pkcs8(info.to_der().ok()?.into()))
             })
@@ -150,6 +144,16 @@ fn identity_with_public_key(
         _ => None,
     };
     TlsIdentity { chain, key: completed.unwrap_or(key) }
+}
+
+/// An elliptic-curve key in SEC1 with the public key of the first certificate added. `None` if it
+/// has one already.
+fn add_public_key(sec1: &[u8], chain: &[CertificateDer<'_>]) -> Option<Vec<u8>> {
+    let key = EcPrivateKey::from_der(sec1).ok().filter(|key| key.public_key.is_none())?;
+    let certificate = x509::parse(chain.first()?)?;
+    EcPrivateKey { public_key: Some(&certificate.public_key().subject_public_key.data), ..key }
+        .to_der()
+        .ok()
 }
 
 fn parse_pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
@@ -176,6 +180,7 @@ pub(crate) fn parse_pem_identity(
     if chain.is_empty() {
         return Err("there is a key, but no certificate for it".to_owned());
     }
+
     let text = String::from_utf8_lossy(key);
     let key = if text.contains("BEGIN ENCRYPTED PRIVATE KEY")
         || text.contains("Proc-Type: 4,ENCRYPTED")
@@ -200,6 +205,7 @@ fn decrypt_pem_key(
     let lines: Vec<&str> =
         text.split_inclusive('\n').filter(|line| has_headers || !line.trim().is_empty()).collect();
     let text = lines.concat();
+
     // Each section is parsed alone, so that a broken one of another kind does not matter.
     for section in
         text.match_indices("-----BEGIN ").filter_map(|(at, _)| pem::parse(&text[at..]).ok())
@@ -350,6 +356,7 @@ fn decrypt_jks_key(
     if info.encryption_algorithm.oid != JKS_KEY_PROTECTOR {
         return encryption::decrypt_key(encrypted, &KeyStorePassword::new(password.reveal()));
     }
+
     let (salt, rest) = info
         .encrypted_data
         .as_bytes()
@@ -357,6 +364,7 @@ fn decrypt_jks_key(
         .ok_or(KeyStoreDecryptionError::Damaged)?;
     let (key, check) =
         rest.split_last_chunk::<SHA1_BYTES>().ok_or(KeyStoreDecryptionError::Damaged)?;
+
     let password = utf16_password(password);
     let mut pad = salt.to_vec();
     let mut plain = Vec::with_capacity(key.len());
@@ -364,6 +372,7 @@ fn decrypt_jks_key(
         pad = sha1(&[&password, &pad]).to_vec();
         plain.extend(block.iter().zip(&pad).map(|(encrypted, pad)| encrypted ^ pad));
     }
+
     if sha1(&[&password, &plain]) == *check {
         Ok(plain)
     } else {

@@ -67,6 +67,7 @@ impl ClientProperties {
                 }
             };
         };
+
         let instead = "set sasl.mechanism=OAUTHBEARER and \
                        sasl.oauthbearer.token.command=aws_msk_get_auth_token --region REGION";
         name.parse().map_err(|reason| match name {
@@ -86,6 +87,7 @@ impl ClientProperties {
             .filter(|user| !user.is_empty());
         let user =
             user.ok_or_else(|| format!("{}: a login needs a name: sasl.username", self.name))?;
+
         let password = match option("password") {
             Some(password) => Some(password),
             None => self.resolve_secret("sasl.password")?,
@@ -97,6 +99,7 @@ impl ClientProperties {
                 self.name
             )
         })?;
+
         let is_delegation_token =
             option("tokenauth").is_some_and(|value| value.reveal().eq_ignore_ascii_case("true"));
         Ok(SaslCredentialSource::Password { user, password, is_delegation_token })
@@ -115,6 +118,8 @@ impl ClientProperties {
             .chain(listed)
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .collect();
+
+        // The sources of a token are tried in order: a file, a command, no signature, an endpoint.
         if let Some(path) = self.resolve_path("sasl.oauthbearer.token.file") {
             return Ok(OAuthTokenProvider::new(OAuthTokenSource::File(path), extensions));
         }
@@ -124,6 +129,7 @@ impl ClientProperties {
                 extensions,
             ));
         }
+
         self.check_oauth_classes()?;
         if self.first_non_empty(&[TOKEN_ENDPOINT]).is_none() {
             if let Some(jaas) = jaas.filter(|jaas| unsecured_jwt::is_requested(jaas)) {
@@ -136,6 +142,7 @@ impl ClientProperties {
                     .map_err(|reason| self.config_error(UNSECURED_CONFIG, reason));
             }
         }
+
         let (_, url) = self.first_non_empty(&[TOKEN_ENDPOINT]).ok_or_else(|| {
             format!(
                 "{}: OAUTHBEARER needs a token: {TOKEN_ENDPOINT}, sasl.oauthbearer.token.file or \
@@ -156,6 +163,7 @@ impl ClientProperties {
                 "it begins with none of https://, http:// and file:",
             ));
         }
+
         let id = ["sasl.oauthbearer.client.credentials.client.id", "sasl.oauthbearer.client.id"];
         let id = self
             .first_non_empty(&id)
@@ -166,10 +174,11 @@ impl ClientProperties {
                 Some(secret) => Some(secret),
                 None => self.resolve_secret("sasl.oauthbearer.client.secret")?,
             };
+
         let missing = |what: &str| {
             self.config_error(
                 TOKEN_ENDPOINT,
-                format!("it is asked with an id and a secret, and the {what} is missing"),
+                format!("it needs a client id and a secret, and the {what} is missing"),
             )
         };
         let scope =
@@ -208,6 +217,7 @@ impl ClientProperties {
             if known.contains(&name) {
                 continue;
             }
+
             let such_as = match name {
                 "GcpLoginCallbackHandler" => {
                     ", such as `gcloud config config-helper --format=json`"

@@ -177,23 +177,28 @@ impl ClientProperties {
 
     /// Warnings: unknown settings, and quotes that are part of a value.
     pub fn warnings(&self) -> Vec<String> {
-        let note =
-            |(key, value): (&String, &ClientPropertyValue)| match keys::classify_property(key) {
-                ClientPropertySupport::Unknown => Some(format!(
-                    "{}: it is not known here, and left out",
+        self.values
+            .iter()
+            .filter_map(|(key, value)| self.warning_for(key, value))
+            .chain(self.exposure_warning.clone())
+            .collect()
+    }
+
+    fn warning_for(&self, key: &str, value: &ClientPropertyValue) -> Option<String> {
+        match keys::classify_property(key) {
+            ClientPropertySupport::Unknown => {
+                Some(format!("{}: it is unknown, and ignored", self.property_location(key)))
+            }
+            ClientPropertySupport::Supported
+                if keys::SECRET_KEYS.contains(&key) && is_quoted(&value.text) =>
+            {
+                Some(format!(
+                    "{}: the quotes are taken as a part of it, as Kafka's clients do",
                     self.property_location(key)
-                )),
-                ClientPropertySupport::Supported
-                    if keys::SECRET_KEYS.contains(&key.as_str()) && is_quoted(&value.text) =>
-                {
-                    Some(format!(
-                        "{}: the quotes are taken as a part of it, as Kafka's clients do",
-                        self.property_location(key)
-                    ))
-                }
-                _ => None,
-            };
-        self.values.iter().filter_map(note).chain(self.exposure_warning.clone()).collect()
+                ))
+            }
+            _ => None,
+        }
     }
 
     /// The place of a setting, for messages.
@@ -227,6 +232,7 @@ impl ClientProperties {
         if let Some(value) = self.values.get(key).filter(|value| !value.text.is_empty()) {
             return Ok(Some(Secret::from(value.text.as_str())));
         }
+
         let variable = format!("{key}.env");
         let file = format!("{key}.file");
         let command = format!("{key}.command");
@@ -244,8 +250,9 @@ impl ClientProperties {
         } else {
             return Ok(None);
         };
+
         match text.trim_end_matches(['\r', '\n']) {
-            "" => Err(self.config_error(&location, "there is nothing in it")),
+            "" => Err(self.config_error(&location, "it is empty")),
             text => Ok(Some(Secret::from(text))),
         }
     }
@@ -281,7 +288,7 @@ impl ClientProperties {
         Ok(Some(all))
     }
 
-    /// The access to the cluster.
+    /// Builds the connection to the cluster from these properties: its addresses, TLS and login.
     ///
     /// # Errors
     /// The first setting that is wrong, missing or not safe to ignore.
@@ -299,6 +306,7 @@ impl ClientProperties {
                 "it is about security and not known here: ignoring it could be unsafe",
             ));
         }
+
         let servers = options
             .servers
             .or(self.bootstrap_servers())
@@ -308,9 +316,11 @@ impl ClientProperties {
         let protocol = self.security_protocol(servers)?;
         if options.is_insecure && !protocol.uses_tls() {
             return Err(
-                "--insecure is for TLS, and this cluster is reached in plain text".to_owned()
+                "--insecure is for TLS, and the connection to this cluster is in plain text"
+                    .to_owned(),
             );
         }
+
         let tls =
             if protocol.uses_tls() { Some(self.tls_config(options.is_insecure)?) } else { None };
         let account = if protocol.uses_sasl() {
@@ -318,6 +328,7 @@ impl ClientProperties {
         } else {
             None
         };
+
         let client_id = self
             .get("client.id")
             .filter(|name| !name.is_empty())
@@ -344,12 +355,13 @@ impl ClientProperties {
         let url = urls.split(',').next().unwrap_or_default();
         let mut config = SchemaRegistryClientConfig::from_url(url)
             .map_err(|reason| self.config_error(key, reason))?;
-        for before in ["schema.registry.", ""] {
-            if let Some(login) = self.resolve_secret(&format!("{before}basic.auth.user.info"))? {
+
+        for prefix in ["schema.registry.", ""] {
+            if let Some(login) = self.resolve_secret(&format!("{prefix}basic.auth.user.info"))? {
                 config.authorization =
                     Some(SchemaRegistryClientConfig::basic_auth_header(login.reveal()));
             } else if let Some(token) =
-                self.resolve_secret(&format!("{before}bearer.auth.token"))?
+                self.resolve_secret(&format!("{prefix}bearer.auth.token"))?
             {
                 config.authorization = Some(SchemaRegistryClientConfig::bearer_auth_header(&token));
             }
@@ -357,6 +369,7 @@ impl ClientProperties {
                 break;
             }
         }
+
         config.trusted_cas = self.load_trusted_certificates("schema.registry.")?;
         Ok(Some(config))
     }
@@ -376,11 +389,13 @@ impl ClientProperties {
                 _ => Ok(configured),
             };
         }
-        let idle = self.values.keys().find(|key| {
+
+        // Settings for TLS or a login without a protocol would silently give plain text.
+        let unused = self.values.keys().find(|key| {
             (key.starts_with("ssl.") || key.starts_with("sasl."))
                 && keys::classify_property(key) == ClientPropertySupport::Supported
         });
-        match (named, idle) {
+        match (named, unused) {
             (Some(named), _) => Ok(named),
             (None, None) => Ok(SecurityProtocol::Plaintext),
             (None, Some(key)) => Err(self.config_error(
@@ -396,6 +411,7 @@ impl ClientProperties {
             let names = self.get(key).unwrap_or_default().split([',', ':']).map(str::trim);
             names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
         };
+
         let verification =
             if is_insecure { CertVerification::Disabled } else { self.cert_verification()? };
         let options = ClientTlsOptions {
@@ -449,6 +465,7 @@ impl ClientProperties {
                 );
             }
         }
+
         // With `probe`, librdkafka uses the authorities of the system.
         let key = &format!("{prefix}ssl.ca.location");
         if let Some(bytes) =
@@ -459,6 +476,7 @@ impl ClientProperties {
                     .map_err(|reason| self.config_error(key, reason))?,
             );
         }
+
         let key = &format!("{prefix}ssl.truststore.location");
         if let Some(bytes) = self.read_referenced_file(key)? {
             let password = self.resolve_secret(&format!("{prefix}ssl.truststore.password"))?;
@@ -497,6 +515,7 @@ impl ClientProperties {
                 keystores::parse_client_identity(&bytes, password.as_ref(), key_password.as_ref());
             return identity.map(Some).map_err(|reason| self.config_error(key, reason));
         }
+
         let part = |inline: &[&'static str], file: &'static str| match self.first_non_empty(inline)
         {
             Some((key, text)) => Ok(Some((key, normalize_pem(text).into_bytes()))),
@@ -507,6 +526,7 @@ impl ClientProperties {
             "ssl.certificate.location",
         )?;
         let private = part(&["ssl.keystore.key", "ssl.key.pem"], "ssl.key.location")?;
+
         match (chain, private) {
             (None, None) => Ok(None),
             (Some((_, chain)), Some((key, private))) => {

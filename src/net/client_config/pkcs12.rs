@@ -59,6 +59,7 @@ pub fn open(
         }
         _ => {}
     }
+
     let plain =
         match strip_mac_and_encryption(bytes, &KeyStorePassword::new(password), key_password) {
             // OpenSSL hashes no final zero if there is no password.
@@ -109,6 +110,8 @@ pub fn strip_encryption(bytes: &[u8], password: &str) -> Result<Vec<u8>, KeyStor
     Ok(pfx.to_der()?)
 }
 
+/// Replaces the encrypted parts of a store with their plain text. A private key that `password`
+/// does not open is tried with `key_password`.
 fn decrypt_contents(
     pfx: &mut Pfx,
     password: &KeyStorePassword<'_>,
@@ -125,6 +128,7 @@ fn decrypt_contents(
             }
             other => return Err(KeyStoreDecryptionError::UnsupportedEncryption(other.to_string())),
         };
+
         // Secret keys are of no use for TLS.
         bags.retain(|bag| bag.bag_id != pkcs12::PKCS_12_SECRET_BAG_OID);
         for bag in &mut bags {
@@ -140,6 +144,7 @@ fn decrypt_contents(
                 }?;
             }
         }
+
         *safe = ContentInfo {
             content_type: DATA,
             content: Any::new(Tag::OctetString, bags.to_der()?)?,
@@ -171,6 +176,7 @@ fn compute_mac(
         let hmac = SimpleHmac::<D>::new_from_slice(&key).expect("HMAC takes keys of any length");
         Ok(hmac.chain_update(contents).finalize().into_bytes().to_vec())
     }
+
     let oid = mac.mac.algorithm.oid.to_string();
     let with = match oid.as_str() {
         "1.2.840.113549.2.5" => with::<md5::Md5>,
@@ -192,30 +198,15 @@ fn verify_pbmac1(
     password: &str,
     contents: &[u8],
 ) -> Result<(), KeyStoreDecryptionError> {
-    let unsupported = |oid: ObjectIdentifier| {
-        KeyStoreDecryptionError::UnsupportedChecksum(format!("PBMAC1 with {oid}"))
-    };
-    let algorithms = |hash: ObjectIdentifier| {
-        let known = [
-            (
-                Pbkdf2Prf::HmacWithSha1,
-                pbkdf2::PBKDF2_HMAC_SHA1,
-                ring::hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
-            ),
-            (Pbkdf2Prf::HmacWithSha256, pbkdf2::PBKDF2_HMAC_SHA256, ring::hmac::HMAC_SHA256),
-            (Pbkdf2Prf::HmacWithSha384, pbkdf2::PBKDF2_HMAC_SHA384, ring::hmac::HMAC_SHA384),
-            (Pbkdf2Prf::HmacWithSha512, pbkdf2::PBKDF2_HMAC_SHA512, ring::hmac::HMAC_SHA512),
-        ];
-        known.into_iter().find(|(prf, ..)| prf.oid() == hash).ok_or_else(|| unsupported(hash))
-    };
     let parameters =
         mac.mac.algorithm.parameters.as_ref().ok_or(KeyStoreDecryptionError::Damaged)?;
     let [kdf, scheme] = parameters.decode_as::<Vec<AlgorithmIdentifierRef<'_>>>()?[..] else {
         return Err(KeyStoreDecryptionError::Damaged);
     };
-    let (_, _, hmac) = algorithms(scheme.oid)?;
-    let Ok(Kdf::Pbkdf2(kdf)) = Kdf::try_from(kdf) else { return Err(unsupported(kdf.oid)) };
-    let (_, prf, _) = algorithms(kdf.prf.oid())?;
+    let (_, _, hmac) = pbmac1_algorithms(scheme.oid)?;
+    let Ok(Kdf::Pbkdf2(kdf)) = Kdf::try_from(kdf) else { return Err(unsupported_pbmac1(kdf.oid)) };
+    let (_, prf, _) = pbmac1_algorithms(kdf.prf.oid())?;
+
     check_iterations(kdf.iteration_count)?;
     let iterations =
         NonZeroU32::new(kdf.iteration_count).ok_or(KeyStoreDecryptionError::Damaged)?;
@@ -223,10 +214,32 @@ fn verify_pbmac1(
         .key_length
         .filter(|length| PBMAC1_KEY_BYTES.contains(length))
         .ok_or(KeyStoreDecryptionError::Damaged)?;
+
     let mut key = vec![0; usize::from(length)];
     pbkdf2::derive(prf, iterations, kdf.salt.as_ref(), password.as_bytes(), &mut key);
     ring::hmac::verify(&ring::hmac::Key::new(hmac, &key), contents, mac.mac.digest.as_bytes())
         .map_err(|_| KeyStoreDecryptionError::WrongPassword)
+}
+
+fn unsupported_pbmac1(oid: ObjectIdentifier) -> KeyStoreDecryptionError {
+    KeyStoreDecryptionError::UnsupportedChecksum(format!("PBMAC1 with {oid}"))
+}
+
+/// The algorithms of `ring` for PBKDF2 and HMAC with a hash.
+fn pbmac1_algorithms(
+    hash: ObjectIdentifier,
+) -> Result<(Pbkdf2Prf, pbkdf2::Algorithm, ring::hmac::Algorithm), KeyStoreDecryptionError> {
+    let known = [
+        (
+            Pbkdf2Prf::HmacWithSha1,
+            pbkdf2::PBKDF2_HMAC_SHA1,
+            ring::hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
+        ),
+        (Pbkdf2Prf::HmacWithSha256, pbkdf2::PBKDF2_HMAC_SHA256, ring::hmac::HMAC_SHA256),
+        (Pbkdf2Prf::HmacWithSha384, pbkdf2::PBKDF2_HMAC_SHA384, ring::hmac::HMAC_SHA384),
+        (Pbkdf2Prf::HmacWithSha512, pbkdf2::PBKDF2_HMAC_SHA512, ring::hmac::HMAC_SHA512),
+    ];
+    known.into_iter().find(|(prf, ..)| prf.oid() == hash).ok_or_else(|| unsupported_pbmac1(hash))
 }
 
 /// The first key by alias that has a certificate, in PKCS8, with its certificate chain.
@@ -240,6 +253,7 @@ pub(crate) fn first_identity(
         certs.iter().find(|bag| bag.local_key_id.as_ref() == Some(&id.0))
     };
     let (key, first) = keys.iter().find_map(|key| Some((key, certificate_of(key)?)))?;
+
     let mut chain = vec![&first.cert];
     while let Some(last) = chain.last().filter(|last| last.issuer() != last.subject())
         && let Some(next) = certs.iter().find(|bag| bag.cert.subject() == last.issuer())

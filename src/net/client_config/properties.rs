@@ -68,7 +68,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
 
 fn invalid_line_error(line: usize) -> String {
     // The line itself may contain a password.
-    format!("line {line} is not a setting: KEY=VALUE is one")
+    format!("line {line} is not a setting: write KEY=VALUE")
 }
 
 /// Reads lines without escapes.
@@ -100,11 +100,13 @@ fn parse_java(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
         if logical_line.is_empty() || logical_line.starts_with(['#', '!']) {
             continue;
         }
+
         while has_line_continuation(&logical_line) {
             logical_line.pop();
             let Some((_, next)) = lines.next() else { break };
             logical_line.push_str(next.trim_start());
         }
+
         let (key, value) = split_key_value(&logical_line);
         let key = unescape(key, number)?;
         let value = unescape(value, number)?;
@@ -148,6 +150,7 @@ fn unescape(text: &str, line: usize) -> Result<String, String> {
             result.push(character);
             continue;
         }
+
         match characters.next() {
             Some('t') => result.push('\t'),
             Some('n') => result.push('\n'),
@@ -155,10 +158,11 @@ fn unescape(text: &str, line: usize) -> Result<String, String> {
             Some('f') => result.push('\u{c}'),
             Some('u') => {
                 let digits: String = characters.by_ref().take(4).collect();
-                let unit = u16::from_str_radix(&digits, 16).ok().filter(|_| digits.len() == 4);
-                units.push(
-                    unit.ok_or_else(|| format!("line {line}: \\u wants four hexadecimal digits"))?,
-                );
+                let unit = match u16::from_str_radix(&digits, 16) {
+                    Ok(unit) if digits.len() == 4 => unit,
+                    _ => return Err(format!("line {line}: \\u needs four hexadecimal digits")),
+                };
+                units.push(unit);
                 // Characters beyond 16 bits are two of these in a row.
                 if !characters.as_str().starts_with("\\u") {
                     result.push_str(&String::from_utf16_lossy(&units));
@@ -226,13 +230,13 @@ mod tests {
     fn an_invalid_line_is_reported_by_its_number_alone() {
         assert_eq!(
             parse("a=b\n\nhunter2"),
-            Err("line 3 is not a setting: KEY=VALUE is one".to_owned())
+            Err("line 3 is not a setting: write KEY=VALUE".to_owned())
         );
         assert_eq!(
             parse("sasl.password=x\nhunter2"),
-            Err("line 2 is not a setting: KEY=VALUE is one".to_owned())
+            Err("line 2 is not a setting: write KEY=VALUE".to_owned())
         );
-        assert_eq!(parse("a=\\u12"), Err("line 1: \\u wants four hexadecimal digits".to_owned()));
+        assert_eq!(parse("a=\\u12"), Err("line 1: \\u needs four hexadecimal digits".to_owned()));
         assert!(!format!("{:?}", parse("a=hunter2")).contains("hunter2"));
     }
 }

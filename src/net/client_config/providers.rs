@@ -39,6 +39,7 @@ pub(crate) fn resolve_references(
         };
         providers.push((format!("${{{name}:"), provider));
     }
+
     let is_about_values = |setting: &ClientPropertiesEntry| !setting.key.starts_with(PROVIDERS);
     let mut resolved: Vec<ClientPropertiesEntry> =
         settings.iter().filter(|setting| is_about_values(setting)).cloned().collect();
@@ -75,6 +76,7 @@ impl ConfigProvider {
             Err(error) if error.kind() == io::ErrorKind::FileTooLarge => Err(error),
             text => Ok(text.ok()),
         };
+
         Ok(match self {
             ConfigProvider::EnvVar => std::env::var(key).ok(),
             ConfigProvider::File => {

@@ -119,7 +119,7 @@ fn an_unsupported_security_setting_is_an_error_with_its_line() {
         ("security.protocol=TLS", "line 1: security.protocol: `TLS` is none of PLAINTEXT"),
         (
             "security.protocol=SASL_SSL\nsasl.mechanism=GSSAPI",
-            "line 2: sasl.mechanism: the mechanism GSSAPI is not spoken here",
+            "line 2: sasl.mechanism: the mechanism GSSAPI is not supported",
         ),
         (
             "security.protocol=SASL_SSL\nsasl.mechanism=AWS_MSK_IAM",
@@ -138,7 +138,7 @@ fn an_unsupported_security_setting_is_an_error_with_its_line() {
             "security.protocol=SSL\nssl.truststore.location=missing.jks",
             "line 2: ssl.truststore.location: missing.jks: No such file",
         ),
-        ("security.protocol=SSL\nssl.enabled.protocols=TLSv1.1", "TLSv1.1 is not spoken here"),
+        ("security.protocol=SSL\nssl.enabled.protocols=TLSv1.1", "TLSv1.1 is not supported"),
         ("bootstrap.servers=SSL://a:1\nsecurity.protocol=SASL_SSL", "says something else"),
         ("hunter2", "line 1 is not a setting"),
     ] {
@@ -156,7 +156,7 @@ fn an_unknown_harmless_setting_is_a_warning_with_its_line() {
     let warnings = ClientProperties::from_file(&path).expect("read").warnings();
     assert_eq!(warnings.len(), 2, "{warnings:?}");
     assert!(
-        warnings[0].ends_with("line 2: bootstrap.server: it is not known here, and left out"),
+        warnings[0].ends_with("line 2: bootstrap.server: it is unknown, and ignored"),
         "{warnings:?}"
     );
     assert!(warnings[1].contains("line 3: ssl.key.password: the quotes"), "{warnings:?}");

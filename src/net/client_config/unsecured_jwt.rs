@@ -25,6 +25,7 @@ pub(crate) fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String>
     let mut extensions = Vec::new();
     let mut lifetime_s = LIFETIME_S;
     let mut principal_claim = "sub";
+
     for (option, value) in &jaas.options {
         let (Some(option), value) = (option.strip_prefix(PREFIX), value.reveal()) else { continue };
         let no_number = || format!("{PREFIX}{option} is not a valid number");
@@ -48,6 +49,7 @@ pub(crate) fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String>
             _ => {}
         }
     }
+
     if !claims.contains_key(principal_claim) {
         return Err(format!(
             "an unsecured token needs a user: {PREFIX}StringClaim_{principal_claim}"
@@ -70,6 +72,7 @@ pub(crate) fn from_librdkafka(config: &str) -> Result<OAuthTokenProvider, String
     let mut lifetime_s = LIFETIME_S;
     let mut principal_claim = "sub";
     let mut scope_claim = "scope";
+
     for (pair, number) in config.split_whitespace().zip(1..) {
         // The text of a pair is in no error: it may be a secret that is meant for a callback.
         let invalid = || format!("option {number} is unknown, or has an invalid value");
@@ -87,6 +90,7 @@ pub(crate) fn from_librdkafka(config: &str) -> Result<OAuthTokenProvider, String
             }
         }
     }
+
     let principal = principal.ok_or("an unsecured token needs a user: principal=NAME")?;
     let mut claims = Map::from_iter([(principal_claim.to_owned(), Value::from(principal))]);
     claims.extend(scope.map(|scope| (scope_claim.to_owned(), json!(scope))));

@@ -216,9 +216,11 @@ impl ObservedClient {
         for change in &counts.read_replicas {
             match change.follower {
                 Some(follower) => {
-                    drop(self.followers.insert(change.partition, (change.leader_epoch, follower)))
+                    self.followers.insert(change.partition, (change.leader_epoch, follower));
                 }
-                None => drop(self.followers.remove(&change.partition)),
+                None => {
+                    self.followers.remove(&change.partition);
+                }
             }
         }
     }

@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn retained_records_keep_offset_and_timestamp_in_every_codec() {
-        for codec in Compression::ALL {
+        for &codec in Compression::ALL {
             let batch = batch(codec);
             let original = decode(&batch).expect("records");
             assert_eq!(filter_batch(&batch, None, |_| true), Ok(BatchAfterFiltering::Unchanged));

@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn the_scan_agrees_with_the_decoder() {
-        for codec in Compression::ALL {
+        for &codec in Compression::ALL {
             let scanned = summaries(&batch(codec)).expect("readable");
             let read = decode(&batch(codec)).expect("readable");
             let read: Vec<ValidatedRecordSummary> = (0..)
@@ -241,7 +241,7 @@ mod tests {
 
     #[test]
     fn renumbered_records_keep_all_but_their_offsets() {
-        for codec in Compression::ALL {
+        for &codec in Compression::ALL {
             let good = batch(codec);
             // A client that gives every record the offset 7 sends this.
             let plain = body_with_offset_delta(&batch(Compression::None), 7);

@@ -342,7 +342,7 @@ impl<'a> GraphBuilder<'a> {
             };
             match target {
                 Ok(target) => {
-                    drop(targets.insert(targets.len().to_string(), self.node_id(target, scope)?))
+                    targets.insert(targets.len().to_string(), self.node_id(target, scope)?);
                 }
                 Err(reference) => node.error = Some(unresolved(reference)),
             }

@@ -15,12 +15,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The most entries of folders that one search reads.
+/// The maximum number of directory entries that one search reads.
 const ENTRIES_MAX: usize = 10_000;
 /// Folders with the files of builds and of other projects.
 const SKIPPED_FOLDERS: [&str; 3] = ["build", "node_modules", "target"];
 
-/// The documents of a folder with one extension. They are read when they are first needed.
+/// The JSON documents with one extension in a folder. They are read when they are first needed.
 struct Documents {
     folder: PathBuf,
     /// Whether the folders below it count.
@@ -30,11 +30,14 @@ struct Documents {
 }
 
 impl Documents {
-    /// Where the neighbours of a file are searched, in this order: in the folders of the option,
-    /// beside the file, below its folder, and below the parent of that.
+    /// The places in which to search for the files that a schema at `path` needs, in this order:
+    /// the folders of `--schema-path`, the schema's own folder, the folders below it, and those
+    /// below its parent.
     fn around(path: &Path, folders: &[PathBuf], extension: &'static str) -> Vec<Documents> {
-        let own =
-            path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let own = match path.parent() {
+            Some(folder) if !folder.as_os_str().is_empty() => folder,
+            _ => Path::new("."),
+        };
         let near = [(own.to_owned(), false), (own.to_owned(), true), (own.join(".."), true)];
         let places = folders.iter().map(|folder| (folder.clone(), true)).chain(near);
         places
@@ -47,28 +50,36 @@ impl Documents {
             .collect()
     }
 
+    /// Every valid document, with its path.
     fn all(&self) -> &[(PathBuf, Json)] {
-        self.read.get_or_init(|| {
-            let mut found = Vec::new();
-            let mut size_bytes = 0;
-            for path in self.paths() {
-                // A file that is no schema matters only if it should declare a name, and that name
-                // is reported.
-                let Ok(text) = read_schema_text(&path) else { continue };
-                size_bytes += text.len();
-                if limits::TOTAL_SIZE.check(size_bytes).is_err() {
-                    break;
-                }
-                found.extend(Json::parse_with_comments(&text).ok().map(|json| (path, json)));
-            }
-            found
-        })
+        self.read.get_or_init(|| self.read_all())
     }
 
+    /// Reads the documents, up to the limit for the total size of schemas.
+    fn read_all(&self) -> Vec<(PathBuf, Json)> {
+        let mut documents = Vec::new();
+        let mut size_bytes = 0;
+        for path in self.paths() {
+            // An unreadable or invalid file matters only if it should declare a name, and then that
+            // name is reported as undefined.
+            let Ok(text) = read_schema_text(&path) else { continue };
+            size_bytes += text.len();
+            if limits::TOTAL_SIZE.check(size_bytes).is_err() {
+                break;
+            }
+            if let Ok(json) = Json::parse_with_comments(&text) {
+                documents.push((path, json));
+            }
+        }
+        documents
+    }
+
+    /// The sorted paths of the files with the extension, from a breadth-first search.
     fn paths(&self) -> Vec<PathBuf> {
         let mut paths = Vec::new();
         let mut folders = VecDeque::from([self.folder.clone()]);
         let mut left = ENTRIES_MAX;
+
         while let Some(folder) = folders.pop_front() {
             for entry in fs::read_dir(folder).into_iter().flatten().flatten().take(left) {
                 left -= 1;
@@ -77,49 +88,55 @@ impl Documents {
                 if name.starts_with('.') || SKIPPED_FOLDERS.contains(&name.as_str()) {
                     continue;
                 }
+                let has_extension = path
+                    .extension()
+                    .is_some_and(|extension| extension.eq_ignore_ascii_case(self.extension));
                 if self.is_recursive && entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                     folders.push_back(path);
-                } else if path
-                    .extension()
-                    .is_some_and(|extension| extension.eq_ignore_ascii_case(self.extension))
-                {
-                    paths.extend(path.is_file().then_some(path));
+                } else if has_extension && path.is_file() {
+                    paths.push(path);
                 }
             }
         }
+
         paths.sort();
         paths
     }
 }
 
-/// An Avro schema that contains the types of its neighbours, as the classes that Avro generates do.
+/// Reads an Avro schema, and includes the types that it uses from other files, as the classes that
+/// Avro generates do.
+///
+/// # Errors
+/// If a file is invalid, or a name is declared nowhere or in conflicting ways.
 pub(super) fn read_avro(path: &Path, folders: &[PathBuf]) -> Result<Json, SchemaFileError> {
     let invalid = |reason| SchemaFileError::invalid(path, reason);
     let root = Json::parse_with_comments(&read_schema_text(path)?).map_err(invalid)?;
     if AvroSchema::include_types(&root, BTreeMap::new()).1.is_empty() {
         return Ok(root);
     }
+
     // A file can use a type before it declares it.
     let mut declarations = AvroSchema::declarations(&root);
     let places = Documents::around(path, folders, "avsc");
     let indexes: Vec<OnceCell<AvroIndex>> = places.iter().map(|_| OnceCell::new()).collect();
+
+    // An included type can use further ones, so this repeats until no name is undefined.
     loop {
         let (whole, undefined) = AvroSchema::include_types(&root, declarations.clone());
         if undefined.is_empty() {
             return Ok(whole);
         }
+
         let known = declarations.len();
         for names in &undefined {
-            let in_place = |(place, index): (_, &OnceCell<_>)| {
-                let index: &AvroIndex = index.get_or_init(|| index_avro(place));
-                names.iter().find_map(|name| Some((name.clone(), index.get(name)?.clone())))
-            };
-            let Some((name, candidates)) = places.iter().zip(&indexes).find_map(in_place) else {
+            let Some((name, candidates)) = find_declarations(names, &places, &indexes) else {
                 continue;
             };
-            declarations
-                .insert(name.clone(), choose_declaration(&name, candidates).map_err(invalid)?);
+            let declaration = choose_declaration(&name, candidates).map_err(invalid)?;
+            declarations.insert(name, declaration);
         }
+
         limits::TYPES.check(declarations.len()).map_err(invalid)?;
         if declarations.len() == known {
             let name = &undefined[0][0];
@@ -146,7 +163,29 @@ fn index_avro(place: &Documents) -> AvroIndex<'_> {
     index
 }
 
-/// A type's own file counts before those that contain a copy of it.
+/// The declarations of one of `names` in the first place that has any. `names` are the possible
+/// full names of one type, and `indexes` has the index of each place once it was needed.
+fn find_declarations<'a>(
+    names: &[String],
+    places: &'a [Documents],
+    indexes: &[OnceCell<AvroIndex<'a>>],
+) -> Option<(String, Vec<AvroCandidate<'a>>)> {
+    for (place, index) in places.iter().zip(indexes) {
+        let index = index.get_or_init(|| index_avro(place));
+        for name in names {
+            if let Some(candidates) = index.get(name) {
+                return Some((name.clone(), candidates.clone()));
+            }
+        }
+    }
+    None
+}
+
+/// Chooses among the declarations of a type. A file whose top level is this type has priority over
+/// files that contain a copy of it.
+///
+/// # Errors
+/// If the remaining declarations differ.
 fn choose_declaration<'a>(
     name: &str,
     mut candidates: Vec<AvroCandidate<'a>>,
@@ -156,6 +195,7 @@ fn choose_declaration<'a>(
     if candidates.iter().any(is_own_file) {
         candidates.retain(is_own_file);
     }
+
     let (declaration, namespace, (path, _)) = candidates.swap_remove(0);
     match candidates.iter().find(|(other, ..)| *other != declaration) {
         Some((.., (other, _))) => Err(format!(
@@ -167,8 +207,11 @@ fn choose_declaration<'a>(
     }
 }
 
-/// A JSON schema and the files that its `$ref` name, by their paths from its folder. Any other
-/// reference stays for the parser.
+/// Reads a JSON schema and the files that its `$ref`s name, each under its path from the schema's
+/// folder. References that name no file are left to the parser.
+///
+/// # Errors
+/// If a file is invalid, or the files exceed a limit.
 pub(super) fn read_json_schema(
     path: &Path,
     folders: &[PathBuf],
@@ -178,10 +221,12 @@ pub(super) fn read_json_schema(
     let mut files = BTreeMap::new();
     let mut size_bytes = 0;
     let mut unread = vec![(root.clone(), path.to_owned())];
+
     while let Some((subject, path)) = unread.pop() {
         if files.contains_key(&subject) {
             continue;
         }
+
         let invalid = |reason| SchemaFileError::invalid(&path, reason);
         let text = read_schema_text(&path)?;
         size_bytes += text.len();
@@ -190,35 +235,35 @@ pub(super) fn read_json_schema(
             .and_then(|()| limits::TOTAL_SIZE.check(size_bytes))
             .map_err(invalid)?;
         let json = Json::parse(&text).map_err(invalid)?;
-        let mut names = BTreeSet::new();
-        let mut ids = Vec::new();
-        let mut references = Vec::new();
-        collect_references(&json, &mut names, &mut ids);
-        let base = id_of(&json).unwrap_or_default();
-        let own: BTreeSet<String> = ids.iter().map(|id| resolve_uri(base, id)).collect();
-        names.retain(|name| {
-            !own.contains(&resolve_uri(base, name)) && !name.contains("//json-schema.org/")
-        });
+        let names = external_references(&json);
         limits::REFERENCES.check(names.len()).map_err(invalid)?;
+
+        let base = id_of(&json).unwrap_or_default();
+        let mut references = Vec::new();
         for name in names {
+            // A reference is a path beside this file, or else the `$id` of a document nearby.
             let relative = percent_decode_str(name.trim_start_matches("file:")).decode_utf8_lossy();
-            let beside = Some(path.with_file_name(&*relative))
-                .filter(|found| !name.contains("://") && found.is_file());
-            let uri = resolve_uri(base, name);
-            let by_id = || {
-                places.iter().flat_map(Documents::all).find(|(_, other)| id_of(other) == Some(&uri))
+            let beside = path.with_file_name(&*relative);
+            let (target, target_path) = if !name.contains("://") && beside.is_file() {
+                (resolve_uri(&subject, &relative), beside)
+            } else {
+                let uri = resolve_uri(base, name);
+                let mut documents = places.iter().flat_map(Documents::all);
+                let Some((found, _)) = documents.find(|(_, other)| id_of(other) == Some(&uri))
+                else {
+                    continue;
+                };
+                (uri, found.clone())
             };
-            let found = match beside {
-                Some(found) => Some((resolve_uri(&subject, &relative), found)),
-                None => by_id().map(|(found, _)| (uri.clone(), found.clone())),
-            };
-            references.extend(found.iter().map(|(subject, _)| SchemaReference {
+
+            references.push(SchemaReference {
                 name: name.into(),
-                subject: subject.clone(),
+                subject: target.clone(),
                 version: 1,
-            }));
-            unread.extend(found);
+            });
+            unread.push((target, target_path));
         }
+
         files.insert(
             subject,
             RawSchema { references, ..RawSchema::from_text(SchemaType::Json, text) },
@@ -227,6 +272,21 @@ pub(super) fn read_json_schema(
     Ok(UnorderedFiles { root, files })
 }
 
+/// The other documents that a schema refers to: neither its own parts nor a meta-schema.
+fn external_references(schema: &Json) -> BTreeSet<&str> {
+    let mut names = BTreeSet::new();
+    let mut ids = Vec::new();
+    collect_references(schema, &mut names, &mut ids);
+
+    let base = id_of(schema).unwrap_or_default();
+    let own: BTreeSet<String> = ids.iter().map(|id| resolve_uri(base, id)).collect();
+    names.retain(|name| {
+        !own.contains(&resolve_uri(base, name)) && !name.contains("//json-schema.org/")
+    });
+    names
+}
+
+/// The `$id` of a schema, which is `id` in draft 4.
 fn id_of(schema: &Json) -> Option<&str> {
     schema.get_str("$id").or_else(|| schema.get_str("id")).map(|id| id.trim_end_matches('#'))
 }
@@ -234,11 +294,13 @@ fn id_of(schema: &Json) -> Option<&str> {
 /// Collects the documents that the references of a schema name, and its values of `$id`.
 fn collect_references<'a>(json: &'a Json, names: &mut BTreeSet<&'a str>, ids: &mut Vec<&'a str>) {
     ids.extend(id_of(json));
-    names.extend(
-        json.get_str("$ref")
-            .and_then(|reference| reference.split('#').next())
-            .filter(|name| !name.is_empty()),
-    );
+    if let Some(reference) = json.get_str("$ref") {
+        let document = reference.split('#').next().unwrap_or_default();
+        if !document.is_empty() {
+            names.insert(document);
+        }
+    }
+
     let inner = json.fields().iter().map(|(_, value)| value).chain(json.items());
     inner.for_each(|inner| collect_references(inner, names, ids));
 }

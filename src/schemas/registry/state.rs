@@ -20,36 +20,30 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The allowed operations on subjects.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr, strum::VariantNames,
+)]
+#[strum(serialize_all = "UPPERCASE", ascii_case_insensitive)]
 pub enum RegistryMode {
     /// All
     ReadWrite,
     /// Only reads
     ReadOnly,
     /// The same, with the name that Confluent's tools use for a whole registry.
+    #[strum(serialize = "READONLY_OVERRIDE")]
     ReadOnlyOverride,
     /// Schemas are imported with their ids and versions from another registry.
     Import,
 }
 
 impl RegistryMode {
-    const ALL: [(RegistryMode, &str); 4] = [
-        (RegistryMode::ReadWrite, "READWRITE"),
-        (RegistryMode::ReadOnly, "READONLY"),
-        (RegistryMode::ReadOnlyOverride, "READONLY_OVERRIDE"),
-        (RegistryMode::Import, "IMPORT"),
-    ];
-
     /// Its name in the registry.
     pub fn name(self) -> &'static str {
-        RegistryMode::ALL.iter().find(|(mode, _)| *mode == self).expect("all have a name").1
+        self.into()
     }
 
     fn from_name(name: &str) -> Option<RegistryMode> {
-        RegistryMode::ALL
-            .iter()
-            .find(|(_, other)| other.eq_ignore_ascii_case(name))
-            .map(|(mode, _)| *mode)
+        name.parse().ok()
     }
 }
 
@@ -362,7 +356,7 @@ impl RegistryState {
             _ if level == CompatibilityLevel::None => versions.clear(),
             Some(only) => versions.retain(|(version, _)| **version == only),
             None if !level.is_transitive() => {
-                drop(versions.drain(..versions.len().saturating_sub(1)))
+                versions.drain(..versions.len().saturating_sub(1));
             }
             None => {}
         }
@@ -762,7 +756,7 @@ impl RegistryState {
         name: &str,
         is_forced: bool,
     ) -> Result<PlannedRegistryWrite<RegistryMode>, RegistryError> {
-        let names = RegistryMode::ALL.map(|(_, name)| name).join(", ");
+        let names = <RegistryMode as strum::VariantNames>::VARIANTS.join(", ");
         let mode = RegistryMode::from_name(name).ok_or_else(|| {
             registry_error(42204, format!("Invalid mode: {name} is none of {names}"))
         })?;

@@ -144,7 +144,7 @@ fn check_high_watermark(servers: &str) -> Result<(), String> {
     let Response::Metadata(metadata) =
         transport.send(DestinationBroker::Any, Request::Metadata(request))?
     else {
-        return Err("the answer to Metadata is of another kind".to_owned());
+        return Err("the response to Metadata has an unexpected type".to_owned());
     };
     let partition = metadata
         .topics
@@ -186,7 +186,7 @@ pub(super) fn fetch_cluster_id(servers: &str) -> Result<String, String> {
         Response::Metadata(response) => {
             Ok(response.cluster_id.map(|id| id.to_string()).unwrap_or_default())
         }
-        _ => Err("the answer to Metadata is of another kind".to_owned()),
+        _ => Err("the response to Metadata has an unexpected type".to_owned()),
     }
 }
 

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 
 /// What to do instead.
 const STATEFUL_HINT: &str = "that needs state over time, and --follow goes record by record: \
-                             docs/systems.md has the settings for Flink SQL";
+                             docs/reference/systems.md has the settings for Flink SQL";
 
 /// Opcodes of SQLite's virtual machine that combine several rows.
 const STATEFUL_OPCODES: [(&str, &str); 6] = [

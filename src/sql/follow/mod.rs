@@ -205,7 +205,7 @@ impl SqlSession {
             [one, other, ..] => {
                 return reject(format!(
                     "{one} and {other} are streams, and joining them needs state over time: \
-                     docs/systems.md has the settings for Flink SQL. A topic with \
+                     docs/reference/systems.md has the settings for Flink SQL. A topic with \
                      cleanup.policy=compact can be looked up"
                 ));
             }

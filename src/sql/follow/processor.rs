@@ -306,7 +306,7 @@ impl SqlTransactionalProcessor {
         Ok(())
     }
 
-    /// Whether a transaction is under way.
+    /// Whether a transaction is in progress.
     pub(crate) fn has_open_transaction(&self) -> bool {
         self.target.client.has_transaction()
     }

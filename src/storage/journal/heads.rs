@@ -43,6 +43,7 @@ impl ParsedJournalSegment {
         let Some((JournalFormat::Current, seed, first_op)) = parse_header(&head) else {
             return Ok(None);
         };
+
         let mut at = SEGMENT_HEADER as u64;
         let mut records = Vec::new();
         let mut buffer = [0; RECORD_HEAD_BYTES];
@@ -54,23 +55,27 @@ impl ParsedJournalSegment {
             }
             let start = &mut buffer[..available];
             file.read_exact_at(start, at)?;
+
             let mut fields = &start[..];
             let size = fields.get_u32_le();
             let crc = fields.get_u32_le();
             if fields.get_u64_le() != number {
                 return Ok(None);
             }
+            // A record without a length is the end mark.
             if size == 0 {
                 if seed.crc(0, &start[PREFIX_BYTES..END_MARK]) != crc {
                     return Ok(None);
                 }
                 break;
             }
+
             let next = at + PREFIX_BYTES as u64 + u64::from(size);
             if next > length || size < FIXED_BYTES as u32 || available < PREFIX_BYTES + FIXED_BYTES
             {
                 return Ok(None);
             }
+
             let previous = fields.get_u64_le();
             let log = LogId(fields.get_u64_le());
             let kind = fields.get_u8();
@@ -102,6 +107,7 @@ impl ParsedJournalSegment {
                     .flatten();
                 op.filter(|op| !matches!(op, StorageOp::Rewrite { .. }))
             };
+
             let Some(op) = op else { return Ok(None) };
             records.push(JournalRecord {
                 number,
@@ -112,6 +118,7 @@ impl ParsedJournalSegment {
             });
             at = next;
         }
+
         let end = usize::try_from(at).map_err(io::Error::other)?;
         Ok(Some(ParsedJournalSegment {
             path: path.to_owned(),

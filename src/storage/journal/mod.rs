@@ -32,7 +32,7 @@ mod segment_file;
 
 pub(crate) use locations::JournalIndex;
 pub(crate) use replay::{
-    JournalReadError, JournalRecord, JournalSegmentHeader, ParsedJournalSegment,
+    JournalReadError, JournalRecord, JournalSegmentGap, JournalSegmentHeader, ParsedJournalSegment,
 };
 pub(crate) use segment_file::JournalSegmentFile;
 
@@ -163,6 +163,7 @@ impl JournalEncoder {
         self.chunks.clear();
         self.payload_positions.clear();
         self.has_votes = false;
+
         let mut bytes = END_MARK;
         for (number, op) in (first_op..).zip(ops) {
             let from = self.arena.len();
@@ -172,6 +173,7 @@ impl JournalEncoder {
             // A flush drops the batches of a deleted log after any sync, so that has to cover the
             // deletion (`start_offsets.rs`).
             self.has_votes |= log == LogId::METADATA || matches!(op, StorageOp::DeleteLog { .. });
+
             self.arena.put_bytes(0, PREFIX_BYTES);
             self.arena.put_u64_le(number);
             self.arena.put_u64_le(self.last_ops.insert(log, number).unwrap_or(0));
@@ -181,12 +183,14 @@ impl JournalEncoder {
             if matches!(op, StorageOp::DeleteLog { .. }) {
                 self.last_ops.remove(&log);
             }
+
             let length = self.arena.len() - from - PREFIX_BYTES + body.map_or(0, Bytes::len);
             bytes += PREFIX_BYTES + length;
             let length = u32::try_from(length).expect("an operation below 4 GiB");
             let crc = seed.crc(length, &self.arena[from + PREFIX_BYTES..]);
             self.arena[from..from + 4].copy_from_slice(&length.to_le_bytes());
             self.arena[from + 4..from + PREFIX_BYTES].copy_from_slice(&crc.to_le_bytes());
+
             match body {
                 Some(body) if body.len() > COPY_LIMIT => {
                     self.push_arena_chunk(from);
@@ -199,6 +203,7 @@ impl JournalEncoder {
                 None => self.push_arena_chunk(from),
             }
         }
+
         let from = self.arena.len();
         self.arena.put_slice(&seed.encode_end_mark(first_op + ops.len() as u64));
         self.push_arena_chunk(from);
@@ -245,6 +250,7 @@ impl JournalEncoder {
                     JournalWriteChunk::Shared(bytes) => IoSlice::new(bytes),
                 })
                 .collect();
+
             let mut rest = slices.as_mut_slice();
             // Skips empty pieces.
             IoSlice::advance_slices(&mut rest, 0);
@@ -278,6 +284,7 @@ impl JournalSegment {
             salt: u32::from_le_bytes([salt[0], salt[1], salt[2], salt[3]]),
         };
         let path = directory.join(segment_file_name(seed));
+
         let (file, former_path) = match reuse {
             Some(old) => (DataFile::open(old)?, old.to_owned()),
             None => {
@@ -289,6 +296,7 @@ impl JournalSegment {
         };
         let length = file.as_file().metadata()?.len().next_multiple_of(GROWTH_BYTES);
         file.set_len(length)?;
+
         let mut header = Vec::with_capacity(SEGMENT_HEADER + END_MARK);
         header.put_slice(MAGIC);
         header.put_u64_le(generation);
@@ -297,6 +305,7 @@ impl JournalSegment {
         header.put_u32_le(crc32c::crc32c(&header));
         header.put_slice(&seed.encode_end_mark(first_op));
         file.write_all_at(&header, 0)?;
+
         // A power loss may undo this. The header has all that a start needs.
         files::rename(&former_path, &path)?;
         let position = SEGMENT_HEADER as u64;
@@ -328,6 +337,7 @@ impl JournalSegment {
         let has_votes = replay.records.iter().any(|record| record.log == LogId::METADATA);
         let position = replay.end as u64;
         let next_op = replay.next_op_number();
+
         let is_synced = all || has_votes;
         if is_synced {
             file.as_file().sync_data()?;

@@ -88,6 +88,7 @@ pub(super) fn parse_op(
 ) -> Option<StorageOp> {
     let text = |bytes: &Bytes| String::from_utf8(bytes.to_vec()).ok();
     let offset = |rest: &Bytes| Some(i64::from_le_bytes(rest.as_ref().try_into().ok()?));
+
     Some(match kind {
         CREATE => {
             let id = rest.get(..16)?.try_into().ok()?;

@@ -191,6 +191,7 @@ impl ParsedJournalSegment {
         {
             return Ok(None);
         }
+
         let format = if salt.is_some() { JournalFormat::Current } else { JournalFormat::V1 };
         let from_name =
             JournalChecksumSeed { generation: generation.unwrap_or(0), salt: salt.unwrap_or(0) };
@@ -206,6 +207,7 @@ impl ParsedJournalSegment {
                 None => (format, from_name, None),
             },
         };
+
         Ok(Some(
             JournalSegmentParser { bytes, format, seed, expected: first_op, checks_batches }
                 .parse_frames(path, first_op),
@@ -242,6 +244,7 @@ impl JournalSegmentParser<'_> {
                 at = found.0;
                 Some(found.1)
             });
+
             match frame {
                 Some(JournalFrame::Record(record, next)) => {
                     damage.extend(self.skip_to_op(at, record.number));
@@ -276,6 +279,7 @@ impl JournalSegmentParser<'_> {
                 }
             }
         }
+
         let first = records.first().map(|record: &JournalRecord| record.number);
         let first_op = first_op.or(first).unwrap_or(0);
         ParsedJournalSegment {
@@ -294,8 +298,12 @@ impl JournalSegmentParser<'_> {
         let replaced = usize::try_from(PAGE - at as u64 % PAGE)
             .ok()
             .filter(|replaced| *replaced < PREFIX_BYTES)?;
-        let number = self.expected.filter(|_| self.format == JournalFormat::Current)?;
+        if self.format != JournalFormat::Current {
+            return None;
+        }
+        let number = self.expected?;
         let found = self.bytes.get(at..at + END_MARK)?;
+
         let mut torn = self.seed.encode_end_mark(number);
         torn[..replaced.min(4)].copy_from_slice(&found[..replaced.min(4)]);
         if replaced > 4 {
@@ -309,7 +317,7 @@ impl JournalSegmentParser<'_> {
         (found == torn).then_some(JournalFrame::End(number))
     }
 
-    /// What is missing before a write.
+    /// The gap between the expected write and this one, if there is one.
     fn skip_to_op(&mut self, at: usize, number: WriteSeq) -> Option<JournalSegmentGap> {
         let expected = self.expected.replace(number)?;
         (expected < number).then_some(JournalSegmentGap {
@@ -339,6 +347,7 @@ impl JournalSegmentParser<'_> {
         let (at, frame) = probable.or_else(|| {
             self.candidate_frame_positions(at + 1).find_map(|at| Some((at, self.frame_at(at)?)))
         })?;
+
         Some(match frame {
             // Without numbers it is unknown how many are missing: at least one.
             JournalFrame::Record(record, next) if self.format == JournalFormat::V1 => (
@@ -380,24 +389,27 @@ impl JournalSegmentParser<'_> {
         if !is_plausible {
             return None;
         }
+
         let mut prefix = head;
         let length = prefix.get_u32_le();
         let crc = prefix.get_u32_le();
         if length == 0 {
             return (self.seed.crc(0, &head[8..]) == crc).then_some(JournalFrame::End(number));
         }
-        let (payload_position, next) = self.payload(at, length, FIXED_BYTES)?;
-        let mut fixed = &payload_position[8..];
+
+        let (payload, next) = self.payload(at, length, FIXED_BYTES)?;
+        let mut fixed = &payload[8..];
         let previous = fixed.get_u64_le();
         let log = LogId(fixed.get_u64_le());
         let kind = fixed.get_u8();
-        if !self.is_crc_valid(length, crc, kind, payload_position, FIXED_BYTES) {
+        if !self.is_crc_valid(length, crc, kind, payload, FIXED_BYTES) {
             return None;
         }
-        let body = self.bytes.slice(next - payload_position.len() + FIXED_BYTES..next);
+
+        let body = self.bytes.slice(next - payload.len() + FIXED_BYTES..next);
         Some(match op::parse_op(log, kind, body, self.checks_batches) {
             Some(op) => {
-                let payload_position = (next - payload_position.len() + FIXED_BYTES) as u64;
+                let payload_position = (next - payload.len() + FIXED_BYTES) as u64;
                 JournalFrame::Record(
                     JournalRecord { number, previous: Some(previous), log, op, payload_position },
                     next,
@@ -411,17 +423,19 @@ impl JournalSegmentParser<'_> {
         let mut prefix = self.bytes.get(at..at.checked_add(PREFIX_BYTES)?)?;
         let length = prefix.get_u32_le();
         let crc = prefix.get_u32_le();
-        let (payload_position, next) = self.payload(at, length, V1_FIXED_BYTES)?;
-        let log = LogId((&payload_position[..8]).get_u64_le());
-        let kind = payload_position[8];
-        if !self.is_crc_valid(length, crc, kind, payload_position, V1_FIXED_BYTES) {
+
+        let (payload, next) = self.payload(at, length, V1_FIXED_BYTES)?;
+        let log = LogId((&payload[..8]).get_u64_le());
+        let kind = payload[8];
+        if !self.is_crc_valid(length, crc, kind, payload, V1_FIXED_BYTES) {
             return None;
         }
-        let body = self.bytes.slice(next - payload_position.len() + V1_FIXED_BYTES..next);
+
+        let body = self.bytes.slice(next - payload.len() + V1_FIXED_BYTES..next);
         let op = op::parse_op(log, kind, body, self.checks_batches)?;
         let log = op::owning_log(&op);
         let number = self.expected.unwrap_or(1);
-        let payload_position = (next - payload_position.len() + V1_FIXED_BYTES) as u64;
+        let payload_position = (next - payload.len() + V1_FIXED_BYTES) as u64;
         Some(JournalFrame::Record(
             JournalRecord { number, previous: None, log, op, payload_position },
             next,
@@ -447,9 +461,10 @@ impl JournalSegmentParser<'_> {
 
 /// The part of a record that its checksum covers; `None` if its kind is unknown.
 fn crc_covered_bytes(kind: u8, payload: &[u8], fixed: usize) -> Option<&[u8]> {
-    let crc_covered =
-        if kind == APPEND { payload.get(..fixed + HEADER_SIZE) } else { Some(payload) };
-    crc_covered.filter(|_| (1..=LAST_KIND).contains(&kind))
+    if !(1..=LAST_KIND).contains(&kind) {
+        return None;
+    }
+    if kind == APPEND { payload.get(..fixed + HEADER_SIZE) } else { Some(payload) }
 }
 
 fn v1_crc(generation: u64, length: u32, crc_covered: &[u8]) -> u32 {

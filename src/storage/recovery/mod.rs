@@ -26,6 +26,8 @@ use crate::redb::{self, LogDatabase, LogDatabaseMetadata, OpenedDatabase};
 use crate::start_offsets::SyncedLogStarts;
 use crate::tail::{InMemoryLogTail, LogStoreCache};
 use crate::{Durability, StoreError, StoreOptions, WriteSeq, durable_file, files};
+use bytes::Bytes;
+use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_protocol::ids::LogId;
 use repair::JournalReplayer;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -97,6 +99,7 @@ pub(crate) fn recover(
             .drain(..)
             .try_for_each(|path| files::remove_file(&path).map_err(io_error_at(&path)))?;
     }
+
     let in_database = |error| StoreError::Database { path: database.clone(), error };
     let OpenedDatabase { tables, contents, lost } =
         redb::open_or_repair(&database, options.cache_bytes).map_err(in_database)?;
@@ -110,27 +113,21 @@ pub(crate) fn recover(
         }
         false => 0,
     };
+
     let LogDatabaseMetadata { mut rows, meta, flushed: mut flushed_op } = contents;
-    let begin = |meta| {
-        let logs = rows.iter().map(|(id, row)| {
-            (*id, InMemoryLogTail::new_uncached(row.partition, &row.topic, row.bounds))
-        });
-        let mut repair = JournalReplayer::new(
-            LogStoreCache::new_evicting(logs.collect(), meta),
-            flushed_op,
-            lost.clone(),
-        );
-        repair.record_damaged_ranges(&tables.first_damaged_ranges());
-        repair
-    };
+    let begin = |meta| begin_replay(&tables, &rows, meta, flushed_op, &lost);
+    // If the older segments cannot be replayed from their headers, the replay starts again with
+    // this copy.
     let spare = if older > 0 { meta.clone() } else { BTreeMap::new() };
     let replayed = RecoveredJournalSegments::from_headers(options, begin(meta), &heads[..older])?;
     let (mut repair, mut journal) = replayed
         .unwrap_or_else(|| (begin(spare), RecoveredJournalSegments::new(options, flushed_op)));
     journal.add_remaining_segments(&mut repair, &heads)?;
     obsolete.append(&mut journal.obsolete);
+
     let is_damaged = repair.finish(clean_mark.map(|mark| mark.last_op));
     let RecoveredJournalSegments { mut waiting, locations, damaged, after_damage, .. } = journal;
+    // After damage everything moves to the database, so that the next start does not find it again.
     let is_rewritten = is_damaged || !repair.unflushed.is_empty();
     if is_rewritten {
         for sealed in waiting.drain(..) {
@@ -144,6 +141,7 @@ pub(crate) fn recover(
         obsolete.extend(after_damage);
         rename_damaged_segments(directory, damaged)?;
     }
+
     let JournalReplayer { cache, last_op, last_op_by_log, .. } = repair;
     let current = JournalSegment::create(directory, generation, last_op + 1, None)
         .map_err(io_error_at(directory))?;
@@ -162,6 +160,23 @@ pub(crate) fn recover(
         generation,
         was_clean: !is_damaged && clean_mark.is_some_and(|mark| mark.last_op == last_op),
     })
+}
+
+/// A replayer that starts with what the database holds, and with the losses that are known.
+fn begin_replay(
+    tables: &LogDatabase,
+    rows: &BTreeMap<LogId, StoredLogMetadata>,
+    meta: BTreeMap<String, Bytes>,
+    flushed_op: WriteSeq,
+    lost: &StoreDataLoss,
+) -> JournalReplayer {
+    let logs = rows.iter().map(|(id, row)| {
+        (*id, InMemoryLogTail::new_uncached(row.partition, &row.topic, row.bounds))
+    });
+    let cache = LogStoreCache::new_evicting(logs.collect(), meta);
+    let mut replayer = JournalReplayer::new(cache, flushed_op, lost.clone());
+    replayer.record_damaged_ranges(&tables.first_damaged_ranges());
+    replayer
 }
 
 /// Writes a recovered segment to the database, whose last write is `flushed_op`. Returns the file,
@@ -290,11 +305,13 @@ impl RecoveredJournalSegments<'_> {
             self.obsolete.push(path);
             return Ok(());
         }
+
         let segment =
             JournalSegment::from_replay(&replay, self.options.durability == Durability::Sync)
                 .map_err(io_error_at(&path))?;
         let payloads: Vec<u64> =
             replay.records.iter().map(|record| record.payload_position).collect();
+
         let is_intact = repair.add_segment(replay, next.unwrap_or(WriteSeq::MAX));
         if !is_intact {
             self.damaged.push(path);
@@ -320,7 +337,7 @@ impl RecoveredJournalSegments<'_> {
     }
 }
 
-/// How many segments are older than the newest ones that have so many bytes together.
+/// The number of segments before the newest ones that together have this many bytes.
 fn count_older_segments(heads: &[JournalSegmentHeader], newest_bytes: u64) -> io::Result<usize> {
     let mut bytes = 0;
     for (n, head) in heads.iter().enumerate().rev() {
@@ -385,11 +402,10 @@ fn read_clean_marker(directory: &Path) -> io::Result<Option<CleanShutdownMarker>
             let is_intact = fields
                 .next()
                 .is_none_or(|sum| sum == format!("{:08x}", crc32c::crc32c(number.as_bytes())));
-            Ok(number
-                .parse()
-                .ok()
-                .filter(|_| is_intact)
-                .map(|last_op| CleanShutdownMarker { last_op }))
+            if !is_intact {
+                return Ok(None);
+            }
+            Ok(number.parse().ok().map(|last_op| CleanShutdownMarker { last_op }))
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),

@@ -9,6 +9,7 @@
 //! are recorded as lost ([`StoreDataLoss`]) in the same flush.
 
 use crate::WriteSeq;
+use crate::journal::JournalSegmentGap;
 use crate::journal::{JournalRecord, ParsedJournalSegment};
 use crate::tail::LogStoreCache;
 use kafkarium_engine::data_loss::{LostLogRange, StoreDataLoss};
@@ -96,41 +97,47 @@ impl JournalReplayer {
                 reason: format!("a part of the journal before {name} is missing"),
             });
         }
+
         let mut damage = replay.damage.into_iter().peekable();
-        let mut record_damage = |repair: &mut JournalReplayer, up_to: WriteSeq| {
-            while let Some(found) = damage.next_if(|found| found.missing.start < up_to) {
-                // A file without a header does not know its first write. The numbers must not go
-                // back: memory finds batches by them.
-                let missing =
-                    found.missing.start.max(repair.last_op + 1)..found.missing.end.min(next);
-                if missing.is_empty() {
-                    continue;
-                }
-                let reason = format!("{name} is damaged at byte {}", found.at);
-                repair.last_op =
-                    if missing.end == WriteSeq::MAX { missing.start } else { missing.end - 1 };
-                if let Some(log) = found.log {
-                    repair.attributed.insert(missing.start);
-                    repair.record_log_loss(log, &reason);
-                    repair.last_op_by_log.insert(log, missing.start);
-                }
-                repair.gaps.push(JournalGap { missing, reason });
-            }
-        };
         for record in replay.records {
-            record_damage(self, record.number);
+            while let Some(gap) = damage.next_if(|gap| gap.missing.start < record.number) {
+                self.record_gap(&name, gap, next);
+            }
             if record.number > self.flushed {
                 self.replay_record(record);
             }
         }
-        record_damage(self, WriteSeq::MAX);
+        while let Some(gap) = damage.next_if(|gap| gap.missing.start < WriteSeq::MAX) {
+            self.record_gap(&name, gap, next);
+        }
+
         self.gaps.len() == before
+    }
+
+    /// Records missing writes of the segment `name`, which ends before the write `next`.
+    fn record_gap(&mut self, name: &str, gap: JournalSegmentGap, next: WriteSeq) {
+        // A file without a header does not know its first write. The numbers must not go back,
+        // because memory finds batches by them.
+        let missing = gap.missing.start.max(self.last_op + 1)..gap.missing.end.min(next);
+        if missing.is_empty() {
+            return;
+        }
+
+        let reason = format!("{name} is damaged at byte {}", gap.at);
+        self.last_op = if missing.end == WriteSeq::MAX { missing.start } else { missing.end - 1 };
+        if let Some(log) = gap.log {
+            self.attributed.insert(missing.start);
+            self.record_log_loss(log, &reason);
+            self.last_op_by_log.insert(log, missing.start);
+        }
+        self.gaps.push(JournalGap { missing, reason });
     }
 
     fn replay_record(&mut self, record: JournalRecord) {
         let JournalRecord { number, previous, log, op, .. } = record;
         let last = self.last_op_by_log.insert(log, number).unwrap_or(0);
         self.last_op = number;
+
         match previous {
             Some(previous) if previous > self.flushed && previous != last => {
                 self.attributed.insert(previous);
@@ -143,6 +150,7 @@ impl JournalReplayer {
             }
             _ => {}
         }
+
         match &op {
             // Newer values of the broker always count; those of a log count only with its records.
             StorageOp::PutMeta { .. } | StorageOp::DeleteMeta { .. } if log == LogId::METADATA => {}
@@ -157,6 +165,7 @@ impl JournalReplayer {
             }
             _ => {}
         }
+
         self.cache.apply(&op, number);
         self.unflushed.push(op);
     }
@@ -185,6 +194,7 @@ impl JournalReplayer {
         if !self.broken.insert(log) {
             return self.clear_loss_end(log);
         }
+
         let Some(found) = self.cache.log(log) else {
             if log != LogId::METADATA {
                 self.lost.everything.get_or_insert_with(|| reason.to_owned());
@@ -228,12 +238,14 @@ impl JournalReplayer {
             self.gaps.push(JournalGap { missing: self.last_op + 1..closed_at + 1, reason });
             self.last_op = closed_at;
         }
+
         for gap in std::mem::take(&mut self.gaps) {
             let known = self.attributed.range(gap.missing.clone()).count() as u64;
             if gap.missing.end - gap.missing.start > known {
                 self.record_possible_loss(&gap);
             }
         }
+
         if self.lost.is_empty() {
             return false;
         }
@@ -260,13 +272,14 @@ impl JournalReplayer {
                 LostLogRange { from, until: None, is_certain: false, reason: gap.reason.clone() };
             self.lost.partitions.entry(partition).or_insert(loss);
         }
+
         if is_older(LogId::METADATA) {
             self.lost.values.get_or_insert_with(|| gap.reason.clone());
         }
         for log in self.broken.iter().copied().filter(|log| is_older(*log)).collect::<Vec<_>>() {
             self.clear_loss_end(log);
         }
-        // A log may have been made there.
+        // One of the missing writes may have created a log.
         self.lost.everything.get_or_insert_with(|| gap.reason.clone());
     }
 }

@@ -71,15 +71,18 @@ impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> StoredCompactedBatchCursor
                 .next()
                 .transpose()?;
             let Some((key, value)) = found else { break };
+
             let first = key.value().1;
             let all = parse_run(self.log, value.value())?;
             let next = all.last().map_or(first + 1, |batch| batch.header.next_offset());
             self.next_key = Some(next);
-            let is_wanted = |batch: &Batch| {
-                batch.header.last_offset() >= self.within.start
-                    && batch.header.last_offset() < self.within.end
-            };
-            let batches = all.into_iter().filter(is_wanted).collect::<Vec<_>>();
+            let batches = all
+                .into_iter()
+                .filter(|batch| {
+                    batch.header.last_offset() >= self.within.start
+                        && batch.header.last_offset() < self.within.end
+                })
+                .collect::<Vec<_>>();
             if next > self.within.start {
                 return Ok(Some(StoredCompactedBatches { first, next, batches }));
             }
@@ -113,6 +116,7 @@ pub(super) fn corrupt_batch_in_run(
     else {
         return Ok(None);
     };
+
     let mut at = 0;
     while let Some(head) = value.get(at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>()) {
         let header = parse_checked_header(head)?;
@@ -165,6 +169,8 @@ impl DbFlushWriter<'_> {
             ControlFlow::Continue(())
         })?;
         let Some(begin) = begin else { return Ok(()) };
+
+        // The values at both ends also hold other batches, whose bytes are written again.
         let part = |at: u64| usize::try_from(at).expect("an offset within a value");
         let before = chunk_containing(&self.data, log, begin)?.filter(|(key, _)| *key < begin);
         let behind = match after {
@@ -176,6 +182,7 @@ impl DbFlushWriter<'_> {
             None => None,
         };
         let end = after.map_or(end_position, |(_, position)| position);
+
         self.data.retain_in((log.0, begin)..(log.0, end), |_, value| {
             count_and_delete(&mut self.deleted_bytes, value)
         })?;
@@ -190,6 +197,7 @@ impl DbFlushWriter<'_> {
         {
             self.rewritten_bytes += value.len() as u64;
         }
+
         self.index.retain_in((log.0, range.start)..(log.0, range.end), |_, _| false)?;
         if let Some((base_offset, position)) = after {
             self.index.insert((log.0, base_offset), position)?;
@@ -210,6 +218,7 @@ impl DbFlushWriter<'_> {
             let (key, value) = entry?;
             touched.push((key.value().1, parse_run(log, value.value())?));
         }
+
         for (key, batches) in touched {
             if !batches.iter().any(|batch| range.contains(&batch.header.base_offset)) {
                 continue;

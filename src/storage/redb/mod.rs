@@ -283,6 +283,7 @@ impl LogDatabase {
             Err(TableError::TableDoesNotExist(_)) => return Ok(contents),
             Err(error) => return Err(error.into()),
         };
+
         match store.get(FORMAT_KEY)?.map(|format| format.value()) {
             Some(FORMAT) => {}
             other => {
@@ -291,6 +292,7 @@ impl LogDatabase {
                 )));
             }
         }
+
         contents.flushed = store.get(FLUSHED_KEY)?.map_or(0, |flushed| flushed.value());
         self.set_space_usage(store.get(UNUSED_KEY)?.map_or(0, |unused| unused.value()), true);
         for entry in read.open_table(LOGS)?.iter()? {
@@ -304,6 +306,7 @@ impl LogDatabase {
             let (key, value) = entry?;
             contents.meta.insert(key.value().to_owned(), Bytes::copy_from_slice(value.value()));
         }
+
         *lock_unpoisoned(&self.holes) = DamagedOffsetRanges::load(&read)?;
         self.flushed.store(contents.flushed, Ordering::Release);
         Ok(contents)
@@ -374,6 +377,7 @@ impl LogDatabase {
                     offset,
                 )?;
             }
+
             let mut data = write.open_table(DATA)?;
             let end = write
                 .open_table(LOGS)?
@@ -391,6 +395,7 @@ impl LogDatabase {
                 }
                 ControlFlow::Continue(())
             })?;
+
             if let Some((_, at)) = found.filter(|(_, at)| *at < u64::MAX) {
                 let (key, value) =
                     chunk_containing(&data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
@@ -402,6 +407,7 @@ impl LogDatabase {
                 data.insert((log.0, key), value.as_slice())?;
             }
         }
+
         write.commit()?;
         self.snapshot.clear();
         Ok(found.map(|(base_offset, _)| base_offset))
@@ -430,6 +436,7 @@ impl LogDatabase {
                 flow
             })
         });
+
         match scanned {
             Ok(ControlFlow::Continue(())) if !is_all => {
                 self.scan_headers(log, intact.end..within.end, visit)
@@ -465,6 +472,7 @@ impl LogDatabase {
     ) -> Result<()> {
         let touched = changes.deleted.iter().chain(changes.logs.keys());
         let before: Vec<_> = touched.map(|log| (*log, rows.get(log).cloned())).collect();
+
         match catch_redb_panic(|| self.commit_without_repair(changes, rows)) {
             Err(DatabaseError::Damaged(reason)) => {
                 for (log, row) in before {
@@ -489,6 +497,7 @@ impl LogDatabase {
         let database = self.open_or_create()?;
         let mut holes = lock_unpoisoned(&self.holes).clone();
         let had_holes = !holes.is_empty();
+
         self.snapshot.clear();
         let mut write = database.begin_write()?;
         // After a crash the database then opens in milliseconds, without a full scan.
@@ -504,6 +513,7 @@ impl LogDatabase {
                 rewritten_bytes: 0,
             };
             let mut meta = write.open_table(META)?;
+
             for log in &changes.deleted {
                 holes.remove_log(*log);
                 writer.clear_log(*log)?;
@@ -516,6 +526,7 @@ impl LogDatabase {
                 writer.logs.insert(log.0, row.encode().as_slice())?;
                 rows.insert(*log, row);
             }
+
             for prefix in &changes.deleted_prefixes {
                 let end = format!("{prefix}\u{10FFFF}");
                 meta.retain_in(prefix.as_str()..end.as_str(), |_, _| false)?;
@@ -529,6 +540,7 @@ impl LogDatabase {
             if had_holes {
                 holes.save(&mut write.open_table(holes::TABLE)?)?;
             }
+
             let mut store = write.open_table(STORE)?;
             store.insert(FORMAT_KEY, FORMAT)?;
             store.insert(FLUSHED_KEY, changes.last_op)?;
@@ -539,6 +551,7 @@ impl LogDatabase {
             usage.unused_bytes = usage.unused_bytes.saturating_sub(appended) + freed;
             store.insert(UNUSED_KEY, usage.unused_bytes)?;
         }
+
         write.commit()?;
         // A reader may have opened one meanwhile.
         self.snapshot.clear();

@@ -62,6 +62,7 @@ pub(crate) fn open_or_repair(path: &Path, cache_bytes: usize) -> Result<OpenedDa
         }
         Err(error) => return Err(error),
     };
+
     let tables = LogDatabase::open(path, cache_bytes)?;
     let contents = tables.load_metadata()?;
     // A kill has interrupted the start that found the damage, before its flush stored the marker.
@@ -90,6 +91,7 @@ impl DatabaseFile<'_> {
         if self.path.metadata().map_err(io_error)?.len() == 0 {
             return Err(DatabaseError::Damaged("the file is empty".to_owned()));
         }
+
         let state = ChecksumState::of(self.path).map_err(io_error)?;
         if self.needs_new_checksums(state)? {
             if let Some(header) = self.find_intact_header()? {
@@ -104,6 +106,7 @@ impl DatabaseFile<'_> {
                     .map(Some);
             }
         }
+
         let tables = self.open_read_only(ReadMode::Checked)?;
         match tables.load_metadata() {
             Ok(_) => Ok(None),
@@ -166,6 +169,7 @@ impl DatabaseFile<'_> {
                 ReadOnlyFile::open(self.path, BlockChecksums::default(), header)
             }
         };
+
         let tables = LogDatabase::new(self.path, self.cache_bytes);
         let database =
             tables.open_backend(file.map_err(io_error)?).map_err(|error| match (mode, error) {

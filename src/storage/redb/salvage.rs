@@ -27,7 +27,7 @@ use std::ops::{ControlFlow, Range};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
-/// So many bytes of batches are copied in one transaction.
+/// The number of bytes of batches that one transaction copies.
 const CHUNK_BYTES: u64 = 8 * 1024 * 1024;
 
 /// A part of a damaged log: readable batches, or a range of unreadable offsets.
@@ -97,6 +97,7 @@ impl LogDatabase {
                 }
             })
         })?;
+
         if let Some(hole) = &found {
             lock_unpoisoned(&self.holes).add(log, hole.clone());
         }
@@ -124,6 +125,7 @@ impl LogDatabase {
                 }
                 Err(error) => return Err(error),
             };
+
             at = hole.end;
             if !batches.is_empty() && !visit(SalvagedLogRange::Intact(batches))? {
                 return Ok(());
@@ -207,6 +209,7 @@ impl LogDatabase {
         let mut contents = LogDatabaseMetadata::default();
         let mut lost = StoreDataLoss::default();
         let Some(database) = self.database() else { return Ok((contents, lost)) };
+
         let read = catch_redb_panic(|| Ok(database.begin_read()?))?;
         let flushed = catch_redb_panic(|| {
             Ok(read.open_table(super::STORE)?.get(super::FLUSHED_KEY)?.map(|number| number.value()))
@@ -215,6 +218,7 @@ impl LogDatabase {
             Ok(flushed) => contents.flushed = flushed.unwrap_or(0),
             Err(_) => lost.everything = Some(reason.to_owned()),
         }
+
         if !salvage_log_infos(&read, &mut contents.rows) {
             lost.everything = Some(reason.to_owned());
         }
@@ -239,6 +243,7 @@ impl LogDatabase {
         let new = LogDatabase::new(&temp_path, self.cache_bytes);
         let database = Arc::new(new.open_at(&temp_path)?);
         *new.database.write().unwrap_or_else(PoisonError::into_inner) = Some(database);
+
         let (contents, unreadable) = self.salvage_metadata(reason)?;
         lost.values = lost.values.or(unreadable.values);
         let last_op = self.flushed.load(Ordering::Acquire);
@@ -254,9 +259,11 @@ impl LogDatabase {
             &StorageFlushChanges { meta, last_op, ..StorageFlushChanges::default() },
             &mut new_rows,
         )?;
+
         for (log, row) in rows.iter() {
             self.copy_log(*log, row, &new, &mut new_rows, last_op)?;
         }
+
         let holes = lock_unpoisoned(&new.holes).clone();
         let database = new.database();
         self.move_into_place(&temp_path)?;
@@ -292,6 +299,7 @@ impl LogDatabase {
             };
             new.commit_without_repair(&changes, new_rows)
         };
+
         self.visit_salvaged_ranges(log, row.bounds.start..row.bounds.end, &mut |part| {
             match part {
                 SalvagedLogRange::Hole(hole) => lock_unpoisoned(&new.holes).add(log, hole),
@@ -332,6 +340,7 @@ fn first_readable_offset<V: redb::Value + 'static>(
             Err(TableError::TableDoesNotExist(_)) => Ok(None),
             Err(error) => Err(error.into()),
         });
+
         match found {
             Ok(found) => return Ok(found),
             Err(DatabaseError::Damaged(_)) => {
@@ -348,16 +357,10 @@ fn salvage_log_infos(
     read: &ReadTransaction,
     into: &mut BTreeMap<LogId, StoredLogMetadata>,
 ) -> bool {
-    let at = |from: u64| {
-        catch_redb_panic(|| {
-            let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
-            Ok(found.map(|(id, row)| (id.value(), StoredLogMetadata::decode(row.value()))))
-        })
-    };
     let mut is_all = true;
     let mut from = 0;
     loop {
-        match at(from) {
+        match first_log_from(read, from) {
             Ok(None) => return is_all,
             Ok(Some((id, row))) => {
                 is_all &= row.is_some();
@@ -366,26 +369,42 @@ fn salvage_log_infos(
             }
             Err(_) => {
                 is_all = false;
-                // The start of the next page is unknown: search in growing steps, and then between
-                // the last two.
-                let mut bad = from;
-                let mut step = 1_u64;
-                let mut good = loop {
-                    let Some(next) = bad.checked_add(step) else { return false };
-                    if at(next).is_ok() {
-                        break next;
-                    }
-                    bad = next;
-                    step = step.saturating_mul(2);
-                };
-                while good - bad > 1 {
-                    let middle = bad.midpoint(good);
-                    if at(middle).is_ok() { good = middle } else { bad = middle }
-                }
-                from = good;
+                let Some(next) = next_readable_log_id(read, from) else { return false };
+                from = next;
             }
         }
     }
+}
+
+/// The first id after `bad` from which the table of logs can be read again. The start of the next
+/// page is unknown, so this searches in growing steps, and then between the last two.
+fn next_readable_log_id(read: &ReadTransaction, mut bad: u64) -> Option<u64> {
+    let mut step = 1_u64;
+    let mut good = loop {
+        let next = bad.checked_add(step)?;
+        if first_log_from(read, next).is_ok() {
+            break next;
+        }
+        bad = next;
+        step = step.saturating_mul(2);
+    };
+
+    while good - bad > 1 {
+        let middle = bad.midpoint(good);
+        if first_log_from(read, middle).is_ok() { good = middle } else { bad = middle }
+    }
+    Some(good)
+}
+
+/// The first log whose id is at least `from`, with its row if that is valid.
+fn first_log_from(
+    read: &ReadTransaction,
+    from: u64,
+) -> Result<Option<(u64, Option<StoredLogMetadata>)>> {
+    catch_redb_panic(|| {
+        let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
+        Ok(found.map(|(id, row)| (id.value(), StoredLogMetadata::decode(row.value()))))
+    })
 }
 
 /// Copies all readable named values: by the logs they belong to, and by first letter. Returns
@@ -395,19 +414,13 @@ fn salvage_meta_values(
     logs: &[LogId],
     into: &mut BTreeMap<String, Bytes>,
 ) -> bool {
-    let mut take = |from: &str, to: &str| {
-        catch_redb_panic(|| {
-            for entry in read.open_table(META)?.range(from..to)? {
-                let (key, value) = entry?;
-                into.insert(key.value().to_owned(), Bytes::copy_from_slice(value.value()));
-            }
-            Ok(())
-        })
-        .is_ok()
-    };
+    let mut take = |from: &str, to: &str| copy_meta_range(read, from..to, into).is_ok();
+
     if take("", "\u{10FFFF}") {
         return true;
     }
+
+    // A damaged page ends a scan, so smaller ranges lose fewer values.
     for letter in 'a'..='z' {
         take(&letter.to_string(), &char::from(letter as u8 + 1).to_string());
     }
@@ -415,4 +428,18 @@ fn salvage_meta_values(
         take(&prefix, &format!("{prefix}\u{10FFFF}"));
     }
     false
+}
+
+fn copy_meta_range(
+    read: &ReadTransaction,
+    keys: Range<&str>,
+    into: &mut BTreeMap<String, Bytes>,
+) -> Result<()> {
+    catch_redb_panic(|| {
+        for entry in read.open_table(META)?.range(keys)? {
+            let (key, value) = entry?;
+            into.insert(key.value().to_owned(), Bytes::copy_from_slice(value.value()));
+        }
+        Ok(())
+    })
 }

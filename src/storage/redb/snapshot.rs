@@ -53,6 +53,7 @@ impl DbReadSnapshot {
                 from = run.next;
             }
         }
+
         read_stream(self, log, from..within.end, max_bytes, into)
     }
 
@@ -75,6 +76,7 @@ impl DbReadSnapshot {
                 from = run.next;
             }
         }
+
         scan_stream(self, log, from..within.end, visit)
     }
 }

@@ -23,6 +23,7 @@ pub(super) fn scan_stream(
     let Some(position) = search_start_position(&tables.index, log, within.start)? else {
         return Ok(ControlFlow::Continue(()));
     };
+
     let end = tables.stream_end_position(log)?;
     let mut broke = ControlFlow::Continue(());
     visit_headers(&tables.data, log, position, end, |header, _| {
@@ -119,6 +120,7 @@ impl StoredBatchRangeScanner {
             if header.last_offset() >= self.cold_end {
                 return Ok(ControlFlow::Break(()));
             }
+
             if header.last_offset() >= self.from {
                 if self.taken + size > self.max_bytes && !self.is_first {
                     self.is_full = true;
@@ -180,6 +182,7 @@ pub(super) fn visit_headers(
 ) -> Result<()> {
     let mut value = (0, Bytes::new());
     while position < end_position {
+        // A header can begin in one value and end in the next.
         let mut header = [0; HEADER_SIZE];
         let mut filled = 0;
         while filled < HEADER_SIZE {
@@ -196,6 +199,7 @@ pub(super) fn visit_headers(
                     value = (position, Bytes::copy_from_slice(bytes.value()));
                 }
             }
+
             let at = position + filled as u64;
             let from = usize::try_from(at - value.0).expect("an offset within a value");
             let piece = value
@@ -207,6 +211,7 @@ pub(super) fn visit_headers(
             header[filled..filled + n].copy_from_slice(&piece[..n]);
             filled += n;
         }
+
         let header = parse_checked_header(&header)?;
         if visit(&header, position).is_break() {
             return Ok(());

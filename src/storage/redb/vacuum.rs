@@ -16,7 +16,7 @@ use redb::{
 };
 use std::sync::Arc;
 
-/// So many bytes are copied in one transaction.
+/// The number of bytes that one transaction copies.
 const CHUNK_BYTES: usize = 16 * 1024 * 1024;
 /// What an entry takes beside its value, roughly.
 const ENTRY_BYTES: usize = 32;
@@ -141,6 +141,7 @@ fn copy_table<K: Key + 'static, V: Value + 'static>(
         Err(TableError::TableDoesNotExist(_)) => return Ok(true),
         source => source?,
     };
+
     let mut entries = source.iter()?.peekable();
     while !is_cancelled() {
         let write = copy.begin_write()?;
@@ -152,6 +153,7 @@ fn copy_table<K: Key + 'static, V: Value + 'static>(
             bytes += ENTRY_BYTES + V::as_bytes(&value.value()).as_ref().len();
             table.insert(key.value(), value.value())?;
         }
+
         drop(table);
         write.commit()?;
         if entries.peek().is_none() {

@@ -43,6 +43,7 @@ impl DbFlushWriter<'_> {
                 return Err(DatabaseError::Damaged(format!("log {} was never made", log.0)));
             }
         };
+
         if change.cleared {
             self.clear_log(log)?;
         } else if let Some(end_offset) = change.truncate_to {
@@ -55,6 +56,7 @@ impl DbFlushWriter<'_> {
         if change.trimmed {
             self.delete_before_start(log, change.bounds)?;
         }
+
         row.bounds = change.bounds;
         Ok(row)
     }
@@ -76,6 +78,7 @@ impl DbFlushWriter<'_> {
         let Some(from) = search_start_position(&self.index, log, end_offset)? else {
             return Ok(());
         };
+
         let mut at = None;
         visit_headers(&self.data, log, from, row.end_position, |header, position| {
             if header.last_offset() < end_offset {
@@ -85,6 +88,8 @@ impl DbFlushWriter<'_> {
             ControlFlow::Break(())
         })?;
         let Some((base_offset, position)) = at else { return Ok(()) };
+
+        // The value that holds the new end is cut, and later ones are removed.
         let retained = match chunk_containing(&self.data, log, position)? {
             Some((key, value)) if key < position => {
                 let retained = usize::try_from(position - key).expect("an offset within a value");
@@ -98,6 +103,7 @@ impl DbFlushWriter<'_> {
             }
             _ => None,
         };
+
         self.data.retain_in((log.0, position)..=(log.0, u64::MAX), |_, value| {
             count_and_delete(&mut self.deleted_bytes, value)
         })?;
@@ -128,6 +134,7 @@ impl DbFlushWriter<'_> {
             }
             position += batch.size() as u64;
         }
+
         let mut pieces = BatchBytesReader { batches, batch: 0, at: 0 };
         let mut gathered = Vec::with_capacity(left.min(VALUE_SIZE));
         while left > 0 {
@@ -145,6 +152,7 @@ impl DbFlushWriter<'_> {
             return self.clear_log(log);
         }
         self.trim_runs(log, bounds.start)?;
+
         let floor_entry =
             self.index.range((log.0, i64::MIN)..=(log.0, bounds.start))?.next_back().transpose()?;
         let Some((offset, position)) =
@@ -152,6 +160,7 @@ impl DbFlushWriter<'_> {
         else {
             return Ok(());
         };
+
         if let Some(key) = chunk_start_position(&self.data, log, position)? {
             self.data.retain_in((log.0, 0)..(log.0, key), |_, value| {
                 count_and_delete(&mut self.deleted_bytes, value)

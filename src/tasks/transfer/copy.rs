@@ -71,25 +71,28 @@ pub async fn run_copy(
     let filter = |read: &ConsumerRecord| options.filter.matches(&to_display_record(read));
     let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
         if options.filter.is_match_all() { None } else { Some(&filter) };
+
     let mut bytes = TXN_BYTES_INITIAL;
     let mut started_at = Instant::now();
-    let mut leaving = None;
+    let mut interrupted_at = None;
     let mut oversized = None;
     loop {
         let is_busy = target.client.has_transaction();
-        if !is_busy && (copier.is_done() || leaving.is_some()) {
+        if !is_busy && (copier.is_done() || interrupted_at.is_some()) {
             return if copier.is_done() {
                 CopyOrResendOutcome::Done
             } else {
                 CopyOrResendOutcome::Interrupted
             };
         }
+
         let has_capacity = copier.buffered_bytes() < READ_AHEAD_BYTES;
         tokio::select! {
             () = source.step(POLL_TIMEOUT), if has_capacity => {}
             () = target.step(POLL_TIMEOUT), if is_busy => {}
             else => tokio::time::sleep(LINGER).await,
         }
+
         pass_batches_to_copier(&mut source.client, copier);
         if let Some(error) = source.client.take_errors().into_iter().next() {
             return match error.code() {
@@ -101,6 +104,7 @@ pub async fn run_copy(
                 _ => CopyOrResendOutcome::Failed(error.message),
             };
         }
+
         if let Err(end) = advance_transaction(
             &mut target.client,
             copier,
@@ -109,8 +113,13 @@ pub async fn run_copy(
         ) {
             let is_too_large =
                 target.client.last_abort_reason() == Some(ErrorCode::MessageTooLarge);
-            return oversized.filter(|_| is_too_large).map_or(end, CopyOrResendOutcome::Failed);
+            return match oversized {
+                Some(reason) if is_too_large => CopyOrResendOutcome::Failed(reason),
+                _ => end,
+            };
         }
+
+        // The size of the next transaction follows from the duration of the last one.
         if is_busy && !target.client.has_transaction() {
             let took = started_at.elapsed();
             if took < FAST_TXN {
@@ -120,15 +129,17 @@ pub async fn run_copy(
             }
             started_at = Instant::now();
         }
+
         if is_ending.load(Ordering::Acquire)
-            && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT
+            && interrupted_at.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT
         {
             return CopyOrResendOutcome::Interrupted;
         }
+
         let has_gathered = copier.buffered_bytes() >= bytes
             || started_at.elapsed() > LINGER
             || copier.is_fully_fetched();
-        if leaving.is_none() && has_gathered && !target.client.has_transaction() {
+        if interrupted_at.is_none() && has_gathered && !target.client.has_transaction() {
             match copier.next_transaction(bytes, filter) {
                 Ok(Some(batches)) => {
                     oversized = describe_oversized_batch(&batches, copier);
@@ -215,6 +226,7 @@ fn advance_transaction(
             positions,
         });
     }
+
     match producer.take_outcome() {
         None => Ok(()),
         Some(TransactionOutcome::Committed(_)) => {

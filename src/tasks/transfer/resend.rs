@@ -1,7 +1,8 @@
 //! Sends dead letters to their original topics, or to another topic of the same cluster.
 //!
-//! Invariants: a record is sent once, also if earlier ones were skipped: the group remembers
-//! ranges. A record without an original topic stays, and is counted.
+//! Invariants: a record is sent once, even if earlier ones were skipped, because the group's commit
+//! metadata has the ranges of sent offsets. A record without an original topic is counted, and not
+//! sent.
 
 use super::{
     CopyOrResendOutcome, DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, detailed_outcome_after_abort,
@@ -26,37 +27,37 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-/// Records that a transaction sends at most.
+/// The maximum number of records in a transaction.
 const TXN_RECORDS_MAX: usize = 1_000;
-/// Bytes that it sends at most, unless one record is larger: each partition gets one batch
-/// (`max.message.bytes`).
+/// A transaction takes no more records once it has this many bytes. Each partition gets a single
+/// batch, which has to fit into `max.message.bytes`.
 const TXN_BYTES_MAX: usize = 512 << 10;
-/// The longest text that a commit keeps, in characters (`offset.metadata.max.bytes` is 4096).
+/// The maximum length of the commit metadata, in characters (`offset.metadata.max.bytes` is 4096).
 const METADATA_CHARS_MAX: usize = 4_000;
 
 /// The metadata that the group commits for each partition.
 type CommitMetadata = BTreeMap<TopicPartition, String>;
 
-/// What is to be sent.
+/// The options of `resend`.
 #[derive(Debug, Clone)]
 pub struct DeadLetterResendOptions {
     /// How the cluster is reached.
     pub connection: ConnectionConfig,
     /// The topic of dead letters.
     pub from: String,
-    /// The group whose committed offsets show which were sent.
+    /// The group whose committed offsets record which dead letters were sent.
     pub group: String,
-    /// The producer's name.
+    /// The transactional id of the producer.
     pub transactional_id: String,
-    /// Which are wanted.
+    /// Selects the dead letters to send.
     pub filter: RecordFilter,
-    /// Another topic than the original one.
+    /// The target topic, in place of each record's original one.
     pub to: Option<String>,
-    /// Headers about the error go along.
+    /// Whether the sent records keep the headers about the error.
     pub keeps_headers: bool,
     /// The most records that are sent.
     pub max_records: u64,
-    /// Nothing is sent: it only reports what would be.
+    /// Whether it only reports the records that it would send.
     pub is_dry_run: bool,
     /// How many partitions each topic of the cluster has.
     pub topics: BTreeMap<String, i32>,
@@ -65,19 +66,19 @@ pub struct DeadLetterResendOptions {
 /// A record that was sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResentDeadLetter {
-    /// Where it was.
+    /// The partition of the dead letter.
     pub from: TopicPartition,
     pub offset: i64,
-    /// Where it is again.
+    /// The partition to which it was sent.
     pub to: TopicPartition,
 }
 
-/// A partition of dead letters.
+/// The progress in one partition of the dead letter topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeadLetterResendProgress {
-    /// Which of them were sent.
+    /// The offsets that were sent, or have no record.
     pub done: ResentDeadLetterOffsets,
-    /// It ends before this offset.
+    /// The resend stops before this offset.
     pub end: i64,
 }
 
@@ -86,10 +87,10 @@ pub struct DeadLetterResendProgress {
 pub struct DeadLetterResendStats {
     /// Records that were sent.
     pub sent: u64,
-    /// Records that were checked and not sent before.
+    /// Records that were compared with the filter, without those that an earlier run has sent.
     pub checked: u64,
-    /// Records without an original topic in their headers, or of a topic that is gone: the first,
-    /// and how many.
+    /// Records without an original topic in their headers, or whose topic no longer exists: a
+    /// message about the first one, and their number.
     pub without_origin: Option<(String, u64)>,
 }
 
@@ -97,9 +98,13 @@ pub struct DeadLetterResendStats {
 struct DeadLetterResender<'a> {
     config: &'a DeadLetterResendOptions,
     partitions: BTreeMap<TopicPartition, DeadLetterResendProgress>,
-    /// Up to here each partition was checked.
+    /// The next offset to check in each partition.
     checked_to: BTreeMap<TopicPartition, i64>,
+
+    /// Dead letters that were fetched, and not checked yet.
     waiting: VecDeque<ConsumerRecord>,
+
+    /// The records of the open transaction.
     in_flight: Vec<ResentDeadLetter>,
     /// The state of the partitions once the transaction is committed.
     uncommitted: BTreeMap<TopicPartition, DeadLetterResendProgress>,
@@ -107,9 +112,9 @@ struct DeadLetterResender<'a> {
     round_robin: i32,
 }
 
-/// Sends until everything is done, it fails, or `is_ending` becomes true. What it sends is
-/// committed only while its `lock` holds; a dry run needs none. `on_sent` gets each record that was
-/// sent.
+/// Sends dead letters until all are checked, an error occurs, or `is_ending` becomes true. A
+/// transaction commits only while `lock` is held; a dry run needs none. `on_sent` gets each record
+/// after its commit, and returns false to stop.
 pub async fn run_resend(
     config: &DeadLetterResendOptions,
     lock: Option<&GroupBackedTopicLock>,
@@ -121,38 +126,35 @@ pub async fn run_resend(
     let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
     let mut source =
         TcpClientDriver::from_config(Consumer::new_unassigned(options), config.connection.clone());
-    for (partition, partition_state) in partitions
-        .iter()
-        .filter(|(_, partition_state)| partition_state.done.before < partition_state.end)
-    {
-        source.client.assign(
-            partition.clone(),
-            StartOffset::Offset(partition_state.done.before),
-            -1,
-        );
+    for (partition, progress) in &partitions {
+        if progress.done.before < progress.end {
+            source.client.assign(partition.clone(), StartOffset::Offset(progress.done.before), -1);
+        }
     }
     let mut target = TcpClientDriver::from_config(
         new_transfer_producer(&config.transactional_id),
         config.connection.clone(),
     );
+
     let mut resender = DeadLetterResender::new(config, partitions, std::mem::take(stats));
     let mut started_at = Instant::now();
-    let mut leaving = None;
+    let mut interrupted_at = None;
     let mut largest: LargestRecord = None;
     let end = loop {
         let is_busy = target.client.has_transaction();
+        // After an interruption, the open transaction gets some time to commit.
         if is_ending.load(Ordering::Acquire)
-            && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT
+            && interrupted_at.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT
         {
             break CopyOrResendOutcome::Interrupted;
         }
+
         if !is_busy {
-            if leaving.is_some() {
+            if interrupted_at.is_some() {
                 break CopyOrResendOutcome::Interrupted;
             }
-            match resender.build_next_transaction(
-                &lock.map(GroupBackedTopicLock::member_generation).unwrap_or_default(),
-            ) {
+            let membership = lock.map(GroupBackedTopicLock::member_generation).unwrap_or_default();
+            match resender.build_next_transaction(&membership) {
                 Ok(Some((transaction, metadata))) if !config.is_dry_run => {
                     started_at = Instant::now();
                     largest = find_largest_record(&transaction.records);
@@ -160,6 +162,7 @@ pub async fn run_resend(
                     target.client.set_commit_metadata(metadata);
                     continue;
                 }
+                // A dry run treats the transaction as committed at once.
                 Ok(Some(_)) => {
                     if !resender.on_committed(on_sent) {
                         break CopyOrResendOutcome::Interrupted;
@@ -171,6 +174,8 @@ pub async fn run_resend(
                 Err(reason) => break CopyOrResendOutcome::Failed(reason),
             }
         }
+
+        // The consumer reads at most ten transactions ahead.
         tokio::select! {
             () = source.step(POLL_TIMEOUT), if resender.waiting.len() < 10 * TXN_RECORDS_MAX => {}
             () = target.step(POLL_TIMEOUT), if is_busy => {}
@@ -182,6 +187,7 @@ pub async fn run_resend(
         {
             break CopyOrResendOutcome::Failed(reason);
         }
+
         match target.client.take_outcome() {
             None => {}
             Some(TransactionOutcome::Committed(_)) if resender.on_committed(on_sent) => {}
@@ -198,6 +204,7 @@ pub async fn run_resend(
             }
         }
     };
+
     *stats = resender.stats;
     end
 }
@@ -210,33 +217,30 @@ impl<'a> DeadLetterResender<'a> {
     ) -> DeadLetterResender<'a> {
         let checked_to = partitions
             .iter()
-            .map(|(at, partition_state)| (at.clone(), partition_state.done.before))
+            .map(|(partition, progress)| (partition.clone(), progress.done.before))
             .collect();
-        let waiting = VecDeque::new();
-        let in_flight = Vec::new();
-        let uncommitted = BTreeMap::new();
         DeadLetterResender {
             config,
             partitions,
             checked_to,
-            waiting,
-            in_flight,
-            uncommitted,
+            waiting: VecDeque::new(),
+            in_flight: Vec::new(),
+            uncommitted: BTreeMap::new(),
             stats,
             round_robin: 0,
         }
     }
 
-    /// Whether everything was checked.
+    /// Whether the limit of records is reached, or every partition was checked to its end.
     fn is_done(&self, consumer: &Consumer) -> bool {
-        let is_read = |(at, partition_state): (&TopicPartition, &DeadLetterResendProgress)| {
-            let read_to = consumer.position(at).map_or(-1, |(next, _)| next);
-            partition_state.done.before >= partition_state.end
-                || read_to >= partition_state.end
-                || self.checked_to[at] >= partition_state.end
-        };
-        self.stats.sent >= self.config.max_records
-            || (self.waiting.is_empty() && self.partitions.iter().all(is_read))
+        if self.stats.sent >= self.config.max_records {
+            return true;
+        }
+        self.waiting.is_empty()
+            && self.partitions.iter().all(|(partition, progress)| {
+                let read_to = consumer.position(partition).map_or(-1, |(next, _)| next);
+                progress.done.before.max(read_to).max(self.checked_to[partition]) >= progress.end
+            })
     }
 
     /// The next transaction, and the metadata to commit with it. `None` if there is nothing to
@@ -259,32 +263,32 @@ impl<'a> DeadLetterResender<'a> {
         if records.is_empty() {
             return Ok(None);
         }
-        let metadata: CommitMetadata = self
-            .uncommitted
-            .iter()
-            .map(|(at, partition_state)| (at.clone(), partition_state.done.to_metadata()))
-            .collect();
-        if let Some((at, _)) = metadata.iter().find(|(_, note)| note.len() > METADATA_CHARS_MAX) {
-            return Err(format!(
-                "{at}: too many records that were left out lie between those that were sent to \
-                 remember all of them; send the ones before offset {} as well",
-                self.uncommitted[at].done.before + 1
-            ));
+        // The committed offset is that of the first dead letter that was not sent, and the metadata
+        // has the ranges after it.
+        let mut positions = BTreeMap::new();
+        let mut metadata = CommitMetadata::new();
+        for (partition, progress) in &self.uncommitted {
+            let ranges = progress.done.to_metadata();
+            if ranges.len() > METADATA_CHARS_MAX {
+                return Err(format!(
+                    "{partition}: the sent records have too many gaps between them to store in a commit; \
+                     also send the records before offset {}",
+                    progress.done.before + 1
+                ));
+            }
+            positions.insert(
+                partition.clone(),
+                OffsetAndEpoch { offset: progress.done.before, leader_epoch: -1 },
+            );
+            metadata.insert(partition.clone(), ranges);
         }
-        let position = |partition_state: &DeadLetterResendProgress| OffsetAndEpoch {
-            offset: partition_state.done.before,
-            leader_epoch: -1,
-        };
+
         let offsets = TxnGroupOffsets {
             group: self.config.group.clone(),
             member_id: membership.member_id.clone(),
             instance_id: None,
             generation: membership.generation,
-            positions: self
-                .uncommitted
-                .iter()
-                .map(|(at, partition_state)| (at.clone(), position(partition_state)))
-                .collect(),
+            positions,
         };
         Ok(Some((
             TransactionRecordsAndOffsets { records, offsets: Some(offsets), commits: true },
@@ -292,40 +296,44 @@ impl<'a> DeadLetterResender<'a> {
         )))
     }
 
-    /// What to send for a dead letter, if it is wanted and was not sent before.
+    /// Checks a dead letter, and returns the record to send if it matches the filter and was not
+    /// sent before. Updates the progress of its partition.
     fn record_to_resend(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
         let at = &read.partition;
         let offset = read.record.offset;
-        let partition_state = self
-            .uncommitted
-            .get(at)
-            .or(self.partitions.get(at))
-            .filter(|partition_state| offset < partition_state.end)?;
-        let mut partition_state = partition_state.clone();
-        // Between two records there are none: markers, and what compaction left.
+        let progress = self.uncommitted.get(at).or(self.partitions.get(at))?;
+        if offset >= progress.end {
+            return None;
+        }
+        let mut progress = progress.clone();
+
+        // The offsets since the previous record are markers or were compacted, so they count as
+        // done.
         let checked_to = self.checked_to.insert(at.clone(), offset + 1).unwrap_or(offset);
-        partition_state.done.add_range(checked_to, offset);
-        let is_sent = partition_state.done.contains(offset);
+        progress.done.add_range(checked_to, offset);
+
+        let is_sent = progress.done.contains(offset);
         self.stats.checked += u64::from(!is_sent);
-        let record = match !is_sent && self.config.filter.matches(&to_display_record(read)) {
-            true => self.build_resent_record(read),
-            false => None,
-        };
+        let is_selected = !is_sent && self.config.filter.matches(&to_display_record(read));
+        let record = if is_selected { self.build_resent_record(read) } else { None };
+
+        // Only a partition with a sent record is part of the next commit.
         if let Some(record) = &record {
-            partition_state.done.add_range(offset, offset + 1);
+            progress.done.add_range(offset, offset + 1);
             let to = TopicPartition::new(
                 &record.topic,
                 record.partition.expect("a partition was chosen"),
             );
             self.in_flight.push(ResentDeadLetter { from: at.clone(), offset, to });
-            self.uncommitted.insert(at.clone(), partition_state);
+            self.uncommitted.insert(at.clone(), progress);
         } else if let Some(known) = self.uncommitted.get_mut(at).or(self.partitions.get_mut(at)) {
-            *known = partition_state;
+            *known = progress;
         }
         record
     }
 
-    /// The record for its original topic. `None` if that is not known.
+    /// The record to write for a dead letter. `None` if its original topic is unknown or does not
+    /// exist, which is counted.
     fn build_resent_record(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
         let origin = match &self.config.to {
             Some(topic) => Some(DeadLetterOrigin { topic: topic.clone(), partition: None }),
@@ -338,13 +346,16 @@ impl<'a> DeadLetterResender<'a> {
             let location = format!("{} at {}", read.partition, read.record.offset);
             let reason = match origin {
                 Some(origin) => {
-                    format!("{location} came from {}, which is not there", origin.topic)
+                    format!("{location} came from {}, which does not exist", origin.topic)
                 }
-                None => format!("{location} does not say where it came from"),
+                None => format!("{location} has no header with its original topic"),
             };
             self.stats.without_origin.get_or_insert((reason, 0)).1 += 1;
             return None;
         };
+
+        // The record returns to its original partition if that exists, and else goes where a
+        // producer would send it.
         let record = &read.record;
         let chosen = match (partition.filter(|partition| *partition < count), &record.key) {
             (Some(partition), _) => partition,
@@ -354,15 +365,16 @@ impl<'a> DeadLetterResender<'a> {
                 self.round_robin
             }
         };
-        let stays = |(name, _): &&(String, Option<bytes::Bytes>)| {
-            self.config.keeps_headers || !is_error_header(name)
-        };
+        let headers = record
+            .headers
+            .iter()
+            .filter(|(name, _)| self.config.keeps_headers || !is_error_header(name));
         Some(ProducerRecord {
             topic,
             partition: Some(chosen),
             key: record.key.clone(),
             value: record.value.clone(),
-            headers: record.headers.iter().filter(stays).cloned().collect(),
+            headers: headers.cloned().collect(),
             timestamp_ms: wall_ms(),
         })
     }
@@ -492,7 +504,7 @@ mod tests {
         resender.on_committed(&mut |_| true);
         assert_eq!(
             resender.stats.without_origin,
-            Some(("dead-0 at 0 came from gone, which is not there".to_owned(), 2))
+            Some(("dead-0 at 0 came from gone, which does not exist".to_owned(), 2))
         );
         assert_eq!(
             resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible"),

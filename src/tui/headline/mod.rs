@@ -177,7 +177,7 @@ fn choose_subject<'a>(
 fn calm_headline(view: &ClusterView, findings: &[Finding]) -> StatusHeadline {
     // In reverse order: the view of a lesson also has messages, and their headline comes last.
     let of_screen =
-        || Screen::ALL.into_iter().rev().find_map(|screen| (screen.spec().headline)(view));
+        || Screen::ALL.iter().copied().rev().find_map(|screen| (screen.spec().headline)(view));
     let unknown = || {
         let finding = findings.first()?;
         let group = FindingGroup { findings: vec![finding] };

@@ -132,14 +132,19 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
         .log_legend()
         .into_iter()
         .partition(|entry| entry.symbol == Some(SceneSymbol::Missing));
-    for mut entry in
-        cells.into_iter().filter(|entry| entry.symbol != Some(SceneSymbol::Uncommitted))
-    {
-        if entry.symbol == Some(SceneSymbol::Committed) && input.geometry.partitions.len() == 1 {
-            entry.text += &format!(
-                " in {}",
-                truncate_partition_name(&input.options.partition.to_string(), 24)
-            );
+    let name = input.options.partition.to_string();
+    let name = truncate_partition_name(&name, 24);
+    let is_single = input.geometry.partitions.len() == 1;
+    let has_committed = scene.has_symbol(SceneSymbol::Committed, true);
+    for mut entry in cells {
+        match entry.symbol {
+            Some(SceneSymbol::Committed) if is_single => entry.text += &format!(" in {name}"),
+            // Until the first record is committed, no other entry names the partition.
+            Some(SceneSymbol::Uncommitted) if is_single && !has_committed => {
+                entry = LegendEntry::of_text(&name)
+            }
+            Some(SceneSymbol::Uncommitted) => continue,
+            _ => {}
         }
         entries.push(entry);
     }

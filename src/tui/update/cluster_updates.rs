@@ -29,7 +29,8 @@ pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
     let created = model.topics.created.take().filter(|(topic, until_ms)| {
         model.now_ms < *until_ms && !is_filtering && is_topic_selected(model, topic)
     });
-    let cmds = Screen::ALL.into_iter().flat_map(|screen| (screen.spec().on_view)(model)).collect();
+    let cmds =
+        Screen::ALL.iter().copied().flat_map(|screen| (screen.spec().on_view)(model)).collect();
     // A screen replaces a selection that its view lacks.
     if let Some((topic, until_ms)) = created
         && !is_topic_selected(model, &topic)

@@ -168,7 +168,7 @@ fn on_tick(model: &mut Model, now_ms: u64) -> Vec<Cmd> {
 
 /// The console shows another cluster: selections, records and marks are no longer valid.
 fn on_cluster_switched(model: &mut Model) {
-    for screen in Screen::ALL {
+    for &screen in Screen::ALL {
         (screen.spec().on_cluster_change)(model);
     }
     model.toasts.clear();

@@ -25,7 +25,7 @@ fn answers_path(seed: u64) -> PathBuf {
 }
 
 /// Removes the brokers without a replica from the `elr` of a line. Kafka keeps them after a
-/// reassignment (`docs/compatibility.md`).
+/// reassignment (`docs/reference/compatibility.md`).
 fn without_removed_eligible(line: &str) -> String {
     let value_of = |key: &str| line.split(' ').skip_while(|word| *word != key).nth(1);
     let (Some(replicas), Some(elr)) = (value_of("replicas"), value_of("elr")) else {

@@ -113,13 +113,13 @@ impl Series<'_> {
 
     fn try_actions(&mut self, resources: &UserResources) -> Vec<String> {
         let has_controller = self.has_controller();
-        let lines = UserAction::ALL.map(|action| match self.user(resources).run(action) {
+        let lines = UserAction::ALL.iter().map(|&action| match self.user(resources).run(action) {
             Ok(()) => format!(" {action}: ok"),
             Err(error) if has_controller => format!(" {action}: {error}"),
             // The error depends on where the last controller has placed the leaders.
             Err(_) => format!(" {action}: fails"),
         });
-        lines.to_vec()
+        lines.collect()
     }
 
     fn user<'a>(&'a mut self, resources: &'a UserResources) -> User<'a> {

@@ -1,7 +1,7 @@
 """Apache Kafka's MirrorMaker 2 between two clusters: brokers of both die, then the first cluster is lost.
 
 The group `billing` continues on the second cluster from its translated offsets, and skips no record that was mirrored.
-MirrorMaker runs with the settings that docs/systems.md shows, which are read from there.
+MirrorMaker runs with the settings that docs/reference/systems.md shows, which are read from there.
 """
 
 import os
@@ -19,7 +19,7 @@ from systems_kit import PATIENCE_S, Process, Writer, run_cases
 from harness.cluster import Kafkarium  # isort: skip
 
 COMMAND = sys.argv.pop(1).split("\x1f")
-MANUAL = Path(__file__).resolve().parents[3] / "docs" / "systems.md"
+MANUAL = Path(__file__).resolve().parents[3] / "docs" / "reference" / "systems.md"
 TOPIC, MIRRORED_TOPIC, GROUP = "orders", "first.orders", "billing"
 ORDERS_IN_A_TURN = 60
 # billing stays so many orders behind: the second cluster then has orders that it has not read, and could skip.

@@ -28,7 +28,7 @@ JAVA, GO, NODE = (sys.argv.pop(1).split("\x1f") for _ in range(3))
 # Programs that write a record with one client or several and tell what each says.
 REFUSED = [[*JAVA, "Refused"], GO, NODE, [sys.executable, "-B", Path(__file__).with_name("refused.py")]]
 CLIENTS = ("Java", "librdkafka", "kafka-python", "aiokafka", "franz-go", "sarama", "kafka-go", "KafkaJS", "@platformatic/kafka")
-DOCS = Path(__file__).resolve().parents[3] / "docs" / "troubleshooting.md"
+DOCS = Path(__file__).resolve().parents[3] / "docs" / "reference" / "troubleshooting.md"
 RECORDS = [f"order {number}" for number in range(50)]
 TIMEOUT_S = 60
 report = Report()
@@ -130,7 +130,7 @@ def rotation(stage):
 
 
 def rows():
-    """What docs/troubleshooting.md has clients say, by cause and client."""
+    """What docs/reference/troubleshooting.md has clients say, by cause and client."""
     part = DOCS.read_text().partition("## Refused clients")[2].partition("\n## ")[0]
     table = [[cell.strip() for cell in line.strip("|").split(" | ")] for line in part.splitlines() if line.startswith("| ")]
     causes = table[0][1:]

@@ -87,11 +87,11 @@ fn the_command_reference_is_up_to_date() {
     let home = home();
     let (exit, page, _) = run(home.path(), &["man", "--markdown"]);
     let committed =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/commands.md"))
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/commands.md"))
             .expect("the page");
     assert!(
         exit == ExitStatus::Done && page == committed,
-        "`cargo run -- man --markdown > docs/commands.md` writes it anew"
+        "`cargo run -- man --markdown > docs/reference/commands.md` writes it anew"
     );
 }
 

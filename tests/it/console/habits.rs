@@ -16,7 +16,7 @@ use kafkarium_view::{ClusterHostView, SimulationInfo};
 fn a_click_on_a_tab_opens_it() {
     for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
         let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
-        for screen in Screen::ALL {
+        for &screen in Screen::ALL {
             let text = console.text();
             let tabs = text.lines().nth(1).expect("the tabs");
             let key = if tabs.contains(screen.name()) { screen.tab_key() } else { "? more" };
@@ -107,7 +107,7 @@ fn w_explains_the_headline_on_every_screen() {
         Scenario::CatchingUp,
         Scenario::Healthy,
     ] {
-        for screen in Screen::ALL {
+        for &screen in Screen::ALL {
             let mut console = FakeConsole::dark(scene, 120, 36);
             console.keys(screen.tab_key());
             let about = headline::cluster_headline(&console.model.view).subject;

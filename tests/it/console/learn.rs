@@ -1,38 +1,7 @@
-//! A complete lesson played by keys in a pseudo-terminal, and the screens of lessons that the
-//! manual shows.
+//! A complete lesson played by keys in a pseudo-terminal.
 
-use crate::support::console::lesson::LessonConsole;
 use crate::support::kafkarium_command;
 use crate::support::terminal::PtyTerminal;
-use kafkarium_tui::input::KeyCode;
-use kafkarium_tui::msg::Msg;
-use kafkarium_tui::theme::ThemeName;
-use kafkarium_view::{ConsoleBackend, LessonState};
-use ratatui::buffer::Buffer;
-
-/// A question of a lesson: the README shows it.
-pub fn question_screenshot() -> Buffer {
-    let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 160, 45);
-    reader.advance_until(|state| *state == LessonState::Asking);
-    reader.press(KeyCode::Enter);
-    reader.advance_until(|state| *state == LessonState::Asking);
-    reader.press(KeyCode::Char('c'));
-    reader.buffer()
-}
-
-/// The data flow in the simulated cluster of a lesson, and the last records: for the page about
-/// pipelines.
-pub fn pipelines_screenshot() -> Buffer {
-    let mut reader = LessonConsole::new("slow-not-dead", ThemeName::Dark, 120, 36);
-    reader.advance_until(|state| *state == LessonState::Asking);
-    reader.press(KeyCode::Char('8'));
-    reader.press(KeyCode::Char('l'));
-    reader.press(KeyCode::Char('l'));
-    reader.press(KeyCode::Char('t'));
-    let (line, records) = reader.stage.poll_read_only_reply().expect("a world answers at once");
-    reader.send(Msg::QueryReply(line, records));
-    reader.buffer()
-}
 
 /// The program, a complete lesson by keys.
 #[test]

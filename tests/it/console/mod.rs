@@ -12,7 +12,6 @@ mod habits;
 mod learn;
 mod partition;
 mod past;
-mod pictures;
 mod pipelines;
 mod plain;
 mod query;

@@ -264,7 +264,8 @@ fn collect_hints(path: &Path, hints: &mut Vec<String>) {
     if let Ok(entries) = fs::read_dir(path) {
         return entries.flatten().for_each(|entry| collect_hints(&entry.path(), hints));
     }
-    let source = fs::read_to_string(path).unwrap_or_default();
+    // A backslash at the end of a line continues a string on the next one.
+    let source = fs::read_to_string(path).unwrap_or_default().replace("\\\n", "");
     let lines = source
         .lines()
         .take_while(|line| *line != "mod tests {")

@@ -140,7 +140,7 @@ fn the_first_item_of_every_menu_is_harmless_or_shows_a_preview() {
     let mut world = SimConsole::new(80, 24);
     let before = world.cluster_state();
     let mut menus = BTreeSet::new();
-    for screen in Screen::ALL {
+    for &screen in Screen::ALL {
         for tabs in 0..3 {
             for opens in [KeyCode::Enter, KeyCode::Char('x'), KeyCode::Char('X')] {
                 if (screen, opens) == (Screen::Faults, KeyCode::Char('X')) {

@@ -214,7 +214,7 @@ fn word_pairs(text: &str) -> BTreeSet<(String, String)> {
 fn no_screen_cuts_a_word_or_a_number() {
     let mut cuts = BTreeSet::new();
     for scenario in [Scenario::Failover, Scenario::NoController, Scenario::CatchingUp] {
-        for screen in Screen::ALL {
+        for &screen in Screen::ALL {
             let text_at = |columns: u16, rows: u16| {
                 let mut console = FakeConsole::dark(scenario, columns, rows);
                 console.cluster.link_faults = true;

@@ -136,7 +136,7 @@ fn an_incident_whose_checks_prove_nothing_fails_its_test() {
 
 #[test]
 fn the_example_of_the_manual_holds() {
-    let manual = include_str!("../../../docs/incidents.md");
+    let manual = include_str!("../../../docs/reference/incident-files.md");
     let source = manual
         .split("````")
         .nth(1)

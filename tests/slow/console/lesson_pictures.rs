@@ -26,10 +26,10 @@ impl Named {
             .map(|word| word.trim_matches([',', ':', '▍', '│', '[', ']']))
             .collect();
         match self {
-            // A broker follows the word, or the glyph of its state.
+            // A node's id follows its role, or the glyph of its state.
             Named::Broker(id) => {
                 let is_label = |word: &str| {
-                    word.eq_ignore_ascii_case("broker")
+                    ["broker", "controller"].iter().any(|role| word.eq_ignore_ascii_case(role))
                         || (word.chars().count() == 1 && !word.is_ascii())
                 };
                 words.windows(2).any(|pair| is_label(pair[0]) && pair[1] == id.to_string())

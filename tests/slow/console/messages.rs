@@ -281,7 +281,7 @@ fn records_and_selection_stay_when_the_user_returns_to_the_screen() {
 fn a_dead_letter_goes_back_to_where_it_came_from() {
     let mut world = records_console(dark(), 120, 36);
     world.keys("b");
-    assert!(world.text().contains("This record does not say where it came"), "{}", world.text());
+    assert!(world.text().contains("no header with its original topic"), "{}", world.text());
     assert!(world.model.overlays.is_empty());
     let headers = [
         ("source", "web"),

@@ -322,7 +322,8 @@ fn dead_letters_go_back_once_each() {
     assert_eq!(keys().len(), 40, "none goes twice");
     let (_, reason) = run(&resend, 1);
     assert!(
-        reason.contains("1 record is left") && reason.contains("does not say where it came from"),
+        reason.contains("1 record is left")
+            && reason.contains("has no header with its original topic"),
         "{reason}"
     );
     let mut all = keys();

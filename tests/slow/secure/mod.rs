@@ -57,7 +57,7 @@ fn clusters_test_reports_the_failing_step() {
         (&picky, tls.to_owned(), 68, "TLS", "it requires a client certificate"),
         (&plain, tls.to_owned(), 68, "TLS", "TLS"),
         (&open, String::new(), 68, "version", "TLS"),
-        (&guarded, String::new(), 1, "login", "it may want a login"),
+        (&guarded, String::new(), 1, "login", "it may require a login"),
         (&sasl, login(PASSWORD), 0, "", "ada, by SCRAM-SHA-512"),
         (&sasl, login("wrong"), 1, "login", "login refused: Authentication failed"),
         (

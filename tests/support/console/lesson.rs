@@ -57,7 +57,9 @@ impl LessonConsole {
         for cmd in update(&mut self.model, msg) {
             match execute_on_backend(&mut self.stage, cmd) {
                 CmdDispatchOutcome::Handled(response) => {
-                    drop(response.map(|response| update(&mut self.model, response)))
+                    if let Some(response) = response {
+                        update(&mut self.model, response);
+                    }
                 }
                 CmdDispatchOutcome::Unhandled(cmd) => others.push(cmd),
             }

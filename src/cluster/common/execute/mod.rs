@@ -266,6 +266,7 @@ fn execute(host: &mut impl ClusterCommandHost, command: &Command) -> Reply {
     try_execute(host, command).unwrap_or_else(Reply::from)
 }
 
+#[deny(clippy::wildcard_enum_match_arm)]
 fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> CommandResult {
     if let Some(reply) = host.execute_host_command(command) {
         return Ok(reply);
@@ -331,7 +332,37 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         Command::Console(ConsoleCommand::Xray { partition, offset }) => {
             xray::execute_xray(host, partition.as_ref(), *offset)
         }
-        other => execute_admin_command(host, other),
+        // Requests to the brokers, and commands that the host or a fault edit has handled above.
+        Command::Pause
+        | Command::Run { .. }
+        | Command::Step { .. }
+        | Command::Rewind { .. }
+        | Command::Branch
+        | Command::Url { .. }
+        | Command::Speed { .. }
+        | Command::Link(_)
+        | Command::Drop(_)
+        | Command::Message(_)
+        | Command::Break { .. }
+        | Command::ClientFault(_)
+        | Command::Disk(_)
+        | Command::Clock(_)
+        | Command::Cert(_)
+        | Command::User(_)
+        | Command::Plant { .. }
+        | Command::Undo { .. }
+        | Command::Topic(_)
+        | Command::Config(_)
+        | Command::Reassign(_)
+        | Command::Drain { .. }
+        | Command::Spread { .. }
+        | Command::Elect(_)
+        | Command::Quorum(_)
+        | Command::Group(_)
+        | Command::Transaction(_)
+        | Command::Acl(_)
+        | Command::Quota(_)
+        | Command::Console(_) => execute_admin_command(host, command),
     }
 }
 

@@ -158,7 +158,7 @@ fn check_actions(
 ) -> Result<Vec<UserAction>, InvariantViolation> {
     let resources = UserResources::with_prefix("user");
     let mut succeeded = Vec::new();
-    for action in UserAction::ALL {
+    for &action in UserAction::ALL {
         if !is_possible_on_kafka(world, action, &resources) {
             continue;
         }

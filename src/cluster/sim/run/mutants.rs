@@ -56,7 +56,7 @@ pub fn find_detecting_seed(
     result
 }
 
-/// Renders the results as the Markdown table of `docs/mutants.md`.
+/// Renders the results as the Markdown table of `docs/contributing/mutants.md`.
 pub fn render_table(results: &[MutantSearchResult]) -> String {
     let mut text = String::from(TABLE_HEADER);
     for info in MUTANTS {
@@ -80,7 +80,7 @@ pub fn render_table(results: &[MutantSearchResult]) -> String {
 const TABLE_HEADER: &str = "# Mutants\n\n\
     Bugs from the history of Kafka and other systems. The [simulator](simulator.md#planted-bugs) plants one at a time in a\n\
     simulated cluster, and has to find each by the rule that it breaks. A bug is a value of `src/base/mutant.rs`, planted at\n\
-    the line that prevents it. A live cluster cannot have one. `kafkarium sim --mutants --write docs/mutants.md` runs seeds from\n\
+    the line that prevents it. A live cluster cannot have one. `kafkarium sim --mutants --write docs/contributing/mutants.md` runs seeds from\n\
     1 on until each is found, and writes this page.\n\n\
     | mutant | what it breaks | source | found by | seed | seeds it took |\n\
     |---|---|---|---|---:|---:|\n";

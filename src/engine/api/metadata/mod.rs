@@ -52,6 +52,7 @@ pub(crate) fn build_response(
             .with_port(i32::from(broker.port))
             .with_rack(broker.rack.clone().map(StrBytes::from_string))
     });
+
     let describer = MetadataResponseTopicBuilder {
         image,
         version: header.version,
@@ -74,6 +75,7 @@ pub(crate) fn build_response(
             image.topic_ids.values().map(|id| describer.describe_topic(&image.topics[id])).collect()
         }
     };
+
     let cluster_operations = if request.include_cluster_authorized_operations && header.version >= 8
     {
         visible::CLUSTER_OPERATIONS
@@ -107,36 +109,46 @@ impl MetadataResponseTopicBuilder<'_> {
 
     fn describe_requested(&self, requested: &MetadataRequestTopic) -> MetadataResponseTopic {
         let id = TopicId(requested.topic_id);
-        let error_topic = |error: ErrorCode| {
-            // A null name is valid from version 12 on.
-            let name = requested.name.clone().filter(|_| id.is_none());
-            let name = name.or_else(|| (self.version < 12).then(TopicName::default));
-            MetadataResponseTopic::default()
-                .with_error_code(error.code())
-                .with_name(name)
-                .with_topic_id(requested.topic_id)
-                // Topics that are requested by name have them, even after an error.
-                .with_topic_authorized_operations(if id.is_none() {
-                    self.operations
-                } else {
-                    visible::OPERATIONS_OMITTED
-                })
-        };
+        let error_topic = |error| self.error_topic(requested, error);
+
         // A request by id leaves the name empty, or null.
-        match requested.name.as_ref().filter(|_| id.is_none()) {
-            Some(name) if !topic_names::is_valid_name(name.0.as_str()) => {
-                error_topic(ErrorCode::InvalidTopicException)
-            }
-            Some(name) => match self.image.topic_by_name(name.0.as_str()) {
-                Some(topic) => self.describe_topic(topic),
-                None => error_topic(ErrorCode::UnknownTopicOrPartition),
-            },
-            None if id.is_none() => error_topic(ErrorCode::InvalidTopicException),
-            None => match self.image.topics.get(&id) {
+        if !id.is_none() {
+            return match self.image.topics.get(&id) {
                 Some(topic) => self.describe_topic(topic),
                 None => error_topic(ErrorCode::UnknownTopicId),
-            },
+            };
         }
+
+        match &requested.name {
+            Some(name) if topic_names::is_valid_name(name.0.as_str()) => {
+                match self.image.topic_by_name(name.0.as_str()) {
+                    Some(topic) => self.describe_topic(topic),
+                    None => error_topic(ErrorCode::UnknownTopicOrPartition),
+                }
+            }
+            _ => error_topic(ErrorCode::InvalidTopicException),
+        }
+    }
+
+    fn error_topic(
+        &self,
+        requested: &MetadataRequestTopic,
+        error: ErrorCode,
+    ) -> MetadataResponseTopic {
+        // Topics that are requested by name have their operations, even after an error.
+        let (name, operations) = if TopicId(requested.topic_id).is_none() {
+            (requested.name.clone(), self.operations)
+        } else {
+            (None, visible::OPERATIONS_OMITTED)
+        };
+        // A null name is valid from version 12 on.
+        let name = if self.version < 12 { Some(name.unwrap_or_default()) } else { name };
+
+        MetadataResponseTopic::default()
+            .with_error_code(error.code())
+            .with_name(name)
+            .with_topic_id(requested.topic_id)
+            .with_topic_authorized_operations(operations)
     }
 
     fn describe_topic(&self, topic: &TopicImage) -> MetadataResponseTopic {
@@ -155,6 +167,7 @@ impl MetadataResponseTopicBuilder<'_> {
         let mut replicas = visible::to_wire_ids(&state.replicas);
         let mut isr = visible::to_wire_ids(&state.isr);
         let mut error = leader.err();
+
         if self.version == 0 {
             // The oldest clients assume that they can reach all listed replicas.
             let before = replicas.len();
@@ -165,6 +178,7 @@ impl MetadataResponseTopicBuilder<'_> {
                 error = error.or(Some(ErrorCode::ReplicaNotAvailable));
             }
         }
+
         MetadataResponsePartition::default()
             .with_error_code(error.unwrap_or(ErrorCode::None).code())
             .with_partition_index(number)

@@ -34,6 +34,7 @@ pub(crate) fn check_join(
     {
         return Err(ErrorCode::GroupMaxSizeReached);
     }
+
     let others = || image.members().filter_map(|(_, member)| member.classic.as_ref());
     let all_support = |name: &Arc<str>| {
         others().all(|classic| classic.protocols.iter().any(|(other, _)| other == name))
@@ -43,12 +44,14 @@ pub(crate) fn check_join(
     {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
+
     if join.member.is_empty()
         && join.instance.is_none()
         && join.request.version >= MEMBER_ID_REQUIRED_FROM
     {
         return Err(ErrorCode::MemberIdRequired);
     }
+
     let first = join.protocols.first().ok_or(ErrorCode::InconsistentGroupProtocol)?;
     decode_subscription(first.1.clone()).ok_or(ErrorCode::InconsistentGroupProtocol)
 }
@@ -72,6 +75,7 @@ pub(crate) fn join(
             _ => {}
         }
     }
+
     let clamp = |milliseconds: u64| i32::try_from(milliseconds).unwrap_or(i32::MAX);
     let member = ConsumerGroupMember {
         instance: join.instance.clone(),
@@ -87,6 +91,7 @@ pub(crate) fn join(
             protocols: join.protocols.clone(),
         }),
     };
+
     let has_changed = update.update_member(id, member);
     if has_changed || has_new_topics {
         update.refresh_subscriptions(has_changed, None).map_err(|rejection| rejection.error)?;
@@ -160,14 +165,21 @@ pub(crate) fn must_rejoin_before_sync(image: &ConsumerGroupImage, id: &str) -> b
 /// ones are free.
 pub(crate) fn must_rejoin(image: &ConsumerGroupImage, id: &str) -> bool {
     let current = image.current_assignment(id);
-    let is_waiting = || {
-        let missing = super::reconcile::difference(&image.target_assignment(id), &current.assigned);
-        let mut partitions = missing
-            .iter()
-            .flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
-        partitions.any(|(topic, number)| image.partition_owner(topic, number).is_some())
-    };
+
     current.epoch < image.epoch()
         || current.state == MemberReconciliationState::UnrevokedPartitions
-        || (current.state == MemberReconciliationState::UnreleasedPartitions && !is_waiting())
+        || (current.state == MemberReconciliationState::UnreleasedPartitions
+            && !awaits_held_partitions(image, id, &current))
+}
+
+/// Whether another member still holds a partition of this member's target.
+fn awaits_held_partitions(
+    image: &ConsumerGroupImage,
+    id: &str,
+    current: &ConsumerMemberAssignment,
+) -> bool {
+    let missing = super::reconcile::difference(&image.target_assignment(id), &current.assigned);
+    let mut partitions =
+        missing.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
+    partitions.any(|(topic, number)| image.partition_owner(topic, number).is_some())
 }

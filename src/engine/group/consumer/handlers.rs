@@ -121,6 +121,7 @@ impl GroupShard {
         if !self.consumers.contains_key(id) {
             self.upgrade_or_delete_classic(&mut update, id, heartbeat)?;
         }
+
         let before = group_stability_status(update.image());
         let has_waited = self
             .consumers
@@ -138,6 +139,7 @@ impl GroupShard {
             // is ten times ours.
             result.assignment = Some(result.current.assigned.clone());
         }
+
         let cause = match (is_new, has_new_topics) {
             (true, _) => format!("{} joined", heartbeat.member),
             (false, false) => format!("{} subscribes to something else", heartbeat.member),
@@ -148,13 +150,14 @@ impl GroupShard {
         let mut outcome =
             GroupOperationResult::respond_after_commit(update.into_records(), token, response);
         outcome.events = after.change_events_from(before, id, &cause);
-        if let Some(waiting) =
-            self.classic_groups.get_mut(id).filter(|_| !outcome.records.is_empty())
+        if !outcome.records.is_empty()
+            && let Some(waiting) = self.classic_groups.get_mut(id)
         {
             // The group becomes a consumer group: classic members with waiting requests have to
             // rejoin.
             waiting.fail_waiting_requests(ErrorCode::RebalanceInProgress, &mut outcome);
         }
+
         self.apply_operation_result(cx, context, outcome);
         self.record_epoch_change(
             cx,
@@ -185,6 +188,7 @@ impl GroupShard {
                 format!("Group {id} {reason}."),
             ));
         }
+
         match group {
             Some(group) if group.members().next().is_some() => {
                 migration::check_upgrade(group, update.env().config)?;
@@ -211,6 +215,7 @@ impl GroupShard {
             self.appended.group(id).and_then(|group| group.consumer.member(&heartbeat.member));
         let Some(member) = found.cloned() else { return };
         let Some(group) = self.consumers.get_mut(id) else { return };
+
         group.set_timer(
             &heartbeat.member,
             MemberTimer::Session,
@@ -220,6 +225,7 @@ impl GroupShard {
         group.cancel_timer(&heartbeat.member, MemberTimer::Sync);
         group.set_connection(&heartbeat.member, heartbeat.connection);
         group.set_assignment_unacknowledged(&heartbeat.member, result.is_acquiring);
+
         if result.current.state == MemberReconciliationState::UnrevokedPartitions {
             let timeout_ms = u64::try_from(member.rebalance_timeout_ms).unwrap_or(0);
             if result.has_state_changed {
@@ -252,11 +258,14 @@ impl GroupShard {
             ));
         };
         let member = heartbeat::find_leaving_member_id(image, heartbeat)?;
+
         let response = ConsumerGroupHeartbeatResponse::default()
             .with_member_id(Some(to_str_bytes(&heartbeat.member)))
             .with_member_epoch(heartbeat.epoch);
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
+
         if heartbeat.epoch == STATIC_LEAVE_EPOCH {
+            // A static member keeps its partitions until its session expires.
             let mut update = self.consumer_group_updater(cx, context, id);
             heartbeat::leave_temporarily(&mut update, &member);
             let records = update.into_records();
@@ -300,6 +309,7 @@ impl GroupShard {
             });
             return;
         }
+
         heartbeat::fence_members(&mut update, members);
         let after = group_stability_status(update.image());
         let records = update.into_records();
@@ -332,7 +342,11 @@ impl GroupShard {
         heartbeat: Option<&ConsumerHeartbeat>,
     ) {
         let is_written = self.consumer_group(id).is_some_and(|image| image.epoch() == after);
-        let Some(group) = self.consumers.get_mut(id).filter(|_| is_written) else { return };
+        if !is_written {
+            return;
+        }
+        let Some(group) = self.consumers.get_mut(id) else { return };
+
         // With ACLs only a heartbeat resolves regular expressions, so the next one still has to.
         if heartbeat.is_some() || !context.env.config.has_authorizer {
             group.mark_topics_checked(context.env.image.end_offset);
@@ -369,6 +383,7 @@ impl GroupShard {
                 );
             }
         };
+
         let response = responses::join_response(
             join.request,
             JoinGroupResult {
@@ -379,6 +394,7 @@ impl GroupShard {
                 ..JoinGroupResult::default()
             },
         );
+
         if migration::should_downgrade(update.image(), &[], context.env.config)
             && self.has_consumer_protocol_member(id)
         {
@@ -401,6 +417,7 @@ impl GroupShard {
             });
             return;
         }
+
         let after = group_stability_status(update.image());
         let cause = format!("{member} {}", if is_new { "joined" } else { "joined again" });
         let outcome = GroupOperationResult::respond_after_commit(
@@ -417,6 +434,7 @@ impl GroupShard {
             },
         );
         self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause, None);
+
         if let Some(group) = self.consumers.get_mut(id) {
             group.cancel_timer(member, MemberTimer::Join);
             group.cancel_timer(member, MemberTimer::Revocation);
@@ -454,11 +472,13 @@ impl GroupShard {
         )?;
         classic::check_sync_protocol(classic_member, sync)?;
         let session = cx.now.plus_millis(non_negative_ms(classic_member.session_timeout_ms));
+
         if classic::must_rejoin_before_sync(image, &sync.member) {
             let until = cx.now.plus_millis(non_negative_ms(member.rebalance_timeout_ms));
             self.set_member_timer_if_absent(id, &sync.member, MemberTimer::Join, until);
             return Err(ErrorCode::RebalanceInProgress);
         }
+
         let assigned = image.current_assignment(&sync.member).assigned;
         let assignment = classic_conversion::write_assignment(&assigned, context.env.image);
         let response = responses::sync_response(
@@ -468,6 +488,7 @@ impl GroupShard {
             sync.protocol.as_deref(),
             assignment,
         );
+
         if let Some(group) = self.consumers.get_mut(id) {
             group.cancel_timer(&sync.member, MemberTimer::Sync);
             group.set_timer(&sync.member, MemberTimer::Session, session);
@@ -499,6 +520,7 @@ impl GroupShard {
         let session = cx.now.plus_millis(non_negative_ms(classic_member.session_timeout_ms));
         let until = cx.now.plus_millis(non_negative_ms(consumer_member.rebalance_timeout_ms));
         let must_rejoin = classic::must_rejoin(image, member);
+
         if let Some(group) = self.consumers.get_mut(id) {
             group.set_timer(member, MemberTimer::Session, session);
         }
@@ -537,16 +559,20 @@ impl GroupShard {
         for (member, instance) in members {
             let found =
                 self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId).and_then(|image| {
-                    let holder = instance.as_deref().filter(|_| member.is_empty());
-                    let named = holder
-                        .and_then(|instance| image.static_member_id(instance))
-                        .unwrap_or(member);
+                    // An administrator names a static member by its instance id alone.
+                    let named = match instance {
+                        Some(instance) if member.is_empty() => {
+                            image.static_member_id(instance).unwrap_or(member)
+                        }
+                        _ => member,
+                    };
                     classic::find_member(image, named, instance.as_deref())
                         .map(|_| Arc::clone(named))
                 });
             errors.push(found.as_ref().err().copied().unwrap_or(ErrorCode::None));
             removed.extend(found.ok().filter(|found| !removed.contains(found)));
         }
+
         let (token, response) = build_response(&errors);
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         if removed.is_empty() {
@@ -556,6 +582,7 @@ impl GroupShard {
                 GroupOperationResult { follow_ups, ..GroupOperationResult::default() },
             );
         }
+
         let cause = format!(
             "{} left",
             removed.iter().map(|member| &**member).collect::<Vec<_>>().join(", ")
@@ -612,11 +639,10 @@ fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
 pub(crate) fn heartbeat_error_response(
     error: &GroupCoordinatorError,
 ) -> ConsumerGroupHeartbeatResponse {
+    let message = (!error.message.is_empty()).then(|| to_str_bytes(&error.message));
     ConsumerGroupHeartbeatResponse::default()
         .with_error_code(error.error.code())
-        .with_error_message(
-            Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()),
-        )
+        .with_error_message(message)
 }
 
 /// The response to a rejected SyncGroup.

@@ -60,6 +60,7 @@ pub(crate) fn handle_heartbeat(
         return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));
     }
     validate_member(update, heartbeat)?;
+
     let before = update.image().current_assignment(&heartbeat.member);
     let has_changed =
         update.update_member(&heartbeat.member, updated_member(update.image(), heartbeat));
@@ -67,19 +68,18 @@ pub(crate) fn handle_heartbeat(
         update.refresh_subscriptions(has_changed, Some(heartbeat))?;
     }
     update.update_target_assignment();
-    let lacks = |owned| {
-        is_assignment_unacknowledged(
-            &before,
-            &update.image().target_assignment(&heartbeat.member),
-            owned,
-        )
-    };
-    let is_acquiring = !has_waited && heartbeat.acknowledged_partitions().is_some_and(lacks);
+
+    let is_acquiring = !has_waited
+        && heartbeat.acknowledged_partitions().is_some_and(|owned| {
+            let target = update.image().target_assignment(&heartbeat.member);
+            is_assignment_unacknowledged(&before, &target, owned)
+        });
     let current = if is_acquiring {
         before.clone()
     } else {
         update.reconcile_member(&heartbeat.member, heartbeat.owned.as_ref())
     };
+
     let sends_assignment =
         heartbeat.epoch == 0 || heartbeat.has_all_fields() || current.assigned != before.assigned;
     let assignment = sends_assignment.then(|| current.assigned.clone());
@@ -127,6 +127,7 @@ fn validate_member(
             heartbeat.owned.as_ref(),
         );
     };
+
     let holder = update.image().static_member_id(instance).cloned();
     match holder {
         None if joins => Ok(()),
@@ -204,14 +205,8 @@ fn check_epoch(
     epoch: i32,
     owned: Option<&PartitionSet>,
 ) -> Result<(), GroupCoordinatorError> {
-    let fenced = |which: &str| {
-        let message = format!(
-            "The consumer group member has a {which} member epoch ({epoch}) than the one known by \
-             the group coordinator ({}). The member must abandon all its partitions and rejoin.",
-            current.epoch
-        );
-        Err(GroupCoordinatorError::new(ErrorCode::FencedMemberEpoch, message))
-    };
+    let fenced = |which| Err(fenced_epoch_error(which, epoch, current.epoch));
+
     if epoch > current.epoch {
         return fenced("greater");
     }
@@ -225,6 +220,14 @@ fn check_epoch(
     Ok(())
 }
 
+fn fenced_epoch_error(which: &str, epoch: i32, known_epoch: i32) -> GroupCoordinatorError {
+    let message = format!(
+        "The consumer group member has a {which} member epoch ({epoch}) than the one known by the \
+         group coordinator ({known_epoch}). The member must abandon all its partitions and rejoin."
+    );
+    GroupCoordinatorError::new(ErrorCode::FencedMemberEpoch, message)
+}
+
 /// The member with the changes of a heartbeat.
 fn updated_member(
     image: &ConsumerGroupImage,
@@ -235,9 +238,12 @@ fn updated_member(
     if image.member(&heartbeat.member).is_none() {
         member.rebalance_timeout_ms = -1;
     }
+
     member.client_id = Arc::clone(&heartbeat.client_id);
     member.client_host = Arc::clone(&heartbeat.client_host);
     member.classic = None;
+
+    // A field that the heartbeat omits is unchanged.
     if let Some(instance) = &heartbeat.instance {
         member.instance = Some(Arc::clone(instance));
     }

@@ -203,6 +203,7 @@ impl ConsumerGroupImage {
         records.extend(
             self.regexes.keys().map(|regex| ConsumerGroupRecord::Regex(Arc::clone(regex), None)),
         );
+
         records.push(ConsumerGroupRecord::TargetEpoch(None));
         records.push(ConsumerGroupRecord::Epoch(None));
         records

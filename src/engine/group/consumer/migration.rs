@@ -66,9 +66,12 @@ pub(crate) fn upgrade(
         );
         return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, message));
     }
+
     update.delete_classic_group();
     let epoch = group.generation();
     update.push_record(ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash: 0 })));
+
+    // A partition that is in any member's assignment must not get a second owner below.
     let assignments =
         group.members().map(|member| read_assignment(&member.assignment, update.env().metadata));
     let mut taken: BTreeSet<(TopicId, i32)> = assignments
@@ -90,6 +93,7 @@ pub(crate) fn upgrade(
             );
             GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, message)
         })?;
+
         let mut assigned = read_assignment(&member.assignment, update.env().metadata);
         // A cooperative member reads the partitions that it owned until it rejoins, whatever its
         // new assignment is.
@@ -100,6 +104,7 @@ pub(crate) fn upgrade(
                 assigned.entry(topic).or_default().insert(number);
             }
         }
+
         let current = ConsumerMemberAssignment {
             epoch,
             previous_epoch: epoch,
@@ -121,6 +126,7 @@ pub(crate) fn upgrade(
             assignor: None,
             classic: Some(classic_member_metadata(member)),
         };
+
         update.push_record(ConsumerGroupRecord::Member(Arc::clone(&member.id), Some(converted)));
         update.push_record(ConsumerGroupRecord::Target(Arc::clone(&member.id), Some(assigned)));
         update.push_record(ConsumerGroupRecord::Current(Arc::clone(&member.id), Some(current)));
@@ -168,35 +174,34 @@ pub(crate) fn downgrade_records(
     let mut records = update.into_records();
     let consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };
     records.extend(image.tombstones().into_iter().map(consumer));
+
     let left: Vec<(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)> = image
         .members()
         .filter(|(id, _)| !without.contains(id))
         .filter_map(|(id, member)| Some((id, &**member, member.classic.as_ref()?)))
         .collect();
     let protocol = common_protocol(&left);
-    let member =
-        |(id, member, classic): &(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)| {
-            let supported =
-                classic.protocols.iter().find(|(name, _)| Some(name) == protocol.as_ref());
-            let subscription = supported.map(|(_, metadata)| metadata.clone()).unwrap_or_default();
-            ClassicGroupMemberRecord {
-                member: Arc::clone(id),
-                instance: member.instance.clone(),
-                client_id: Arc::clone(&member.client_id),
-                client_host: Arc::clone(&member.client_host),
-                rebalance_timeout_ms: member.rebalance_timeout_ms,
-                session_timeout_ms: classic.session_timeout_ms,
-                subscription,
-                assignment: write_assignment(&image.current_assignment(id).assigned, env.metadata),
-            }
-        };
+    let members = left.iter().map(|(id, member, classic)| {
+        let supported = classic.protocols.iter().find(|(name, _)| Some(name) == protocol.as_ref());
+        ClassicGroupMemberRecord {
+            member: Arc::clone(id),
+            instance: member.instance.clone(),
+            client_id: Arc::clone(&member.client_id),
+            client_host: Arc::clone(&member.client_host),
+            rebalance_timeout_ms: member.rebalance_timeout_ms,
+            session_timeout_ms: classic.session_timeout_ms,
+            subscription: supported.map(|(_, metadata)| metadata.clone()).unwrap_or_default(),
+            assignment: write_assignment(&image.current_assignment(id).assigned, env.metadata),
+        }
+    });
+
     let value = ClassicGroupMetadata {
         protocol_type: Arc::from(CONSUMER_PROTOCOL_TYPE),
         generation: image.epoch(),
         protocol: protocol.clone(),
         leader: left.first().map(|(id, _, _)| Arc::clone(id)),
         state_since_ms: Some(env.wall_ms),
-        members: left.iter().map(member).collect(),
+        members: members.collect(),
     };
     records.push(GroupRecord::Group { group: Arc::clone(group), value: Some(value) });
     records

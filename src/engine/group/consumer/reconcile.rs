@@ -59,6 +59,7 @@ impl AssignmentReconciler<'_> {
     ) -> ConsumerMemberAssignment {
         let retained = intersection(&current.assigned, self.target);
         let to_revoke = difference(&current.assigned, self.target);
+        // The member stays in its epoch until it has revoked what it has to.
         if !to_revoke.is_empty() && self.still_owns(&to_revoke) {
             let assignment_epochs = self.assignment_epochs(
                 current,
@@ -73,6 +74,7 @@ impl AssignmentReconciler<'_> {
                 assignment_epochs,
             };
         }
+
         let (free, is_waiting) = self
             .unowned_partitions(&difference(self.target, &retained), &current.pending_revocation);
         let mut assigned = retained;
@@ -99,14 +101,17 @@ impl AssignmentReconciler<'_> {
         current: &ConsumerMemberAssignment,
         partitions: impl Iterator<Item = (TopicId, i32)>,
     ) -> AssignmentEpochs {
-        let had = |(topic, number): (TopicId, i32)| {
+        let mut epochs = AssignmentEpochs::new();
+        for (topic, number) in partitions {
             let is_retained =
                 current.assigned.get(&topic).is_some_and(|numbers| numbers.contains(&number));
-            current.assignment_epochs.get(&(topic, number)).copied().filter(|_| is_retained)
-        };
-        partitions
-            .map(|partition| (partition, had(partition).unwrap_or(self.target_epoch)))
-            .collect()
+            let epoch = match current.assignment_epochs.get(&(topic, number)) {
+                Some(epoch) if is_retained => *epoch,
+                _ => self.target_epoch,
+            };
+            epochs.insert((topic, number), epoch);
+        }
+        epochs
     }
 
     /// The missing partitions that no other member owns, and whether there are others.
@@ -142,14 +147,15 @@ fn intersection(a: &PartitionSet, b: &PartitionSet) -> PartitionSet {
 
 /// The partitions in the first set that are not in the second.
 pub(crate) fn difference(a: &PartitionSet, b: &PartitionSet) -> PartitionSet {
-    let keep = |(topic, numbers): (&TopicId, &BTreeSet<i32>)| {
-        let left: BTreeSet<i32> = match b.get(topic) {
-            Some(others) => numbers.difference(others).copied().collect(),
-            None => numbers.clone(),
-        };
-        (!left.is_empty()).then_some((*topic, left))
-    };
-    a.iter().filter_map(keep).collect()
+    a.iter()
+        .filter_map(|(topic, numbers)| {
+            let left: BTreeSet<i32> = match b.get(topic) {
+                Some(others) => numbers.difference(others).copied().collect(),
+                None => numbers.clone(),
+            };
+            (!left.is_empty()).then_some((*topic, left))
+        })
+        .collect()
 }
 
 #[cfg(test)]

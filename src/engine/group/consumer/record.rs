@@ -183,6 +183,7 @@ impl ConsumerGroupRecord {
     pub fn encode_value(&self) -> Option<Bytes> {
         let mut to = BytesMut::with_capacity(128);
         to.put_i16(VALUE_VERSION);
+
         match self {
             ConsumerGroupRecord::Epoch(value) => write_epoch(&mut to, value.as_ref()?),
             ConsumerGroupRecord::TopicPartitions => return None,
@@ -282,6 +283,8 @@ fn write_member(to: &mut BytesMut, member: &ConsumerGroupMember) {
     put_nullable(to, member.regex.as_ref());
     to.put_i32(member.rebalance_timeout_ms);
     put_nullable(to, member.assignor.as_ref());
+
+    // The fields of the classic protocol are the only tagged field.
     let Some(classic) = &member.classic else { return put_varint(to, 0) };
     let mut tagged = BytesMut::new();
     // A nullable struct begins with a byte: 1 if it is not null.
@@ -295,6 +298,8 @@ fn write_member(to: &mut BytesMut, member: &ConsumerGroupMember) {
         put_varint(&mut tagged, 0);
     }
     put_varint(&mut tagged, 0);
+
+    // One tagged field follows, with the tag 0.
     to.put_slice(&[1, 0]);
     put_varint(to, u32::try_from(tagged.len()).expect("what comes from the wire is below 2 GiB"));
     to.put_slice(&tagged);
@@ -317,11 +322,13 @@ pub(in crate::group) fn write_partitions(
             put_varint(to, 0);
             continue;
         };
+
         let mut epochs = BytesMut::new();
         put_compact_length(&mut epochs, numbers.len());
         for number in numbers {
             epochs.put_i32(assignment_epochs.get(&(*topic, *number)).copied().unwrap_or(0));
         }
+        // One tagged field follows, with the tag 0.
         to.put_slice(&[1, 0]);
         put_varint(to, u32::try_from(epochs.len()).expect("a topic has fewer partitions"));
         to.put_slice(&epochs);
@@ -372,6 +379,7 @@ fn read_member(
         assignor: from.read_nullable_string()?,
         classic: None,
     };
+
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == 0 {
             member.classic =
@@ -417,6 +425,7 @@ pub(in crate::group) fn read_partitions(
                 }
             }
         }
+
         if !numbers.is_empty() {
             partitions.insert(id, numbers.into_iter().collect());
         }
@@ -459,6 +468,7 @@ fn read_current_assignment(
         assignment_epochs,
     };
     from.skip_tagged_fields()?;
+
     // Releases before 4.3 did not write them.
     for partition in
         iter_partitions(&current.assigned).chain(iter_partitions(&current.pending_revocation))

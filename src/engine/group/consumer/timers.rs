@@ -70,6 +70,7 @@ impl InMemoryGroupState {
                 MemberTimer::Session,
                 now.plus_millis(classic.unwrap_or(session_timeout_ms)),
             );
+
             if image.current_assignment(id).state == MemberReconciliationState::UnrevokedPartitions
                 && member.classic.is_none()
             {

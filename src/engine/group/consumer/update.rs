@@ -63,7 +63,8 @@ impl ConsumerHeartbeat {
     /// The owned partitions, if they are sent because they changed: then the member has received
     /// its assignment.
     pub(super) fn acknowledged_partitions(&self) -> Option<&PartitionSet> {
-        self.owned.as_ref().filter(|_| self.epoch > 0 && self.rebalance_timeout_ms.is_none())
+        let is_acknowledgement = self.epoch > 0 && self.rebalance_timeout_ms.is_none();
+        if is_acknowledgement { self.owned.as_ref() } else { None }
     }
 }
 
@@ -214,6 +215,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
         for regex in unused {
             self.push_record(ConsumerGroupRecord::Regex(regex, None));
         }
+
         let version = self.env.metadata.end_offset - 1;
         for expression in used {
             let before = self.image.resolved_regex(&expression);
@@ -221,6 +223,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
             if before.is_some_and(|before| before.version == version || keeps_previous) {
                 continue;
             }
+
             let mut topics =
                 regex::matching_topics(&expression, self.env.metadata).map_err(|message| {
                     let message = format!(
@@ -236,6 +239,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
             ) {
                 topics.retain(|topic| authorizer.allows_topic(Operation::Describe, topic));
             }
+
             if before.is_none_or(|before| before.topics != topics) {
                 let resolved = ResolvedRegex { topics, version, at_ms: self.env.wall_ms };
                 self.push_record(ConsumerGroupRecord::Regex(expression, Some(resolved)));
@@ -273,22 +277,12 @@ impl<'a> ConsumerGroupUpdater<'a> {
         if self.image.target_epoch() >= epoch {
             return;
         }
-        let candidate = |(id, member): (&Arc<str>, &Arc<ConsumerGroupMember>)| {
-            let topics = self
-                .image
-                .member_topics(member)
-                .filter_map(|name| self.env.metadata.topic_by_name(name));
-            ConsumerGroupAssignorMember {
-                member: Arc::clone(id),
-                instance: member.instance.clone(),
-                topics: topics.map(|topic| topic.id).collect(),
-                target: self.image.target_assignment(id),
-            }
-        };
+
         let candidates: Vec<ConsumerGroupAssignorMember> =
-            self.image.members().map(candidate).collect();
+            self.image.members().map(|(id, member)| self.assignor_member(id, member)).collect();
         let assignor = select_assignor(&self.image, self.env.config);
         let targets = assign_partitions(assignor, &candidates, &self.partition_counts());
+
         let before: BTreeMap<Arc<str>, PartitionSet> = self
             .image
             .target_assignments()
@@ -300,6 +294,23 @@ impl<'a> ConsumerGroupUpdater<'a> {
             }
         }
         self.push_record(ConsumerGroupRecord::TargetEpoch(Some(epoch)));
+    }
+
+    fn assignor_member(
+        &self,
+        id: &Arc<str>,
+        member: &ConsumerGroupMember,
+    ) -> ConsumerGroupAssignorMember {
+        let topics = self
+            .image
+            .member_topics(member)
+            .filter_map(|name| self.env.metadata.topic_by_name(name));
+        ConsumerGroupAssignorMember {
+            member: Arc::clone(id),
+            instance: member.instance.clone(),
+            topics: topics.map(|topic| topic.id).collect(),
+            target: self.image.target_assignment(id),
+        }
     }
 
     /// Moves a member one step towards its target.
@@ -320,6 +331,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
             is_held: &is_held,
         };
         let after = step.reconcile(&before);
+
         if after != before {
             self.push_record(ConsumerGroupRecord::Current(Arc::clone(id), Some(after.clone())));
         }

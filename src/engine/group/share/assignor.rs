@@ -4,6 +4,7 @@
 //! partitions. With fewer members than partitions each partition has one member; otherwise members
 //! share partitions. Members keep their partitions as far as possible.
 
+use crate::group::consumer::assignor::to_partition_set;
 use crate::group::consumer::record::{PartitionSet, iter_partitions};
 use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,9 +36,10 @@ pub(crate) fn assign(
         true => vec![iter_partitions(partitions).collect()],
         false => partitions
             .iter()
-            .map(|(id, of)| of.iter().map(|number| (*id, *number)).collect())
+            .map(|(id, numbers)| numbers.iter().map(|number| (*id, *number)).collect())
             .collect(),
     };
+
     for ids in sets {
         let reads = |member: &ShareAssignorMember| {
             ids.iter().all(|(topic, _)| member.topics.contains(topic))
@@ -46,7 +48,9 @@ pub(crate) fn assign(
             true => ids
                 .iter()
                 .copied()
-                .filter(|(topic, _)| members.first().is_some_and(|of| of.topics.contains(topic)))
+                .filter(|(topic, _)| {
+                    members.first().is_some_and(|first| first.topics.contains(topic))
+                })
                 .collect(),
             false => ids.clone(),
         };
@@ -54,17 +58,11 @@ pub(crate) fn assign(
             (0..members.len()).filter(|index| is_uniform || reads(&members[*index])).collect();
         distribute_partitions(members, &readers, &subscribed, &mut assigned);
     }
-    let gather = |ids: BTreeSet<TopicIdPartition>| {
-        let mut partitions = PartitionSet::new();
-        for (topic, number) in ids {
-            partitions.entry(topic).or_default().insert(number);
-        }
-        partitions
-    };
+
     members
         .iter()
         .zip(assigned)
-        .map(|(member, ids)| (Arc::clone(&member.member), gather(ids)))
+        .map(|(member, ids)| (Arc::clone(&member.member), to_partition_set(ids)))
         .collect()
 }
 
@@ -78,27 +76,32 @@ fn distribute_partitions(
     if readers.is_empty() || ids.is_empty() {
         return;
     }
+    // Each partition gets `sharing` members, and these places are spread evenly over the members.
     let sharing = readers.len().div_ceil(ids.len());
     let total = sharing * ids.len();
     let quota = |rank: usize| {
         (total * (rank + 1)).div_ceil(readers.len()) - (total * rank).div_ceil(readers.len())
     };
+
+    // Members first keep their previous partitions, up to their quota.
     let mut holders: BTreeMap<TopicIdPartition, BTreeSet<usize>> =
         ids.iter().map(|partition| (*partition, BTreeSet::new())).collect();
     let mut loads = vec![0_usize; readers.len()];
     for (rank, index) in readers.iter().enumerate() {
         for partition in iter_partitions(&members[*index].target) {
-            let Some(of) = holders.get_mut(&partition).filter(|of| of.len() < sharing) else {
+            let Some(ranks) = holders.get_mut(&partition).filter(|ranks| ranks.len() < sharing)
+            else {
                 continue;
             };
-            if loads[rank] < quota(rank) && of.insert(rank) {
+            if loads[rank] < quota(rank) && ranks.insert(rank) {
                 loads[rank] += 1;
             }
         }
     }
-    for of in holders.values_mut() {
-        while of.len() < sharing {
-            let free = (0..readers.len()).filter(|rank| !of.contains(rank));
+
+    for ranks in holders.values_mut() {
+        while ranks.len() < sharing {
+            let free = (0..readers.len()).filter(|rank| !ranks.contains(rank));
             // The member below its quota with the fewest partitions is next; of equal ones the
             // first.
             let Some(next) =
@@ -106,19 +109,21 @@ fn distribute_partitions(
             else {
                 break;
             };
-            of.insert(next);
+            ranks.insert(next);
             loads[next] += 1;
         }
     }
+
     // The partitions left may belong to these members already. A member without any gets one
     // anyway.
     for rank in (0..readers.len()).filter(|rank| loads[*rank] == 0) {
-        if let Some(of) = holders.values_mut().min_by_key(|of| of.len()) {
-            of.insert(rank);
+        if let Some(ranks) = holders.values_mut().min_by_key(|ranks| ranks.len()) {
+            ranks.insert(rank);
         }
     }
-    for (partition, of) in holders {
-        for rank in of {
+
+    for (partition, ranks) in holders {
+        for rank in ranks {
             assigned[readers[rank]].insert(partition);
         }
     }

@@ -92,6 +92,7 @@ impl GroupShard {
                 update.delete_classic_group();
             }
         }
+
         let before = group_stability_status(update.image());
         let is_new = update.image().member(&heartbeat.member).is_none();
         let (current, sends_assignment) =
@@ -106,6 +107,7 @@ impl GroupShard {
             true => format!("{} joined", heartbeat.member),
             false => "subscriptions or partitions have changed".to_owned(),
         };
+
         let heartbeat_ms = i32::try_from(settings.heartbeat_interval_ms).unwrap_or(i32::MAX);
         let response = ShareGroupHeartbeatResponse::default()
             .with_member_id(Some(to_str_bytes(&heartbeat.member)))
@@ -124,8 +126,9 @@ impl GroupShard {
         );
         self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause);
         self.initialize_share_states(cx, context, id, missing);
+
         let is_in = self.has_member(ModernGroupKind::Share, id, &heartbeat.member);
-        if let Some(group) = self.shares.get_mut(id).filter(|_| is_in) {
+        if is_in && let Some(group) = self.shares.get_mut(id) {
             group.timers.set_timer(
                 &heartbeat.member,
                 MemberTimer::Session,
@@ -169,6 +172,7 @@ impl GroupShard {
             let message = format!("Member {} is not a member of the group.", heartbeat.member);
             return Err(GroupCoordinatorError::new(ErrorCode::UnknownMemberId, message));
         }
+
         let response = ShareGroupHeartbeatResponse::default()
             .with_member_id(Some(to_str_bytes(&heartbeat.member)))
             .with_member_epoch(LEAVE_EPOCH);
@@ -200,6 +204,7 @@ impl GroupShard {
         let after = group_stability_status(update.image());
         let records = update.into_records();
         let events = after.change_events_from(before, id, cause);
+
         self.apply_operation_result(
             cx,
             context,
@@ -217,7 +222,10 @@ impl GroupShard {
         cause: String,
     ) {
         let is_written = self.share_group(id).is_some_and(|image| image.epoch() == after);
-        if let Some(group) = self.shares.get_mut(id).filter(|_| is_written && after > before) {
+        if is_written
+            && after > before
+            && let Some(group) = self.shares.get_mut(id)
+        {
             group.timers.record_rebalance(RebalanceStart { at: cx.now, generation: before, cause });
         }
     }
@@ -236,7 +244,8 @@ fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
 pub(crate) fn heartbeat_error_response(
     error: &GroupCoordinatorError,
 ) -> ShareGroupHeartbeatResponse {
-    ShareGroupHeartbeatResponse::default().with_error_code(error.error.code()).with_error_message(
-        Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()),
-    )
+    let message = (!error.message.is_empty()).then(|| to_str_bytes(&error.message));
+    ShareGroupHeartbeatResponse::default()
+        .with_error_code(error.error.code())
+        .with_error_message(message)
 }

@@ -102,6 +102,7 @@ impl ShareGroupImage {
         records.extend(
             self.members.keys().map(|member| ShareGroupRecord::Member(Arc::clone(member), None)),
         );
+
         records.extend([
             ShareGroupRecord::States(None),
             ShareGroupRecord::TargetEpoch(None),

@@ -104,6 +104,7 @@ impl ShareGroupRecord {
     pub fn encode_value(&self) -> Option<Bytes> {
         let mut to = BytesMut::with_capacity(128);
         to.put_i16(VALUE_VERSION);
+
         match self {
             ShareGroupRecord::Member(_, value) => {
                 let value = value.as_ref()?;
@@ -138,6 +139,7 @@ impl ShareGroupRecord {
                 }
             }
         }
+
         put_varint(&mut to, 0);
         Some(to.freeze())
     }
@@ -156,6 +158,7 @@ impl ShareGroupRecord {
             .transpose()?
             .map(|(_, from)| from);
         let from = value.as_mut();
+
         let record = match kind {
             MEMBER_KEY => {
                 ShareGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?)
@@ -177,6 +180,7 @@ impl ShareGroupRecord {
             }
             _ => return Err(CoordinatorDecodeError),
         };
+
         if let Some(from) = &mut value {
             from.skip_tagged_fields()?;
         }

@@ -54,7 +54,11 @@ impl GroupShard {
         missing: Vec<PartitionId>,
     ) {
         let Some(state_epoch) = self.share_group(id).map(|image| image.epoch()) else { return };
-        let Some(group) = self.shares.get_mut(id).filter(|_| !missing.is_empty()) else { return };
+        let Some(group) = self.shares.get_mut(id) else { return };
+        if missing.is_empty() {
+            return;
+        }
+
         group.is_initializing = true;
         let op = ShareStateOperation::Initialize { state_epoch, start_offset: NO_START_OFFSET };
         let requests = missing
@@ -85,6 +89,7 @@ impl GroupShard {
         if self.share_group(id).is_none() {
             return;
         }
+
         let mut update = self.share_group_updater(context, id);
         let mut states = update.image().state_partition_metadata();
         for id in initialized {
@@ -98,6 +103,7 @@ impl GroupShard {
             };
             states.initialized.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
+
         update.set_state_partition_metadata(states);
         self.apply_operation_result(
             cx,
@@ -120,6 +126,7 @@ impl GroupShard {
         if self.share_group(id).is_none() {
             return;
         }
+
         let mut update = self.share_group_updater(context, id);
         let mut states = update.image().state_partition_metadata();
         let is_left = |topic: &TopicId, _: &mut ShareGroupTopicPartitions| !deleted.contains(topic);
@@ -174,6 +181,7 @@ impl GroupShard {
                 ShareStateRequestBatch { kind, requests: Vec::new() },
             );
         }
+
         let mut update = self.share_group_updater(context, id);
         if self.classic_groups.contains_key(id) {
             update.delete_classic_group();
@@ -192,17 +200,21 @@ impl GroupShard {
                 .partitions
                 .insert(id.partition);
         }
+
         update.set_state_partition_metadata(states);
         update.remove_members(&[]);
+
         let state_epoch = update.image().epoch();
-        let op = |(partition, start_offset): &(PartitionId, i64)| {
-            share_state_request(
-                id,
-                *partition,
-                ShareStateOperation::Initialize { state_epoch, start_offset: *start_offset },
-            )
-        };
-        let requests = offsets.iter().map(op).collect();
+        let requests = offsets
+            .iter()
+            .map(|(partition, start_offset)| {
+                share_state_request(
+                    id,
+                    *partition,
+                    ShareStateOperation::Initialize { state_epoch, start_offset: *start_offset },
+                )
+            })
+            .collect();
         self.queue_share_operation(
             cx,
             context,
@@ -227,6 +239,7 @@ impl GroupShard {
         let requests: Vec<ShareStateRequest> = states
             .map(|state| share_state_request(id, state, ShareStateOperation::Delete))
             .collect();
+
         let record = ShareGroupRecord::States(Some(image.state_partition_metadata()));
         let record =
             (!requests.is_empty()).then(|| GroupRecord::Share { group: Arc::clone(id), record });
@@ -251,6 +264,7 @@ impl GroupShard {
         if !error.is_none() {
             return self.deletion_results.push((request, index, error));
         }
+
         let of_share = |record| GroupRecord::Share { group: Arc::clone(id), record };
         let records = self.share_group(id).map(|image| image.tombstones()).unwrap_or_default();
         let outcome = GroupOperationResult {

@@ -89,6 +89,7 @@ impl<'a> ShareGroupUpdater<'a> {
                 format!("The share group has reached its maximum capacity of {max_size} members.");
             return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));
         }
+
         let mut member = existing.as_deref().cloned().unwrap_or_default();
         member.client_id = Arc::clone(&heartbeat.client_id);
         member.client_host = Arc::clone(&heartbeat.client_host);
@@ -104,6 +105,7 @@ impl<'a> ShareGroupUpdater<'a> {
             self.push_record(ShareGroupRecord::Member(Arc::clone(&heartbeat.member), Some(member)));
         }
         self.update_target_assignment(has_changed);
+
         let before = self.image.current_assignment(&heartbeat.member);
         let epoch = self.image.target_epoch();
         let assigned = self.image.target_assignment(&heartbeat.member);
@@ -111,6 +113,7 @@ impl<'a> ShareGroupUpdater<'a> {
         let is_behind = heartbeat.epoch == 0 || heartbeat.epoch != before.epoch;
         let sends_assignment =
             is_behind || heartbeat.topics.is_some() || before.assigned != assigned;
+
         if before.epoch != epoch || before.assigned != assigned {
             let current = ShareAssignment { epoch, previous_epoch: before.epoch, assigned };
             self.push_record(ShareGroupRecord::Current(
@@ -158,18 +161,20 @@ impl<'a> ShareGroupUpdater<'a> {
         };
         let subscribed = self.subscribed_topics();
         let topics = states.initialized.iter().filter(|(id, _)| subscribed.contains(*id));
-        let of = |(id, topic): (&TopicId, &ShareGroupTopicPartitions)| {
-            (
-                *id,
-                topic
-                    .partitions
-                    .iter()
-                    .copied()
-                    .filter(|number| exists(id, number))
-                    .collect::<BTreeSet<i32>>(),
-            )
-        };
-        topics.map(of).filter(|(_, partitions)| !partitions.is_empty()).collect()
+        topics
+            .map(|(id, topic)| {
+                (
+                    *id,
+                    topic
+                        .partitions
+                        .iter()
+                        .copied()
+                        .filter(|number| exists(id, number))
+                        .collect::<BTreeSet<i32>>(),
+                )
+            })
+            .filter(|(_, partitions)| !partitions.is_empty())
+            .collect()
     }
 
     /// The existing topics that members subscribe to.
@@ -191,24 +196,29 @@ impl<'a> ShareGroupUpdater<'a> {
         if !has_changed && metadata_hash == self.image.metadata_hash() {
             return;
         }
+
         let epoch = self.image.epoch() + 1;
         self.push_record(ShareGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash })));
-        let candidate = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
-            let topics = member.topics.iter().filter_map(|name| self.metadata.topic_by_name(name));
-            ShareAssignorMember {
-                member: Arc::clone(id),
-                topics: topics.map(|topic| topic.id).collect(),
-                target: self.image.target_assignment(id),
-            }
-        };
-        let candidates: Vec<ShareAssignorMember> = self.image.members().map(candidate).collect();
+
+        let candidates: Vec<ShareAssignorMember> =
+            self.image.members().map(|(id, member)| self.assignor_member(id, member)).collect();
         let targets = assignor::assign(&candidates, &partitions);
+
         for (candidate, (id, target)) in candidates.iter().zip(targets) {
             if candidate.target != target {
                 self.push_record(ShareGroupRecord::Target(id, Some(target)));
             }
         }
         self.push_record(ShareGroupRecord::TargetEpoch(Some(epoch)));
+    }
+
+    fn assignor_member(&self, id: &Arc<str>, member: &ShareMember) -> ShareAssignorMember {
+        let topics = member.topics.iter().filter_map(|name| self.metadata.topic_by_name(name));
+        ShareAssignorMember {
+            member: Arc::clone(id),
+            topics: topics.map(|topic| topic.id).collect(),
+            target: self.image.target_assignment(id),
+        }
     }
 
     /// Marks subscribed partitions without a state as initializing, and returns all that are to be
@@ -231,6 +241,7 @@ impl<'a> ShareGroupUpdater<'a> {
                 }
             }
         }
+
         self.set_state_partition_metadata(states);
         missing
     }

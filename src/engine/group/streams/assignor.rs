@@ -87,13 +87,12 @@ impl<'a> StreamsAssignorState<'a> {
     fn least_loaded_member(&self, task: &TaskId) -> Option<usize> {
         let free =
             |index: &usize| !self.processes[&*self.candidates[*index].process].2.contains(task);
-        let load = |index: &usize| {
+        (0..self.candidates.len()).filter(free).min_by_key(|index| {
             let (members, tasks, _) = &self.processes[&*self.candidates[*index].process];
             // The average number of tasks per member of a process, in millionths, to avoid
             // fractions.
             (tasks * 1_000_000 / members, self.counts[*index], *index)
-        };
-        (0..self.candidates.len()).filter(free).min_by_key(load)
+        })
     }
 
     fn member_process_has_task(&self, index: usize, task: &TaskId) -> bool {
@@ -128,7 +127,8 @@ pub(crate) fn assign(
 fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId]) {
     let mut quota = MemberTaskQuota { tasks: tasks.len(), members: state.candidates.len() };
     let mut left: Vec<&TaskId> = tasks.iter().collect();
-    // Where it runs, then where its state is.
+
+    // A task first stays on the member that runs it, and else goes to a member that has its state.
     let holds: [fn(&TaskAssignorMember, &TaskId) -> bool; 2] = [
         |candidate, task| contains_task(&candidate.target.active, task),
         |candidate, task| {
@@ -143,12 +143,12 @@ fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId]) {
             let known = known
                 .filter(|index| state.counts[*index] < quota.per_member())
                 .min_by_key(|index| state.counts[*index]);
-            known.is_none_or(|index| {
-                quota.track_task_count(state.assign_task(index, task, true));
-                false
-            })
+            let Some(index) = known else { return true };
+            quota.track_task_count(state.assign_task(index, task, true));
+            false
         });
     }
+
     left.sort();
     for task in left {
         if let Some(index) = state.least_loaded_member(task) {
@@ -161,6 +161,7 @@ fn assign_standby(state: &mut StreamsAssignorState, tasks: &[TaskId], standbys: 
     let total = state.counts.iter().sum::<usize>() + tasks.len() * standbys;
     let mut quota = MemberTaskQuota { tasks: total, members: state.candidates.len() };
     state.counts.iter().for_each(|count| quota.track_task_count(*count));
+
     // All members with state keep it before any gets a new standby, which could use up its quota.
     let mut left = Vec::new();
     for task in tasks.iter().rev().flat_map(|task| std::iter::repeat_n(task, standbys)) {
@@ -181,6 +182,7 @@ fn assign_standby(state: &mut StreamsAssignorState, tasks: &[TaskId], standbys: 
             None => left.push(task),
         }
     }
+
     left.sort();
     for task in left.into_iter().rev() {
         // There may be fewer processes than copies.

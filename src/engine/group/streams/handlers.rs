@@ -13,9 +13,7 @@ use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
 use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
 use crate::group::streams::rebalance_timeout_ms;
-use crate::group::streams::record::{
-    StreamsGroupRecord, StreamsMember, SubtopologyTasks, TasksByRole,
-};
+use crate::group::streams::record::{StreamsGroupRecord, SubtopologyTasks, TasksByRole};
 use crate::group::streams::topics::{ConfiguredTopology, summarize};
 use crate::group::streams::update::{
     StreamsGroupUpdater, StreamsHeartbeat, StreamsHeartbeatResult,
@@ -143,14 +141,11 @@ impl GroupShard {
                 format!("Streams group {id} not found."),
             ));
         }
+
         let max_size = context.env.config.streams.max_size;
-        let is_known = |image: &StreamsGroupImage| {
-            let instance =
-                heartbeat.instance.as_ref().and_then(|instance| image.static_member_id(instance));
-            instance.is_some() || image.member(&heartbeat.member).is_some()
-        };
-        let is_full =
-            image.is_some_and(|image| image.members().len() >= max_size && !is_known(image));
+        let is_full = image.is_some_and(|image| {
+            image.members().len() >= max_size && !has_sender(image, heartbeat)
+        });
         if heartbeat.epoch == 0 && is_full {
             let message = format!(
                 "The streams group has reached its maximum capacity of {max_size} members."
@@ -169,7 +164,9 @@ impl GroupShard {
         token: RequestToken,
     ) -> Result<Vec<CreatableTopic>, GroupCoordinatorError> {
         self.check_streams_group(context, id, heartbeat)?;
+
         let metadata_end = context.env.image.end_offset;
+        // The topology is resolved again only if the metadata has changed.
         let known =
             self.streams.get(id).filter(|group| !group.timers.has_metadata_changed(metadata_end));
         let known = known.and_then(|group| group.topology.clone());
@@ -181,17 +178,20 @@ impl GroupShard {
         if initial_delay_until.is_some() {
             update.delay_assignment();
         }
+
         let before = group_stability_status(update.image());
         let result = update.handle_heartbeat(heartbeat, known)?;
         let after = group_stability_status(update.image());
+
         let settings = group_settings(context, id);
         let response =
             self.streams_heartbeat_response(&settings, id, heartbeat, &result, update.image());
         let outcome =
             GroupOperationResult::respond_after_commit(update.into_records(), token, response);
         let events =
-            after.change_events_from(before, id, &format!("{} showed itself", heartbeat.member));
+            after.change_events_from(before, id, &format!("{} sent a heartbeat", heartbeat.member));
         self.apply_operation_result(cx, context, GroupOperationResult { events, ..outcome });
+
         let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after.epoch);
         let session = cx.now.plus_millis(settings.timeouts.session_timeout_ms);
         let revocation = self
@@ -206,6 +206,7 @@ impl GroupShard {
             group.record_shutdown_request(heartbeat);
             group.endpoint_epoch += i32::from(result.moves_endpoint);
             group.timers.set_timer(&heartbeat.member, MemberTimer::Session, session);
+
             // Each new revocation restarts the rebalance timeout.
             if result.has_new_revocation {
                 group.timers.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
@@ -215,6 +216,7 @@ impl GroupShard {
                 group.timers.set_timer_if_absent(&heartbeat.member, MemberTimer::Revocation, until);
             }
         }
+
         self.cancel_removed_member_timers(ModernGroupKind::Streams, id, result.replaced.as_slice());
         Ok(if result.unauthorized_topics.is_empty() {
             result.topology.missing.clone()
@@ -236,6 +238,7 @@ impl GroupShard {
         let mut add_status = |code: i8, detail: &str| {
             status.push(Status { status_code: code, status_detail: to_str_bytes(detail) })
         };
+
         if result.is_stale {
             let own = image.member(&heartbeat.member).map_or(0, |member| member.topology_epoch);
             let newest = image.topology().map_or(0, |topology| topology.epoch);
@@ -255,12 +258,14 @@ impl GroupShard {
         {
             add_status(code, &format!("{detail}{}", creation_failure(heartbeat, result)));
         }
+
         let requester = heartbeat.shuts_down.then_some(&heartbeat.member);
         if let Some(member) = group.and_then(|group| group.shut_down_by.as_ref()).or(requester) {
             let what =
                 "encountered a fatal error and requested a shutdown for the entire application.";
             add_status(SHUTDOWN_APPLICATION, &format!("Streams group member {member} {what}"));
         }
+
         let tasks = |tasks: &SubtopologyTasks| result.has_new_tasks.then(|| tasks_to_wire(tasks));
         let endpoint_epoch =
             group.map_or(0, |group| group.endpoint_epoch) + i32::from(result.moves_endpoint);
@@ -301,6 +306,7 @@ impl GroupShard {
             let message = format!("Member {} is not a member of group {id}.", heartbeat.member);
             return Err(GroupCoordinatorError::new(ErrorCode::UnknownMemberId, message));
         }
+
         if let Some(group) = self.streams.get_mut(id) {
             group.record_shutdown_request(heartbeat);
         }
@@ -311,6 +317,7 @@ impl GroupShard {
             status: Some(Vec::new()),
             ..Default::default()
         };
+
         if heartbeat.epoch == STATIC_LEAVE_EPOCH {
             let mut update = self.streams_group_updater(cx, context, id);
             update.leave_temporarily(&heartbeat.member);
@@ -322,6 +329,7 @@ impl GroupShard {
             }
             return Ok(());
         }
+
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
         self.remove_streams_members(
@@ -355,8 +363,9 @@ impl GroupShard {
             context,
             GroupOperationResult { records, follow_ups, events, ..GroupOperationResult::default() },
         );
+
         let is_empty = self.streams_group(id).is_none_or(|image| image.members().len() == 0);
-        if let Some(group) = self.streams.get_mut(id).filter(|_| is_empty) {
+        if is_empty && let Some(group) = self.streams.get_mut(id) {
             // A shutdown request ends with its group.
             group.shut_down_by = None;
         }
@@ -379,6 +388,13 @@ impl GroupShard {
             .map(of_streams)
             .collect()
     }
+}
+
+/// Whether the group has the sender of a heartbeat, by its member id or instance id.
+fn has_sender(image: &StreamsGroupImage, heartbeat: &StreamsHeartbeat) -> bool {
+    let instance =
+        heartbeat.instance.as_ref().and_then(|instance| image.static_member_id(instance));
+    instance.is_some() || image.member(&heartbeat.member).is_some()
 }
 
 /// Why the missing internal topics are not created, as an addition to their status
@@ -430,8 +446,9 @@ pub(crate) fn task_partitions<'a>(
         else {
             continue;
         };
-        let between = one.repartition_source_topics.iter().map(|info| &info.name);
-        for topic in one.source_topics.iter().chain(between) {
+
+        let repartition = one.repartition_source_topics.iter().map(|info| &info.name);
+        for topic in one.source_topics.iter().chain(repartition) {
             let count = partitions_in(topic).unwrap_or(0);
             let there = numbers.iter().copied().filter(|number| *number < count);
             partitions.entry(Arc::from(topic.as_str())).or_default().extend(there);
@@ -445,28 +462,38 @@ fn partitions_by_endpoint(
     image: &StreamsGroupImage,
     topology: &ConfiguredTopology,
 ) -> Vec<EndpointToPartitions> {
-    let to_wire = |sets: &[&SubtopologyTasks]| {
-        let found = task_partitions(
-            image,
-            |topic| topology.partitions.get(topic).copied(),
-            sets.iter().copied(),
-        );
-        let one = |(topic, numbers): (Arc<str>, BTreeSet<i32>)| TopicPartition {
+    image
+        .members()
+        .filter_map(|(id, member)| {
+            let (host, port) = member.endpoint.as_ref()?;
+            let TasksByRole { active, standby, warmup } = image.current_assignment(id).assigned;
+            Some(EndpointToPartitions {
+                user_endpoint: Endpoint { host: to_str_bytes(host), port: *port },
+                active_partitions: task_partitions_to_wire(image, topology, &[&active]),
+                standby_partitions: task_partitions_to_wire(image, topology, &[&standby, &warmup]),
+            })
+        })
+        .collect()
+}
+
+/// The partitions that some tasks read, in the form of the protocol.
+fn task_partitions_to_wire(
+    image: &StreamsGroupImage,
+    topology: &ConfiguredTopology,
+    sets: &[&SubtopologyTasks],
+) -> Vec<TopicPartition> {
+    let found = task_partitions(
+        image,
+        |topic| topology.partitions.get(topic).copied(),
+        sets.iter().copied(),
+    );
+    found
+        .into_iter()
+        .map(|(topic, numbers)| TopicPartition {
             topic: to_str_bytes(&topic),
             partitions: numbers.iter().copied().collect(),
-        };
-        found.into_iter().map(one).collect()
-    };
-    let endpoint = |(id, member): (&Arc<str>, &Arc<StreamsMember>)| {
-        let (host, port) = member.endpoint.as_ref()?;
-        let TasksByRole { active, standby, warmup } = image.current_assignment(id).assigned;
-        Some(EndpointToPartitions {
-            user_endpoint: Endpoint { host: to_str_bytes(host), port: *port },
-            active_partitions: to_wire(&[&active]),
-            standby_partitions: to_wire(&[&standby, &warmup]),
         })
-    };
-    image.members().filter_map(endpoint).collect()
+        .collect()
 }
 
 /// The response to a rejected heartbeat.
@@ -475,7 +502,7 @@ pub(crate) fn heartbeat_error_response(
 ) -> StreamsGroupHeartbeatResponse {
     StreamsGroupHeartbeatResponse {
         error_code: error.error.code(),
-        error_message: Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()),
+        error_message: (!error.message.is_empty()).then(|| to_str_bytes(&error.message)),
         status: Some(Vec::new()),
         ..StreamsGroupHeartbeatResponse::default()
     }

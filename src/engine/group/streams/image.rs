@@ -134,12 +134,6 @@ impl StreamsGroupImage {
 
     /// The state of the group.
     pub fn state(&self) -> StreamsGroupState {
-        let is_reconciled = |member: &Arc<str>| {
-            let current = self.current_assignments.get(member);
-            current.is_some_and(|one| {
-                one.state == MemberReconciliationState::Stable && one.epoch == self.target_epoch()
-            })
-        };
         if self.members.is_empty() {
             StreamsGroupState::Empty
         } else if self
@@ -150,11 +144,18 @@ impl StreamsGroupImage {
             StreamsGroupState::NotReady
         } else if self.epoch() > self.target_epoch() {
             StreamsGroupState::Assigning
-        } else if self.members.keys().all(is_reconciled) {
+        } else if self.members.keys().all(|member| self.is_reconciled(member)) {
             StreamsGroupState::Stable
         } else {
             StreamsGroupState::Reconciling
         }
+    }
+
+    fn is_reconciled(&self, member: &str) -> bool {
+        let current = self.current_assignments.get(member);
+        current.is_some_and(|one| {
+            one.state == MemberReconciliationState::Stable && one.epoch == self.target_epoch()
+        })
     }
 
     /// The tombstones of all its records.
@@ -171,6 +172,7 @@ impl StreamsGroupImage {
         records.extend(
             self.members.keys().map(|member| StreamsGroupRecord::Member(Arc::clone(member), None)),
         );
+
         records.extend([
             StreamsGroupRecord::TargetEpoch(None),
             StreamsGroupRecord::Topology(None),

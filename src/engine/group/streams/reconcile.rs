@@ -103,6 +103,7 @@ pub(crate) fn reconcile_step(
         }
         _ => {}
     }
+
     let retained = TasksByRole::from_fn(|role| {
         filter_tasks(current.assigned.tasks_for(role), |id, number| {
             contains_task(target.tasks_for(role), id, number)
@@ -113,23 +114,13 @@ pub(crate) fn reconcile_step(
             !contains_task(target.tasks_for(role), id, number)
         })
     });
-    let assignment_epochs = |set: &[&TasksByRole]| -> BTreeMap<(Arc<str>, i32), i32> {
-        let task_ids = set.iter().flat_map(|set| iter_tasks(&set.active));
-        let had = |task: &(Arc<str>, i32)| {
-            current
-                .assignment_epochs
-                .get(task)
-                .copied()
-                .filter(|_| contains_task(&current.assigned.active, &task.0, task.1))
-        };
-        task_ids.map(|task| (task.clone(), had(&task).unwrap_or(target_epoch))).collect()
-    };
+
     if !to_revoke.is_empty() && still_owns(owned, &to_revoke) {
         // The new epoch confirms the previous revocation. The target has changed since then, so it
         // stays below its epoch.
         let has_revoked = current.state == MemberReconciliationState::UnrevokedPartitions;
         return StreamsAssignment {
-            assignment_epochs: assignment_epochs(&[&retained, &to_revoke]),
+            assignment_epochs: assignment_epochs(current, target_epoch, &[&retained, &to_revoke]),
             epoch: current.epoch + i32::from(has_revoked),
             previous_epoch: current.epoch,
             state: MemberReconciliationState::UnrevokedPartitions,
@@ -137,6 +128,7 @@ pub(crate) fn reconcile_step(
             pending_revocation: to_revoke,
         };
     }
+
     let mut is_waiting = false;
     let assigned = TasksByRole::from_fn(|role| {
         let available = filter_tasks(target.tasks_for(role), |id, number| {
@@ -146,8 +138,9 @@ pub(crate) fn reconcile_step(
         is_waiting |= available != *target.tasks_for(role);
         available
     });
+
     StreamsAssignment {
-        assignment_epochs: assignment_epochs(&[&assigned]),
+        assignment_epochs: assignment_epochs(current, target_epoch, &[&assigned]),
         epoch: target_epoch,
         previous_epoch: current.epoch,
         state: if is_waiting {
@@ -158,6 +151,24 @@ pub(crate) fn reconcile_step(
         assigned,
         pending_revocation: TasksByRole::default(),
     }
+}
+
+/// The epochs in which a member got the active tasks of `sets`: the target epoch for new ones.
+fn assignment_epochs(
+    current: &StreamsAssignment,
+    target_epoch: i32,
+    sets: &[&TasksByRole],
+) -> BTreeMap<(Arc<str>, i32), i32> {
+    let mut epochs = BTreeMap::new();
+    for task in sets.iter().flat_map(|set| iter_tasks(&set.active)) {
+        let is_retained = contains_task(&current.assigned.active, &task.0, task.1);
+        let epoch = match current.assignment_epochs.get(&task) {
+            Some(epoch) if is_retained => *epoch,
+            _ => target_epoch,
+        };
+        epochs.insert(task, epoch);
+    }
+    epochs
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ pub(crate) const NOT_VALIDATED: i32 = -1;
 pub(crate) type SubtopologyTasks = BTreeMap<Arc<str>, BTreeSet<i32>>;
 
 /// What a member does with a task.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
 pub enum StreamsTaskRole {
     /// It processes records.
     Active,
@@ -43,8 +43,7 @@ pub enum StreamsTaskRole {
 
 impl StreamsTaskRole {
     /// In the order of messages and records.
-    pub const ALL: [StreamsTaskRole; 3] =
-        [StreamsTaskRole::Active, StreamsTaskRole::Standby, StreamsTaskRole::Warmup];
+    pub const ALL: &[StreamsTaskRole] = <StreamsTaskRole as strum::VariantArray>::VARIANTS;
 }
 
 /// The tasks of a member.
@@ -162,6 +161,7 @@ impl StreamsGroupRecord {
     pub fn encode_value(&self) -> Option<Bytes> {
         let mut to = BytesMut::with_capacity(128);
         to.put_i16(VALUE_VERSION);
+
         match self {
             StreamsGroupRecord::Epoch(value) => write_epoch(&mut to, value.as_ref()?),
             StreamsGroupRecord::Member(_, value) => write_member(&mut to, value.as_ref()?),
@@ -192,13 +192,9 @@ impl StreamsGroupRecord {
         value: Option<&[u8]>,
     ) -> Result<StreamsGroupRecord, CoordinatorDecodeError> {
         if kind == TOPOLOGY_KEY {
-            let read = |bytes: &[u8]| {
-                let after_version = bytes.get(2..).ok_or(CoordinatorDecodeError)?;
-                Topology::read_from(&mut Bytes::copy_from_slice(after_version))
-                    .map_err(|_| CoordinatorDecodeError)
-            };
-            return Ok(StreamsGroupRecord::Topology(value.map(read).transpose()?));
+            return Ok(StreamsGroupRecord::Topology(value.map(read_topology).transpose()?));
         }
+
         let mut value = value
             .map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0))
             .transpose()?
@@ -225,6 +221,12 @@ impl StreamsGroupRecord {
             _ => return Err(CoordinatorDecodeError),
         })
     }
+}
+
+fn read_topology(bytes: &[u8]) -> Result<Topology, CoordinatorDecodeError> {
+    let after_version = bytes.get(2..).ok_or(CoordinatorDecodeError)?;
+    Topology::read_from(&mut Bytes::copy_from_slice(after_version))
+        .map_err(|_| CoordinatorDecodeError)
 }
 
 fn write_string_map(to: &mut BytesMut, pairs: &BTreeMap<Arc<str>, Arc<str>>) {
@@ -294,6 +296,7 @@ fn write_member(to: &mut BytesMut, member: &StreamsMember) {
     to.put_i32(member.rebalance_timeout_ms);
     to.put_i32(member.topology_epoch);
     put_compact_string(to, &member.process);
+
     match &member.endpoint {
         None => to.put_i8(-1),
         Some((host, port)) => {
@@ -303,6 +306,7 @@ fn write_member(to: &mut BytesMut, member: &StreamsMember) {
             put_varint(to, 0);
         }
     }
+
     write_string_map(to, &member.tags);
     put_varint(to, 0);
 }
@@ -320,6 +324,7 @@ fn read_member(
         process: from.read_string()?,
         ..StreamsMember::default()
     };
+
     if from.read_i8()? >= 0 {
         member.endpoint = Some((from.read_string()?, from.read_i16()?.cast_unsigned()));
         from.skip_tagged_fields()?;
@@ -335,18 +340,18 @@ fn write_tasks(
     tasks: &TasksByRole,
     assignment_epochs: Option<&BTreeMap<(Arc<str>, i32), i32>>,
 ) {
-    for role in StreamsTaskRole::ALL {
+    for &role in StreamsTaskRole::ALL {
         put_compact_length(to, tasks.tasks_for(role).len());
         for (subtopology, numbers) in tasks.tasks_for(role) {
             put_compact_string(to, subtopology);
             put_compact_length(to, numbers.len());
             numbers.iter().for_each(|number| to.put_i32(*number));
-            let Some(assignment_epochs) =
-                assignment_epochs.filter(|_| role == StreamsTaskRole::Active)
+            let (Some(assignment_epochs), StreamsTaskRole::Active) = (assignment_epochs, role)
             else {
                 put_varint(to, 0);
                 continue;
             };
+
             let mut epochs = BytesMut::new();
             put_compact_length(&mut epochs, numbers.len());
             for number in numbers {
@@ -357,6 +362,7 @@ fn write_tasks(
                         .unwrap_or(0),
                 );
             }
+            // One tagged field follows, with the tag 0.
             to.put_slice(&[1, 0]);
             put_varint(to, u32::try_from(epochs.len()).expect("a subtopology has fewer tasks"));
             to.put_slice(&epochs);
@@ -368,26 +374,34 @@ fn read_tasks(
     from: &mut CoordinatorRecordFieldReader,
     assignment_epochs: &mut BTreeMap<(Arc<str>, i32), i32>,
 ) -> Result<TasksByRole, CoordinatorDecodeError> {
-    let mut read = || {
-        let mut tasks = SubtopologyTasks::new();
-        for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
-            let subtopology = from.read_string()?;
-            let numbers = read_numbers(from)?;
-            for (tag, bytes) in from.read_tagged_fields()? {
-                if tag == 0 {
-                    let epochs =
-                        read_numbers(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
-                    let task_ids = numbers.iter().map(|number| (Arc::clone(&subtopology), *number));
-                    assignment_epochs.extend(task_ids.zip(epochs));
-                }
-            }
-            if !numbers.is_empty() {
-                tasks.insert(subtopology, numbers.into_iter().collect());
+    Ok(TasksByRole {
+        active: read_tasks_of_role(from, assignment_epochs)?,
+        standby: read_tasks_of_role(from, assignment_epochs)?,
+        warmup: read_tasks_of_role(from, assignment_epochs)?,
+    })
+}
+
+fn read_tasks_of_role(
+    from: &mut CoordinatorRecordFieldReader,
+    assignment_epochs: &mut BTreeMap<(Arc<str>, i32), i32>,
+) -> Result<SubtopologyTasks, CoordinatorDecodeError> {
+    let mut tasks = SubtopologyTasks::new();
+    for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
+        let subtopology = from.read_string()?;
+        let numbers = read_numbers(from)?;
+        for (tag, bytes) in from.read_tagged_fields()? {
+            if tag == 0 {
+                let epochs =
+                    read_numbers(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
+                let task_ids = numbers.iter().map(|number| (Arc::clone(&subtopology), *number));
+                assignment_epochs.extend(task_ids.zip(epochs));
             }
         }
-        Ok(tasks)
-    };
-    Ok(TasksByRole { active: read()?, standby: read()?, warmup: read()? })
+        if !numbers.is_empty() {
+            tasks.insert(subtopology, numbers.into_iter().collect());
+        }
+    }
+    Ok(tasks)
 }
 
 fn write_current_assignment(to: &mut BytesMut, value: &StreamsAssignment) {

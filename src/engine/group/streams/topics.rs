@@ -85,13 +85,10 @@ pub(crate) fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
 /// # Errors
 /// `STREAMS_INVALID_TOPOLOGY` for one of Kafka's own topics, or for a name that no topic may have.
 pub(crate) fn check_topic_names(topology: &Topology) -> Result<(), GroupCoordinatorError> {
-    let list = |is_listed: fn(&str) -> bool| {
-        let mut seen = BTreeSet::new();
-        let names: Vec<&str> =
-            topic_names(topology).filter(|name| is_listed(name) && seen.insert(*name)).collect();
-        (!names.is_empty()).then(|| names.join(","))
-    };
-    let message = match (list(is_internal), list(|name| !is_valid_name(name))) {
+    let message = match (
+        list_topics(topology, is_internal),
+        list_topics(topology, |name| !is_valid_name(name)),
+    ) {
         (Some(names), _) => format!(
             "Use of Kafka internal topics {names} in a Kafka Streams topology is prohibited."
         ),
@@ -99,6 +96,14 @@ pub(crate) fn check_topic_names(topology: &Topology) -> Result<(), GroupCoordina
         (None, None) => return Ok(()),
     };
     Err(GroupCoordinatorError::new(ErrorCode::StreamsInvalidTopology, message))
+}
+
+/// The topics of a topology that meet a condition, each once and separated by commas.
+fn list_topics(topology: &Topology, is_listed: fn(&str) -> bool) -> Option<String> {
+    let mut seen = BTreeSet::new();
+    let names: Vec<&str> =
+        topic_names(topology).filter(|name| is_listed(name) && seen.insert(*name)).collect();
+    (!names.is_empty()).then(|| names.join(","))
 }
 
 /// Checks a topology's topics. The error means that no set of topics could make it run.
@@ -115,6 +120,7 @@ pub(crate) fn resolve_topology(
     };
     let metadata_hash = hash_topics(topology, &existing);
     let all = &topology.subtopologies;
+
     let absent: BTreeSet<&str> = all
         .iter()
         .flat_map(|one| &one.source_topics)
@@ -128,11 +134,15 @@ pub(crate) fn resolve_topology(
         )));
         return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
+
     let mut decided = repartition_partition_counts(all, &existing)?;
     if let Err(detail) = enforce_copartitioning(all, &existing, &mut decided) {
         let status = Some(StreamsTopologyProblem::IncorrectlyPartitioned(detail));
         return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
+
+    // A subtopology has a task for each partition of its largest source, and so have its
+    // changelogs.
     let mut configured = ConfiguredTopology { metadata_hash, ..ConfiguredTopology::default() };
     for one in all {
         let sources = one.source_topics.iter().filter_map(|name| existing(name.as_str()));
@@ -153,6 +163,8 @@ pub(crate) fn resolve_topology(
         }
         configured.tasks.insert(id, count);
     }
+
+    // An internal topic has to have that number of partitions, or else to be created.
     let internal = all
         .iter()
         .flat_map(|one| one.repartition_source_topics.iter().chain(&one.state_changelog_topics));
@@ -185,6 +197,7 @@ pub(crate) fn resolve_topology(
             format!("Internal topics are missing: {}", summarize(&names, "additional topics"));
         configured.status = Some(StreamsTopologyProblem::MissingInternal(detail));
     }
+
     let sources = all.iter().flat_map(|one| &one.source_topics);
     let sources =
         sources.filter_map(|name| Some((Arc::from(name.as_str()), existing(name.as_str())?)));
@@ -203,11 +216,6 @@ pub(crate) fn summarize<T: Borrow<str>>(items: &[T], others: &str) -> String {
 }
 
 fn creatable_topic(info: &TopicInfo, partitions: i32) -> CreatableTopic {
-    let config = |pair: &kafkarium_protocol::messages::streams::KeyValue| {
-        CreatableTopicConfig::default()
-            .with_name(pair.key.clone())
-            .with_value(Some(pair.value.clone()))
-    };
     CreatableTopic::default()
         .with_name(TopicName(info.name.clone()))
         .with_num_partitions(partitions)
@@ -216,7 +224,16 @@ fn creatable_topic(info: &TopicInfo, partitions: i32) -> CreatableTopic {
         } else {
             info.replication_factor
         })
-        .with_configs(info.topic_configs.iter().map(config).collect())
+        .with_configs(
+            info.topic_configs
+                .iter()
+                .map(|pair| {
+                    CreatableTopicConfig::default()
+                        .with_name(pair.key.clone())
+                        .with_value(Some(pair.value.clone()))
+                })
+                .collect(),
+        )
 }
 
 /// The numbers of partitions of repartition topics: from the topology, or derived from these, one
@@ -229,6 +246,8 @@ fn repartition_partition_counts(
     let explicit = infos().filter(|info| info.partitions != 0);
     let mut counts: BTreeMap<Arc<str>, i32> =
         explicit.map(|info| (Arc::from(info.name.as_str()), info.partitions)).collect();
+
+    // A count follows from the counts upstream, so this repeats until all are known.
     loop {
         let mut has_moved = false;
         let mut is_waiting = false;
@@ -250,6 +269,7 @@ fn repartition_partition_counts(
                 }
             }
         }
+
         if !is_waiting {
             break;
         }
@@ -260,6 +280,7 @@ fn repartition_partition_counts(
             ));
         }
     }
+
     if infos().any(|info| !counts.contains_key(info.name.as_str())) {
         let reason = "because a repartition source topic is never used as a sink topic.";
         return Err(format!(
@@ -290,12 +311,14 @@ fn enforce_copartitioning(
             let fixed = repartition.iter().filter(|info| info.partitions != 0);
             let fixed: BTreeMap<&str, i32> =
                 fixed.map(|info| (info.name.as_str(), info.partitions)).collect();
+
             let flexible = repartition
                 .iter()
                 .filter_map(|info| decided.get(info.name.as_str()).copied())
                 .max();
             let bound = common_partition_count(if sources.is_empty() { &fixed } else { &sources })?;
             let Some(count) = bound.or(flexible) else { continue };
+
             if let Some((name, own)) = fixed.iter().find(|(_, own)| **own != count) {
                 return Err(format!(
                     "Number of partitions [{own}] of repartition topic [{name}] doesn't match \

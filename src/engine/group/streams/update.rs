@@ -63,9 +63,11 @@ impl StreamsHeartbeat {
         &self,
         image: &StreamsGroupImage,
     ) -> Result<(), GroupCoordinatorError> {
-        let Some(instance) = self.instance.as_ref().filter(|_| self.epoch != 0) else {
+        let Some(instance) = &self.instance else { return Ok(()) };
+        if self.epoch == 0 {
             return Ok(());
-        };
+        }
+
         let holder =
             image.static_member_id(instance).ok_or_else(|| unknown_instance_error(instance))?;
         check_instance_owner(holder, &self.member, instance)
@@ -167,17 +169,19 @@ impl<'a> StreamsGroupUpdater<'a> {
         {
             return Err(GroupCoordinatorError::new(ErrorCode::TopicAuthorizationFailed, ""));
         }
+
         heartbeat.check_instance(&self.image)?;
         self.check_member_epoch(heartbeat)?;
         let replaced = self.replace_static_member(heartbeat)?;
+
         let before = self.image.current_assignment(&heartbeat.member);
         let is_new = self.image.member(&heartbeat.member).is_none();
         let mut rises = self.update_member(heartbeat);
         let is_new_topology = self.accept_topology(heartbeat)?;
-        let topology = match checked_topology.filter(|_| !is_new_topology) {
-            Some(checked_topology) => checked_topology,
-            None => {
-                let topology = self.image.topology().expect("it was just settled");
+        let topology = match checked_topology {
+            Some(checked_topology) if !is_new_topology => checked_topology,
+            _ => {
+                let topology = self.image.topology().expect("it was just accepted");
                 let found = resolve_topology(topology, self.env.metadata);
                 Arc::new(found.map_err(|reason| {
                     GroupCoordinatorError::new(ErrorCode::StreamsInvalidTopology, reason)
@@ -185,10 +189,12 @@ impl<'a> StreamsGroupUpdater<'a> {
             }
         };
         self.check_tasks_exist(heartbeat, &topology)?;
+
         rises |= is_new_topology;
         self.raise_epoch_if_changed(rises, &topology);
         self.update_target_assignment(&topology);
         let current = self.reconcile_member(heartbeat);
+
         let newest = self.image.topology().map_or(0, |topology| topology.epoch);
         let is_stale = self
             .image
@@ -198,6 +204,7 @@ impl<'a> StreamsGroupUpdater<'a> {
         let has_endpoint =
             self.image.member(&heartbeat.member).is_some_and(|member| member.endpoint.is_some());
         let moves_endpoint = has_new_tasks && has_endpoint;
+
         let may_create = |topic: &str| {
             authorizer.is_none_or(|authorizer| {
                 authorizer.allows_cluster(Create) || authorizer.allows_topic(Create, topic)
@@ -233,12 +240,14 @@ impl<'a> StreamsGroupUpdater<'a> {
         else {
             return Ok(None);
         };
+
         let target = self.image.target_assignment(&old);
         let current = self.image.current_assignment(&old);
         // A member that is in the group already could still run the tasks that it would lose.
         if current.epoch != STATIC_LEAVE_EPOCH || self.image.member(new).is_some() {
             return Err(unreleased_instance_error(&old, new, instance));
         }
+
         let member = self.image.member(&old).map(|member| (**member).clone());
         self.remove_member(&old);
         self.push_record(StreamsGroupRecord::Member(Arc::clone(new), member));
@@ -295,23 +304,13 @@ impl<'a> StreamsGroupUpdater<'a> {
                 format!("Member {} is not a member of group {}.", heartbeat.member, self.group);
             return Err(GroupCoordinatorError::new(ErrorCode::UnknownMemberId, message));
         }
+
         let current = self.image.current_assignment(&heartbeat.member);
         let has_lost_response = || {
-            let has_it = |owned: &TasksByRole, role: StreamsTaskRole| {
-                iter_tasks(owned.tasks_for(role)).all(|(id, number)| {
-                    current
-                        .assigned
-                        .tasks_for(role)
-                        .get(&id)
-                        .is_some_and(|numbers| numbers.contains(&number))
-                })
-            };
-            let owned = heartbeat.owned.as_ref();
             heartbeat.epoch == current.previous_epoch
-                && owned.is_some_and(|owned| {
-                    StreamsTaskRole::ALL.iter().all(|role| has_it(owned, *role))
-                })
+                && heartbeat.owned.as_ref().is_some_and(|owned| is_subset(owned, &current.assigned))
         };
+
         let which = match heartbeat.epoch.cmp(&current.epoch) {
             std::cmp::Ordering::Equal => return Ok(()),
             std::cmp::Ordering::Less if has_lost_response() => return Ok(()),
@@ -376,9 +375,11 @@ impl<'a> StreamsGroupUpdater<'a> {
         heartbeat: &StreamsHeartbeat,
         topology: &ConfiguredTopology,
     ) -> Result<(), GroupCoordinatorError> {
-        let Some(owned) = heartbeat.owned.as_ref().filter(|_| topology.is_ready()) else {
+        let Some(owned) = &heartbeat.owned else { return Ok(()) };
+        if !topology.is_ready() {
             return Ok(());
-        };
+        }
+
         for (id, number) in
             StreamsTaskRole::ALL.iter().flat_map(|role| iter_tasks(owned.tasks_for(*role)))
         {
@@ -421,12 +422,16 @@ impl<'a> StreamsGroupUpdater<'a> {
         if self.is_delayed || self.image.target_epoch() >= epoch {
             return;
         }
-        let candidate = |(id, member): (&Arc<str>, &Arc<StreamsMember>)| TaskAssignorMember {
-            member: Arc::clone(id),
-            process: Arc::clone(&member.process),
-            target: self.image.target_assignment(id),
-        };
-        let candidates: Vec<TaskAssignorMember> = self.image.members().map(candidate).collect();
+
+        let candidates: Vec<TaskAssignorMember> = self
+            .image
+            .members()
+            .map(|(id, member)| TaskAssignorMember {
+                member: Arc::clone(id),
+                process: Arc::clone(&member.process),
+                target: self.image.target_assignment(id),
+            })
+            .collect();
         let mut targets = match topology.is_ready() {
             true => assign(&candidates, topology, self.standbys),
             false => BTreeMap::new(),
@@ -447,10 +452,11 @@ impl<'a> StreamsGroupUpdater<'a> {
         let process =
             self.image.member(id).map(|member| Arc::clone(&member.process)).unwrap_or_default();
         let target_epoch = self.image.target_epoch();
-        let is_there = current.epoch == target_epoch && current.state == Default::default();
-        if is_there && heartbeat.epoch != 0 {
+        let is_reconciled = current.epoch == target_epoch && current.state == Default::default();
+        if is_reconciled && heartbeat.epoch != 0 {
             return current;
         }
+
         let others = OtherMembersTasks::collect(&self.image, id, &process);
         let target = self.image.target_assignment(id);
         let mut next =
@@ -460,6 +466,7 @@ impl<'a> StreamsGroupUpdater<'a> {
         if heartbeat.epoch == 0 {
             next.assignment_epochs.values_mut().for_each(|epoch| *epoch = next.epoch);
         }
+
         if next != current {
             self.push_record(StreamsGroupRecord::Current(Arc::clone(id), Some(next.clone())));
         }
@@ -482,6 +489,15 @@ impl<'a> StreamsGroupUpdater<'a> {
             })));
         }
     }
+}
+
+/// Whether each of the `owned` tasks is assigned, in the same role.
+fn is_subset(owned: &TasksByRole, assigned: &TasksByRole) -> bool {
+    StreamsTaskRole::ALL.iter().all(|&role| {
+        iter_tasks(owned.tasks_for(role)).all(|(id, number)| {
+            assigned.tasks_for(role).get(&id).is_some_and(|numbers| numbers.contains(&number))
+        })
+    })
 }
 
 /// Whether two topologies differ at most in the order of their subtopologies.

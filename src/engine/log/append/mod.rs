@@ -5,8 +5,8 @@
 //! quorum are trusted. A duplicate batch of an idempotent producer gets the offsets of the first
 //! one, and writes nothing.
 //!
-//! Deviation from Kafka: batches keep the producer's compression. `docs/compatibility.md` has the
-//! other differences.
+//! Deviation from Kafka: batches keep the producer's compression. `docs/reference/compatibility.md`
+//! has the other differences.
 
 use crate::io::{Ctx, StorageOp};
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};

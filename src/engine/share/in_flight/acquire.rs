@@ -43,11 +43,13 @@ impl ShareInFlightRecords {
         batches: &[ShareLogBatchOffsets],
         request: &ShareAcquireParams,
     ) -> Vec<AcquiredRecords> {
+        // At the limit of locks, only records that were delivered before can be acquired.
         let (mut left, until) = match request.max_locks - self.in_flight_count() {
             ..=0 => (request.max_records, self.end_offset - 1),
             free => (request.max_records.min(free), i64::MAX),
         };
         let until = self.last_throttled_offset(request.delivery_limit).unwrap_or(until);
+
         let mut at = self.next_available_offset();
         let first_new = self.end_offset;
         let mut acquired: Vec<AcquiredRecords> = Vec::new();
@@ -62,6 +64,7 @@ impl ShareInFlightRecords {
             if left <= 0 && (request.is_strict || !acquired.last().is_some_and(continues)) {
                 break;
             }
+
             // The records between were compacted away.
             self.archive_range(at, batch.first - 1);
             at = at.max(batch.last + 1);
@@ -72,6 +75,7 @@ impl ShareInFlightRecords {
             if batch.first > until {
                 break;
             }
+
             if batch.last >= self.end_offset {
                 self.add_batch(
                     batch.last,
@@ -83,10 +87,11 @@ impl ShareInFlightRecords {
             if request.is_strict {
                 last = self.last_acquirable_offset(batch.first, last, left);
             }
+
             let starts_batch = self.batches.contains_key(&batch.first);
             let available = self
                 .split_ranges_within(batch.first, last)
-                .filter(|(_, of)| of.state == InFlightState::Available);
+                .filter(|(_, range)| range.state == InFlightState::Available);
             for (first, range) in available {
                 range.delivery_count = range.delivery_count.saturating_add(1);
                 range.state = InFlightState::Acquired(request.lock.clone());
@@ -107,6 +112,7 @@ impl ShareInFlightRecords {
                 }
             }
         }
+
         self.merge_ranges();
         acquired
     }
@@ -132,6 +138,7 @@ impl ShareInFlightRecords {
         if self.next_available_offset() < batch_first {
             return Some(batch_first - 1);
         }
+
         let mut count = 0;
         let mut max_count = None;
         let mut until = None;

@@ -169,6 +169,7 @@ impl ShareInFlightRecords {
             if first > records.end_offset {
                 records.batches.insert(records.end_offset, first - 1);
             }
+
             records.extend_to_offset(first - 1, InFlightState::Available, 0);
             records.batches.insert(first, batch.last.min(log_end - 1));
             // A delivery count of 0 means that these offsets were never visible to members.
@@ -270,6 +271,7 @@ impl ShareInFlightRecords {
             }
             self.ranges.insert(first, range);
         }
+
         self.start_offset =
             self.ranges.first_key_value().map_or(self.end_offset, |(first, _)| *first);
         while let Some(batch) =
@@ -338,24 +340,27 @@ impl ShareInFlightRecords {
             *first = (*first).max(start);
             *first <= *last
         });
+
+        // Everything is checked before anything changes.
         if runs.windows(2).any(|pair| pair[1].0 <= pair[0].1 && pair[0].2 != RENEW) {
             return Err(ErrorCode::InvalidRecordState);
         }
-        let is_owned = |of: &ShareInFlightRange| matches!(&of.state, InFlightState::Acquired(lock) if *lock.member == *member);
+        let is_owned = |range: &ShareInFlightRange| matches!(&range.state, InFlightState::Acquired(lock) if *lock.member == *member);
         for (first, last, ack_type) in &runs {
             if *last >= self.end_offset && !self.ranges.is_empty() {
                 return Err(ErrorCode::InvalidRequest);
             }
             let is_refused_renewal = *ack_type == RENEW && params.renewed_until.is_none();
             let mut covered =
-                self.ranges().filter(|(begin, of)| of.last >= *first && begin <= last);
+                self.ranges().filter(|(begin, range)| range.last >= *first && begin <= last);
             if *last >= self.end_offset
                 || is_refused_renewal
-                || !covered.all(|(_, of)| is_owned(of))
+                || !covered.all(|(_, range)| is_owned(range))
             {
                 return Err(ErrorCode::InvalidRecordState);
             }
         }
+
         let mut is_changed = false;
         for (first, last, ack_type) in runs {
             for (_, range) in self.split_ranges_within(first, last) {
@@ -430,6 +435,7 @@ impl ShareInFlightRecords {
                 is_any = true;
             }
         }
+
         if is_any {
             self.merge_ranges();
         }
@@ -462,6 +468,7 @@ impl ShareInFlightRecords {
                 InFlightState::Acknowledged => (DeliveryState::Acknowledged, range.delivery_count),
                 InFlightState::Archived => (DeliveryState::Archived, range.delivery_count),
             };
+
             let is_done = state != DeliveryState::Available;
             if batches.is_empty() && is_done {
                 continue;
@@ -504,18 +511,20 @@ fn parse_ack_types(
     may_renew: bool,
     runs: &mut Vec<(i64, i64, i8)>,
 ) -> Result<(), ErrorCode> {
-    let is_known = |ack_type: &i8| match *ack_type {
-        GAP | ACCEPT | RELEASE | REJECT => true,
-        RENEW => may_renew,
-        _ => false,
-    };
     let length =
         acks.last.checked_sub(acks.first).and_then(|more| more.checked_add(1)).unwrap_or(0);
     let is_one_each = usize::try_from(length).is_ok_and(|length| length == acks.types.len());
     let is_valid = length > 0 && acks.first >= 0 && (acks.types.len() == 1 || is_one_each);
-    if !is_valid || !acks.types.iter().all(is_known) {
+    if !is_valid
+        || !acks.types.iter().all(|ack_type| match *ack_type {
+            GAP | ACCEPT | RELEASE | REJECT => true,
+            RENEW => may_renew,
+            _ => false,
+        })
+    {
         return Err(ErrorCode::InvalidRequest);
     }
+
     if let [ack_type] = acks.types[..] {
         runs.push((acks.first, acks.last, ack_type));
         return Ok(());

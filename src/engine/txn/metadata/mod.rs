@@ -21,7 +21,7 @@ pub(crate) const EPOCH_BUMP_VERSION: i16 = 2;
 pub type TopicPartition = (Arc<str>, i32);
 
 /// The state of a transactional id (`TransactionState`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
 pub enum TransactionStatus {
     /// There is no transaction in this epoch yet.
     Empty,
@@ -37,14 +37,7 @@ pub enum TransactionStatus {
 }
 
 impl TransactionStatus {
-    const ALL: [TransactionStatus; 6] = [
-        TransactionStatus::Empty,
-        TransactionStatus::Ongoing,
-        TransactionStatus::PrepareCommit,
-        TransactionStatus::PrepareAbort,
-        TransactionStatus::CompleteCommit,
-        TransactionStatus::CompleteAbort,
-    ];
+    const ALL: &[TransactionStatus] = <TransactionStatus as strum::VariantArray>::VARIANTS;
 
     /// Kafka's number in records.
     pub fn code(self) -> i8 {
@@ -52,7 +45,7 @@ impl TransactionStatus {
     }
 
     pub fn from_code(number: i8) -> Option<TransactionStatus> {
-        TransactionStatus::ALL.into_iter().find(|status| status.code() == number)
+        TransactionStatus::ALL.iter().copied().find(|status| status.code() == number)
     }
 
     /// Kafka's name in ListTransactions.
@@ -68,7 +61,7 @@ impl TransactionStatus {
     }
 
     pub fn from_name(name: &str) -> Option<TransactionStatus> {
-        TransactionStatus::ALL.into_iter().find(|status| status.name() == name)
+        TransactionStatus::ALL.iter().copied().find(|status| status.name() == name)
     }
 
     /// Whether markers are being written.
@@ -194,17 +187,14 @@ impl TransactionMetadata {
         now_ms: i64,
         next_id: ProducerIdSource,
     ) -> Result<InitProducerOutcome, ErrorCode> {
-        let is_same_producer = |(id, epoch): (i64, i16)| {
-            self.producer_epoch == NO_EPOCH
-                || id == self.producer_id
-                || (id == self.previous_producer_id && is_epoch_exhausted(epoch))
-        };
         match self.status {
             // Applies to every producer, because the client may already have its next producer id.
             TransactionStatus::PrepareAbort | TransactionStatus::PrepareCommit => {
                 Err(ErrorCode::ConcurrentTransactions)
             }
-            _ if !init.expected.is_none_or(is_same_producer) => Err(ErrorCode::ProducerFenced),
+            _ if !init.expected.is_none_or(|expected| self.is_same_producer(expected)) => {
+                Err(ErrorCode::ProducerFenced)
+            }
             TransactionStatus::Ongoing => {
                 self.prepare_fencing_abort(now_ms, next_id).map(InitProducerOutcome::AbortFirst)
             }
@@ -221,6 +211,7 @@ impl TransactionMetadata {
                     next_producer_id: NO_PRODUCER,
                     ..self.clone()
                 };
+
                 if is_epoch_exhausted(self.producer_epoch) && is_last {
                     return Ok(InitProducerOutcome::Ready(TransactionMetadata {
                         producer_id: allocate_producer_id(next_id)?,
@@ -234,6 +225,7 @@ impl TransactionMetadata {
                         ..ready
                     }));
                 }
+
                 let (producer_epoch, last_producer_epoch) = self.next_epoch(init.expected)?;
                 Ok(InitProducerOutcome::Ready(TransactionMetadata {
                     producer_epoch,
@@ -244,7 +236,15 @@ impl TransactionMetadata {
         }
     }
 
-    /// `TransactionMetadata.prepareIncrementProducerEpoch`.
+    /// Whether a client's producer id and epoch can be those of this transactional id.
+    fn is_same_producer(&self, (id, epoch): (i64, i16)) -> bool {
+        self.producer_epoch == NO_EPOCH
+            || id == self.producer_id
+            || (id == self.previous_producer_id && is_epoch_exhausted(epoch))
+    }
+
+    /// The next epoch and the last one after an InitProducerId
+    /// (`TransactionMetadata.prepareIncrementProducerEpoch`).
     fn next_epoch(&self, expected: Option<(i64, i16)>) -> Result<(i16, i16), ErrorCode> {
         let bumped = self.producer_epoch.saturating_add(1);
         match expected {
@@ -291,6 +291,7 @@ impl TransactionMetadata {
             state.started_at_ms = if is_open { self.started_at_ms } else { now_ms };
             return state.prepare_fencing_abort(now_ms, next_id);
         }
+
         // A successor takes one epoch for the abort and one for itself. After only one, old
         // requests count as retries.
         state.producer_epoch += i16::from(is_open && !is_epoch_exhausted(self.producer_epoch));
@@ -336,6 +337,7 @@ impl TransactionMetadata {
         if is_open && partitions.is_subset(&self.partitions) {
             return Ok(None);
         }
+
         let mut all = if is_open { self.partitions.clone() } else { BTreeSet::new() };
         all.extend(partitions.iter().cloned());
         Ok(Some(TransactionMetadata {
@@ -412,6 +414,7 @@ impl TransactionMetadata {
     ) -> Result<EndTxnOutcome, ErrorCode> {
         use TransactionStatus::{CompleteAbort, CompleteCommit, Empty, Ongoing};
         self.check_not_prepared()?;
+
         let is_overflow_retry = self.previous_producer_id == end.producer_id
             && end.producer_epoch == i16::MAX - 1
             && self.producer_epoch == 0;
@@ -425,6 +428,7 @@ impl TransactionMetadata {
         if !(is_current || (has_ended && is_retry)) {
             return Err(ErrorCode::ProducerFenced);
         }
+
         match (self.status, end.commits) {
             (Ongoing, commits) => self
                 .prepare_end(commits, end.client_version, now_ms, next_id)
@@ -449,7 +453,7 @@ impl TransactionMetadata {
         }
     }
 
-    /// `TransactionMetadata.prepareAbortOrCommit`.
+    /// The state in which the markers are written (`TransactionMetadata.prepareAbortOrCommit`).
     fn prepare_end(
         &self,
         commits: bool,
@@ -464,6 +468,7 @@ impl TransactionMetadata {
             TransactionStatus::PrepareAbort
         };
         let is_rotated = bumps && is_epoch_exhausted(self.producer_epoch);
+
         Ok(TransactionMetadata {
             status,
             next_producer_id: if is_rotated { allocate_producer_id(next_id)? } else { NO_PRODUCER },
@@ -489,6 +494,7 @@ impl TransactionMetadata {
             TransactionStatus::PrepareAbort => TransactionStatus::CompleteAbort,
             other => panic!("a transaction in {} has no markers", other.name()),
         };
+
         let (producer_id, producer_epoch) = self.next_id_and_epoch();
         let is_rotated = producer_id != self.producer_id;
         TransactionMetadata {

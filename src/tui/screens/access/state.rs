@@ -12,7 +12,7 @@ use kafkarium_command::{
 use serde::de::DeserializeOwned;
 
 /// The list that gets the keys.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, strum::VariantArray)]
 pub enum AccessPane {
     #[default]
     Acls,
@@ -23,7 +23,7 @@ pub enum AccessPane {
 
 impl AccessPane {
     /// All of them, in the order of `Tab` and of the requests.
-    pub const ALL: [AccessPane; 3] = [AccessPane::Acls, AccessPane::Users, AccessPane::Quotas];
+    pub const ALL: &[AccessPane] = <AccessPane as strum::VariantArray>::VARIANTS;
 
     /// The line of the command language that lists it.
     pub(crate) fn list_command(self) -> Command {

@@ -70,7 +70,7 @@ fn request_list(access: &mut AccessScreen, pane: AccessPane, now_ms: u64) -> Vec
 /// Takes a list, and requests the next one.
 pub(crate) fn on_list_response(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
     let is_it = |pane: &AccessPane| pane.list_command().to_string() == line;
-    let Some(pane) = AccessPane::ALL.into_iter().find(is_it) else { return Vec::new() };
+    let Some(pane) = AccessPane::ALL.iter().copied().find(is_it) else { return Vec::new() };
     let access = &mut model.access;
     access.on_response(pane, reply);
     access.pending = None;

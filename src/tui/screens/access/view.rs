@@ -71,10 +71,13 @@ pub(super) fn access_list<'a>(model: &'a Model, pane: AccessPane) -> List<'a, &'
 
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
-    let lists = AccessPane::ALL.map(|pane| {
-        let (text, role) = empty_list_text(model, view, pane);
-        access_list(model, pane).if_empty(text, role)
-    });
+    let lists: Vec<_> = AccessPane::ALL
+        .iter()
+        .map(|&pane| {
+            let (text, role) = empty_list_text(model, view, pane);
+            access_list(model, pane).if_empty(text, role)
+        })
+        .collect();
 
     // One more row is for the whole name of the selected item, or for a long text in place of the
     // rows.

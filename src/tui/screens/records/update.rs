@@ -264,8 +264,7 @@ pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
         .iter()
         .map(|(name, value)| (name.as_str(), value.as_deref().unwrap_or_default()));
     let Some(origin) = DeadLetterOrigin::from_headers(headers) else {
-        let text =
-            "This record does not say where it came from: its headers name no topic.".to_owned();
+        let text = "This record has no header with its original topic.".to_owned();
         show_toast(model, HeadlineSeverity::Notice, text, "r sends one like it.".to_owned());
         return Vec::new();
     };

@@ -69,14 +69,16 @@ fn retained_partitions(
 fn group_by_topic(
     assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>,
 ) -> BTreeMap<Arc<str>, PartitionSet> {
-    let gather = |ids: BTreeSet<TopicIdPartition>| {
-        let mut partitions = PartitionSet::new();
-        for (topic, number) in ids {
-            partitions.entry(topic).or_default().insert(number);
-        }
-        partitions
-    };
-    assigned.into_iter().map(|(member, ids)| (member, gather(ids))).collect()
+    assigned.into_iter().map(|(member, ids)| (member, to_partition_set(ids))).collect()
+}
+
+/// Groups partitions by their topic.
+pub(in crate::group) fn to_partition_set(ids: BTreeSet<(TopicId, i32)>) -> PartitionSet {
+    let mut partitions = PartitionSet::new();
+    for (topic, number) in ids {
+        partitions.entry(topic).or_default().insert(number);
+    }
+    partitions
 }
 
 /// For equal subscriptions: members get equally many partitions, or one more if they had most
@@ -90,6 +92,8 @@ fn assign_uniform_homogeneous(
         all_partitions(counts).filter(|(topic, _)| first.topics.contains(topic)).collect();
     let min_quota = free.len() / members.len();
     let extra = free.len() % members.len();
+
+    // Each member first keeps the partitions that it has.
     let mut holdings: Vec<(&ConsumerGroupAssignorMember, Vec<TopicIdPartition>)> = Vec::new();
     for candidate in members {
         let has = retained_partitions(candidate, counts, &free);
@@ -98,6 +102,8 @@ fn assign_uniform_homogeneous(
         }
         holdings.push((candidate, has));
     }
+
+    // Those that have most may keep one more than the others, and release the rest.
     holdings.sort_by(|(a, has_a), (b, has_b)| {
         has_b.len().cmp(&has_a.len()).then_with(|| a.member.cmp(&b.member))
     });
@@ -107,6 +113,8 @@ fn assign_uniform_homogeneous(
         free.extend(has.split_off(quota.min(has.len())));
         assigned.insert(Arc::clone(&candidate.member), has.iter().copied().collect());
     }
+
+    // The free partitions fill the remaining quotas.
     let mut free = free.into_iter();
     for (rank, (candidate, has)) in holdings.iter().enumerate() {
         let missing = min_quota + usize::from(rank < extra) - has.len();
@@ -130,6 +138,8 @@ fn assign_uniform_heterogeneous(
             subscribers.entry(*topic).or_default().push(&candidate.member);
         }
     }
+
+    // Each member first keeps the partitions that it has.
     let mut free: BTreeSet<TopicIdPartition> =
         all_partitions(counts).filter(|(topic, _)| subscribers.contains_key(topic)).collect();
     let mut assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>> = BTreeMap::new();
@@ -142,28 +152,22 @@ fn assign_uniform_heterogeneous(
         }
         assigned.insert(Arc::clone(&candidate.member), has.into_iter().collect());
     }
-    let least = |assigned: &BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>, topic: &TopicId| {
-        let load = |member: &&&Arc<str>| (assigned[&***member].len(), Arc::clone(member));
-        subscribers[topic]
-            .iter()
-            .min_by_key(load)
-            .map(|member| Arc::clone(member))
-            .expect("a member subscribes")
-    };
+
     // Starts with topics that have few subscribers, because their partitions have the least choice.
     let mut waiting: Vec<TopicIdPartition> = free.into_iter().collect();
     waiting.sort_unstable_by_key(|(topic, number)| (subscribers[topic].len(), *topic, *number));
     for partition in waiting {
-        let to = least(&assigned, &partition.0);
+        let to = least_loaded(&assigned, &subscribers[&partition.0]);
         owners.insert(partition, Arc::clone(&to));
         assigned.entry(to).or_default().insert(partition);
     }
+
     // This ends, because each move reduces the sum of the squares of the loads.
     let mut has_moved = true;
     while has_moved {
         has_moved = false;
         for (partition, owner) in &mut owners {
-            let to = least(&assigned, &partition.0);
+            let to = least_loaded(&assigned, &subscribers[&partition.0]);
             if assigned[&to].len() + 1 < assigned[owner].len() {
                 assigned.entry(Arc::clone(owner)).or_default().remove(partition);
                 assigned.entry(Arc::clone(&to)).or_default().insert(*partition);
@@ -173,6 +177,19 @@ fn assign_uniform_heterogeneous(
         }
     }
     group_by_topic(assigned)
+}
+
+/// The subscriber with the fewest partitions; of equal ones, the first by id.
+fn least_loaded(
+    assigned: &BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>,
+    subscribers: &[&Arc<str>],
+) -> Arc<str> {
+    let load = |member: &&&Arc<str>| (assigned[&***member].len(), Arc::clone(member));
+    subscribers
+        .iter()
+        .min_by_key(load)
+        .map(|member| Arc::clone(member))
+        .expect("a member subscribes")
 }
 
 /// Gives each subscriber of a topic a range of adjacent partitions, in the order of instance or
@@ -187,6 +204,7 @@ fn assign_range(
     sorted.sort_by_key(|candidate| {
         (candidate.instance.is_none(), &candidate.instance, &candidate.member)
     });
+
     let mut assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>> =
         members.iter().map(|candidate| (Arc::clone(&candidate.member), BTreeSet::new())).collect();
     for (topic, count) in counts {
@@ -196,6 +214,7 @@ fn assign_range(
         if size == 0 {
             continue;
         }
+
         let mut numbers = 0..*count;
         for (candidate, rank) in subscribers.iter().zip(0_i32..) {
             let quota = count / size + i32::from(rank < count % size);

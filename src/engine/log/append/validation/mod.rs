@@ -6,7 +6,8 @@
 //! `compressed.records.validation.enable=false`, records in compressed batches are trusted, except
 //! in compacted topics.
 //!
-//! `docs/compatibility.md` has each check with its error code, and the differences from Kafka.
+//! `docs/reference/compatibility.md` has each check with its error code, and the differences from
+//! Kafka.
 
 use super::{AppendError, InvalidRecordError};
 use kafkarium_base::config::{TimestampType, TopicConfig};

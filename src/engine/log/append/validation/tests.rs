@@ -41,7 +41,7 @@ fn unvalidated_config() -> TopicConfig {
 
 #[test]
 fn the_header_gets_the_largest_timestamp_of_the_records() {
-    for codec in Compression::ALL {
+    for &codec in Compression::ALL {
         for (times, largest) in
             [(vec![-1, -1], -1), (vec![NOW_MS, NOW_MS + 7, NOW_MS - 7], NOW_MS + 7), (vec![-5], -1)]
         {
@@ -103,7 +103,7 @@ fn only_the_leader_sets_log_append_time() {
 
 #[test]
 fn records_with_wrong_offsets_are_renumbered() {
-    for codec in Compression::ALL {
+    for &codec in Compression::ALL {
         // Length, attributes, time, offset, key, value, headers.
         let body = Bytes::from_static(&[12, 0, 0, 10, 1, 1, 0, 12, 0, 0, 4, 1, 1, 0]);
         let like = BatchBuilder::new()
@@ -238,7 +238,7 @@ proptest! {
 
     #[test]
     fn whatever_is_damaged_under_a_right_crc_is_refused_or_readable(
-        codec in prop::sample::select(&Compression::ALL[..]),
+        codec in prop::sample::select(Compression::ALL),
         damage in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
     ) {
         match stored(&damaged_batch(codec, &damage), TopicConfig::default()) {

@@ -1,0 +1,98 @@
+//! Results go to standard output, messages to standard error.
+//!
+//! Invariants: a terminal and a pipe get the same output, except that control characters are
+//! escaped for a terminal. A closed pipe ends the program without an error. JSON has one object per
+//! line.
+//!
+//! Not here: the texts.
+
+use crate::cli::exit::{CliError, CliResult, ExitStatus};
+use indicatif::{ProgressBar, ProgressStyle};
+use kafkarium_command::Reply;
+use kafkarium_text::escape;
+use serde::Serialize;
+use std::io::{self, IsTerminal, Write};
+use std::sync::{Mutex, PoisonError};
+use textwrap::{Options, WordSplitter};
+
+/// The progress line that the terminal shows. Any thread that prints a message clears it.
+static PROGRESS_LINE: Mutex<Option<ProgressBar>> = Mutex::new(None);
+
+/// In which form data are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
+pub(crate) enum OutputFormat {
+    /// For people
+    #[default]
+    Text,
+    /// For programs: one JSON object per line
+    Json,
+}
+
+/// The options for wrapping text at `width` columns. Words with hyphens stay whole.
+pub(crate) fn wrapping_options(width: usize) -> Options<'static> {
+    Options::new(width).word_splitter(WordSplitter::NoHyphenation)
+}
+
+/// Writes text and a newline, unless there is nothing to write.
+pub(crate) fn print_text(text: &str) -> Result<(), CliError> {
+    if text.is_empty() {
+        return Ok(());
+    }
+    let mut out = escape::sanitized_stdout();
+    // One write, so that the lines of several threads do not mix.
+    out.write_all(format!("{}\n", text.strip_suffix('\n').unwrap_or(text)).as_bytes())?;
+    out.flush().map_err(CliError::from)
+}
+
+/// Writes one line of JSON.
+pub(crate) fn print_json(value: &impl Serialize) -> Result<(), CliError> {
+    print_text(&serde_json::to_string(value).expect("plain data is always JSON"))
+}
+
+/// Prints a command's reply, or returns its error.
+pub(crate) fn print_reply(reply: Reply, format: OutputFormat) -> CliResult {
+    match (reply, format) {
+        (Reply::Done { text: message, .. }, OutputFormat::Text) => print_text(&message),
+        (Reply::Done { data, .. }, OutputFormat::Json) => print_json(&data),
+        (Reply::Failed { reason, exit_code, .. }, _) => {
+            Err(CliError::new(ExitStatus::from_code(exit_code), reason))
+        }
+    }
+}
+
+/// Prints a message to standard error, in place of the progress line.
+pub(crate) fn print_notice(message: &str) {
+    clear_progress();
+    // Standard error may be closed.
+    let _ = escape::sanitized_stderr().write_all(format!("{message}\n").as_bytes());
+}
+
+/// Names the zone of each time that was given without one.
+pub(crate) fn print_assumed_zone(
+    times: impl IntoIterator<Item = kafkarium_command::time::TimeArg>,
+) {
+    for notice in
+        times.into_iter().filter_map(|time| time.assumed_zone_notice(kafkarium_net::wall_ms()))
+    {
+        print_notice(&notice);
+    }
+}
+
+/// Replaces the progress line if standard error is a terminal, and prints it as a message
+/// otherwise.
+pub(crate) fn print_progress(line: &str) {
+    if !io::stderr().is_terminal() {
+        return print_notice(line);
+    }
+    let style = || ProgressStyle::with_template("{msg}").expect("a valid template");
+    let mut shown = PROGRESS_LINE.lock().unwrap_or_else(PoisonError::into_inner);
+    let bar = shown.get_or_insert_with(|| ProgressBar::no_length().with_style(style()));
+    bar.set_message(escape::escape_controls(line.as_bytes()));
+}
+
+/// Removes the progress line, if a terminal shows one.
+pub(crate) fn clear_progress() {
+    if let Some(bar) = PROGRESS_LINE.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        bar.finish_and_clear();
+    }
+}

@@ -1,0 +1,88 @@
+//! Plays a lesson without a console: prints it as lines, or checks it.
+//!
+//! Not here: the cluster that it runs on (`play`, `play_attached`).
+
+use super::sim_progress;
+use crate::cli::common::input::read_answer;
+use crate::cli::common::output;
+use crate::cli::exit::{CliError, CliResult};
+use kafkarium_lessons::next_lesson;
+use kafkarium_player::{LessonHost, LessonMismatch, LessonPlayer};
+use kafkarium_tui::plain::lesson;
+use kafkarium_view::lesson_model::{Lesson, ShownLessonPart};
+use std::io::{self, IsTerminal};
+use std::sync::Arc;
+use std::time::Instant;
+
+/// Plays a lesson, and prints it as lines.
+pub(crate) fn print_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> CliResult {
+    let mut player = LessonPlayer::new(Arc::new(lesson));
+    let print = |passage: &ShownLessonPart, host: &dyn LessonHost| {
+        output::print_text(&lesson::format_lesson_part(passage))
+            .and_then(|()| ask_question(passage, host))
+    };
+    if let Some(mismatch) = play_to_end(&mut player, host, print)? {
+        return Err(CliError::failed(mismatch));
+    }
+
+    let Some(next) = next_lesson(&player.lesson().name) else { return Ok(()) };
+    output::print_text(&format!(
+        "\nNext: {}. You learn {}.\n  kafkarium play {}",
+        next.title, next.teaches, next.name
+    ))
+}
+
+/// Plays a lesson, and prints whether it holds.
+pub(crate) fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<bool, CliError> {
+    let name = lesson.name.clone();
+    let started_at = Instant::now();
+    let mut player = LessonPlayer::new(Arc::new(lesson));
+    let mismatch = play_to_end(&mut player, host, |_, _| Ok(()))?;
+    let text = match &mismatch {
+        None => {
+            let (_, steps) = player.progress();
+            let passed = host.elapsed().as_secs_f64();
+            let took = started_at.elapsed().as_secs_f64();
+            format!(
+                "ok  {name:<28} {steps:>3} steps, {passed:>6.1} s of cluster time in {took:.2} s"
+            )
+        }
+        Some(mismatch) => format!("NO  {name}\n{mismatch}"),
+    };
+    output::print_text(&text)?;
+    Ok(mismatch.is_none())
+}
+
+pub(crate) fn play_to_end(
+    player: &mut LessonPlayer,
+    host: &mut dyn LessonHost,
+    mut on_passage: impl FnMut(&ShownLessonPart, &dyn LessonHost) -> CliResult,
+) -> Result<Option<LessonMismatch>, CliError> {
+    loop {
+        let label = player
+            .next_line()
+            .map_or_else(|| player.lesson().file.clone(), |line| format!("`{}`", line.text));
+        match sim_progress::while_running(&label, || player.play_next(host)) {
+            // The step has failed, or not, only because the user has left.
+            _ if host.is_stopped() => return Err(CliError::failed("")),
+            Some(Ok(passage)) => on_passage(&passage, host)?,
+            Some(Err(mismatch)) => return Ok(Some(mismatch)),
+            None => return Ok(None),
+        }
+    }
+}
+
+/// Waits for an answer at a terminal, and prints the right one.
+fn ask_question(passage: &ShownLessonPart, host: &dyn LessonHost) -> CliResult {
+    let ShownLessonPart::Question(question) = passage else { return Ok(()) };
+    let mut chosen = None;
+    if io::stdin().is_terminal() {
+        output::print_notice(&lesson::format_answer_prompt(question));
+        chosen = read_answer(|| host.is_stopped())?
+            .and_then(|line| lesson::parse_choice(&line, question));
+    }
+    if host.is_stopped() {
+        return Ok(());
+    }
+    output::print_text(&lesson::format_correct_answer(question, chosen))
+}

@@ -1,0 +1,58 @@
+//! Finds a lesson by its name, or reads it from a file.
+
+use super::open_target::OpenTarget;
+use crate::cli::common::input::read_text_file;
+use crate::cli::exit::{CliError, ExitStatus};
+use kafkarium_lessons::{LESSON_ALIASES, parse_builtin};
+use kafkarium_text::FileSizeLimit;
+use kafkarium_view::lesson_model::Lesson;
+use std::path::Path;
+
+/// Finds a lesson by its name or its file.
+pub(crate) fn find_lesson(name: &str) -> Result<Lesson, CliError> {
+    read_lesson(name).map_err(|failure| match OpenTarget::detect(Path::new(name)) {
+        Some(OpenTarget::Lesson) | None => failure,
+        Some(other) => CliError { reason: other.hint(name), ..failure },
+    })
+}
+
+fn read_lesson(name: &str) -> Result<Lesson, CliError> {
+    let is_file = name.ends_with(".md") || name.contains('/');
+    if !is_file && let Some(lesson) = parse_builtin(name) {
+        return Ok(lesson);
+    }
+
+    let page =
+        read_text_file(Path::new(name), FileSizeLimit::COMMANDS).map_err(
+            |failure| match failure.status {
+                ExitStatus::NoInput if !is_file => {
+                    let hint = kafkarium_lessons::nearest_lesson_name(name)
+                        .map(|nearest| format!("did you mean `{nearest}`? "));
+                    let reason = format!(
+                        "there is no lesson `{name}`: {}`kafkarium lessons` lists them",
+                        hint.unwrap_or_default()
+                    );
+                    CliError::new(ExitStatus::NoInput, reason)
+                }
+                _ => failure,
+            },
+        )?;
+
+    // A file that only names the lesson that has replaced it.
+    if let Some((_, now)) =
+        LESSON_ALIASES.iter().find(|(old, now)| is_redirect_stub(name, &page.text, old, now))
+    {
+        return parse_builtin(now).ok_or_else(|| {
+            CliError::new(ExitStatus::NoInput, format!("there is no lesson `{now}`"))
+        });
+    }
+
+    kafkarium_player::parse_lesson(name, &page.text).map_err(CliError::usage)
+}
+
+/// Whether a file has the old name of a lesson, and no lesson but a link to the new one.
+fn is_redirect_stub(file: &str, text: &str, old: &str, new: &str) -> bool {
+    Path::new(file).file_stem().is_some_and(|stem| stem == old)
+        && !text.starts_with("---")
+        && text.contains(&format!("({new}.md)"))
+}

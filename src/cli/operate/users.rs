@@ -1,0 +1,114 @@
+//! `kafkarium users …`: the users with a SCRAM password.
+//!
+//! Invariant: a password comes from standard input or a file, never from the command line, which
+//! other users of the machine can read.
+//!
+//! Not here: the requests (`kafkarium_net::scram_users`).
+
+use super::admin_args::AdminCommandArgs;
+use crate::cli::common::{input, output};
+use crate::cli::exit::{CliError, CliResult, ExitStatus};
+use clap::{Subcommand, ValueEnum};
+use kafkarium_client::sasl::NewScramCredential;
+use kafkarium_client::sasl::SaslMechanism;
+use kafkarium_client::secret::Secret;
+use kafkarium_command::{Command, ScramUserCommand, UserLoginFaultCommand};
+use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
+use kafkarium_text::{FileSizeLimit, read_utf8_file, read_whole_utf8};
+use std::io::{ErrorKind, IsTerminal};
+use std::num::NonZeroU32;
+use std::path::{Path, PathBuf};
+
+/// Arguments of `users`.
+pub(crate) type UsersArgs = AdminCommandArgs<UsersSubcommand>;
+
+/// The subcommands of `users`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum UsersSubcommand {
+    /// A subcommand of the command language.
+    #[command(flatten)]
+    Language(ScramUserCommand),
+    /// Add a user or change a password, which is read from standard input
+    Add {
+        /// The user
+        name: String,
+        /// Read the password from a file
+        #[arg(long, value_name = "FILE")]
+        password_file: Option<PathBuf>,
+        /// The SASL mechanism
+        #[arg(long, value_enum, default_value_t = ScramMechanismArg::Sha512)]
+        mechanism: ScramMechanismArg,
+        /// The number of SCRAM iterations
+        #[arg(long, value_name = "N", default_value_t = DEFAULT_ITERATIONS)]
+        iterations: NonZeroU32,
+    },
+}
+
+/// The SCRAM mechanisms.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum ScramMechanismArg {
+    /// SCRAM-SHA-256
+    #[value(name = "SCRAM-SHA-256")]
+    Sha256,
+    /// SCRAM-SHA-512
+    #[value(name = "SCRAM-SHA-512")]
+    Sha512,
+}
+
+impl ScramMechanismArg {
+    fn mechanism(self) -> SaslMechanism {
+        match self {
+            ScramMechanismArg::Sha256 => SaslMechanism::ScramSha256,
+            ScramMechanismArg::Sha512 => SaslMechanism::ScramSha512,
+        }
+    }
+}
+
+/// The password, without the end of its line.
+fn read_password(file: Option<&PathBuf>) -> Result<Secret, CliError> {
+    let text = match file {
+        Some(path) => {
+            read_utf8_file(path, FileSizeLimit::SETTINGS).map_err(|error| match error.kind() {
+                ErrorKind::FileTooLarge => input::read_error(path, &error),
+                _ => CliError::at_path(ExitStatus::NoInput, path, error),
+            })?
+        }
+        None if std::io::stdin().is_terminal() => {
+            let how = "the password is read from standard input or --password-file: `pass show \
+                       app | kafkarium users add app`";
+            return Err(CliError::usage(how));
+        }
+        None => read_whole_utf8(std::io::stdin(), FileSizeLimit::SETTINGS)
+            .map_err(|error| input::read_error(Path::new(input::STDIN_NAME), &error))?,
+    };
+    match text.trim_end_matches(['\r', '\n']) {
+        "" => Err(CliError::usage("the password is empty")),
+        text => Ok(Secret::from(text)),
+    }
+}
+
+impl UsersArgs {
+    /// Runs the subcommand.
+    pub(crate) fn run(&self) -> CliResult {
+        let (name, password_file, mechanism, iterations) = match &self.verb {
+            UsersSubcommand::Language(verb) => {
+                return self.cluster.execute_command(
+                    &Command::User(UserLoginFaultCommand::Scram(verb.clone())),
+                    self.output,
+                );
+            }
+            UsersSubcommand::Add { name, password_file, mechanism, iterations } => {
+                (name, password_file, mechanism, iterations)
+            }
+        };
+
+        self.cluster.check_writable()?;
+        let password = read_password(password_file.as_ref())?;
+        let new =
+            NewScramCredential { user: name.clone(), mechanism: mechanism.mechanism(), password };
+        output::print_reply(
+            self.cluster.connect()?.set_scram_password(&new, *iterations),
+            self.output,
+        )
+    }
+}

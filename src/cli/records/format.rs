@@ -1,0 +1,538 @@
+//! Records as text: the input of `produce` and the output of `consume`.
+//!
+//! Invariants: a record that was written as JSON is read as the same record. Bytes that are not
+//! UTF-8 are written unchanged in text, and as hexadecimal in JSON (`value_hex`). A value, key or
+//! header that is JSON keeps its numbers, order and white space. A line of JSON that is not a
+//! record is an error.
+//!
+//! Not here: tables (`csv_input`), encodings (`input`), sending and fetching.
+
+use crate::cli::common::input;
+use bytes::Bytes;
+use clap::ValueEnum;
+use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_client::producer::ProducerRecord;
+use kafkarium_command::values::parse_timestamp;
+use kafkarium_protocol::batch;
+use kafkarium_schemas::{KeyOrValue, SchemaSerializer};
+use kafkarium_text::{OrderedJsonFields, decode_hex};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::time::Duration;
+
+/// How input is read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub(crate) enum ProduceInputFormat {
+    /// Each line is a value
+    #[default]
+    Text,
+    /// Each line is an object: {"key":…,"value":…,"headers":{…},"partition":…,"timestamp":…}
+    Json,
+    /// A table with a header line. Other columns than key, value, headers, partition and timestamp
+    /// are fields of a JSON value
+    Csv,
+}
+
+/// `--decimal-sign`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum DecimalSign {
+    /// 1200.5
+    #[value(alias = ".")]
+    Point,
+    /// 1200,5 or 1.200,5
+    #[value(alias = ",")]
+    Comma,
+}
+
+/// Parses the lines of an input into records, with the defaults for every record.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct InputRecordParser {
+    pub topic: String,
+    /// How a line is read.
+    pub format: ProduceInputFormat,
+    /// In text, the separator between key and value.
+    pub key_separator: Option<String>,
+    /// The key of records without one; `%n` is the record's number.
+    pub key: Option<String>,
+    /// Headers of every record.
+    pub headers: Vec<(String, Option<Bytes>)>,
+    /// The partition of records without one.
+    pub partition: Option<i32>,
+    /// In text and tables, the text that means null.
+    pub null: Option<String>,
+    /// In a table, the separator of cells; by default that of the header.
+    pub separator: Option<u8>,
+    /// In a table, the decimal sign; by default that of each column.
+    pub decimal_sign: Option<DecimalSign>,
+    /// How long a row of a table may wait for later rows, which show its decimal sign. `None` for a
+    /// file, which never pauses.
+    pub lookahead_timeout: Option<Duration>,
+    /// In a table, a column `value` is a field as any other.
+    pub is_object: bool,
+    /// The encoders for keys and values with schemas.
+    pub encoders: KeyValueSerializers,
+    /// How many bytes a batch of the topic may have (`max.message.bytes`), where records are sent
+    /// as they are.
+    pub bytes_max: Option<usize>,
+}
+
+/// Schemas for the keys and the values of records, where they have some.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct KeyValueSerializers {
+    /// For keys.
+    pub key: Option<SchemaSerializer>,
+    /// For values.
+    pub value: Option<SchemaSerializer>,
+}
+
+impl KeyValueSerializers {
+    /// Encodes the key and the value with their schemas.
+    ///
+    /// # Errors
+    /// Which of them does not fit, and why.
+    pub(crate) fn encode(&self, record: &mut ProducerRecord) -> Result<(), String> {
+        let parts = [
+            (KeyOrValue::Key, &self.key, &mut record.key),
+            (KeyOrValue::Value, &self.value, &mut record.value),
+        ];
+        parts.into_iter().try_for_each(|(part, serializer, bytes)| {
+            serializer
+                .as_ref()
+                .map_or(Ok(()), |serializer| serializer.serialize_in_place(part, bytes))
+        })
+    }
+}
+
+/// Replaces `%n` in a text by the number of its record.
+pub(crate) fn substitute_record_number(text: &str, number: u64) -> Bytes {
+    Bytes::from(text.replace("%n", &number.to_string()))
+}
+
+impl InputRecordParser {
+    /// The defaults for the record with this number. `timestamp_ms` is the time of records without
+    /// a timestamp.
+    pub(crate) fn default_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
+        ProducerRecord {
+            topic: self.topic.clone(),
+            partition: self.partition,
+            key: self.key.as_deref().map(|key| substitute_record_number(key, number)),
+            value: None,
+            headers: self.headers.clone(),
+            timestamp_ms,
+        }
+    }
+
+    /// Parses a line as the record with this number.
+    ///
+    /// # Errors
+    /// Why the line is not a record.
+    pub(crate) fn parse_line(
+        &self,
+        line: &[u8],
+        number: u64,
+        timestamp_ms: i64,
+    ) -> Result<ProducerRecord, String> {
+        let mut record = self.default_record(number, timestamp_ms);
+        match self.format {
+            ProduceInputFormat::Json => parse_json_line(line, &mut record)?,
+            ProduceInputFormat::Text | ProduceInputFormat::Csv => {
+                self.parse_text_line(line, &mut record)?
+            }
+        }
+        self.encoders.encode(&mut record)?;
+        self.check_size(&record)?;
+        Ok(record)
+    }
+
+    /// Whether the topic takes a record of this size.
+    ///
+    /// # Errors
+    /// If it is too large for any batch: with its size, the limit and the setting.
+    pub(crate) fn check_size(&self, record: &ProducerRecord) -> Result<(), String> {
+        let size = min_batch_size(record);
+        match self.bytes_max.filter(|limit| size > *limit) {
+            None => Ok(()),
+            Some(limit) => Err(format!(
+                "the record has {} bytes, and {} takes {} at most: its setting max.message.bytes",
+                size, self.topic, limit
+            )),
+        }
+    }
+
+    fn parse_text_line(&self, line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
+        let mut value = line;
+        if let Some(separator) =
+            self.key_separator.as_ref().map(String::as_bytes).filter(|between| !between.is_empty())
+        {
+            let at = line.windows(separator.len()).position(|window| window == separator);
+            let at = at.ok_or_else(|| "no separator between key and value".to_owned())?;
+            record.key = self.bytes_unless_null(&line[..at]);
+            value = &line[at + separator.len()..];
+        }
+        record.value = self.bytes_unless_null(value);
+        Ok(())
+    }
+
+    /// The bytes, unless they mean null.
+    pub(crate) fn bytes_unless_null(&self, bytes: &[u8]) -> Option<Bytes> {
+        let is_null = self.null.as_ref().is_some_and(|null| null.as_bytes() == bytes);
+        (!is_null).then(|| Bytes::copy_from_slice(bytes))
+    }
+}
+
+/// The smallest size of a batch with only this record, in bytes.
+fn min_batch_size(record: &ProducerRecord) -> usize {
+    /// Lengths and times take one byte or more each.
+    const RECORD_LEAST: usize = 7;
+    let of = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
+    let headers =
+        record.headers.iter().map(|(name, value)| 2 + name.len() + of(value)).sum::<usize>();
+    batch::HEADER_SIZE + RECORD_LEAST + of(&record.key) + of(&record.value) + headers
+}
+
+/// The error of the JSON parser, without its own line numbers.
+fn format_json_error(error: &serde_json::Error) -> String {
+    let line = error.line();
+    let column = error.column();
+    let message = error.to_string();
+    let message =
+        message.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&message);
+    if column > 0 { format!("{message} (character {column})") } else { message.to_owned() }
+}
+
+fn deserialize_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> {
+    serde_json::from_str(text).map_err(|error| format_json_error(&error))
+}
+
+fn parse_json_line(line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
+    let OrderedJsonFields(fields) = deserialize_json(input::decode_utf8(line)?)?;
+    for (name, field) in fields {
+        match name.as_str() {
+            "key" => record.key = json_value_to_bytes(field)?,
+            "value" => record.value = json_value_to_bytes(field)?,
+            "key_hex" => record.key = Some(parse_hex(field)?),
+            "value_hex" => record.value = Some(parse_hex(field)?),
+            "headers" => record.headers.extend(parse_headers(field)?),
+            "partition" => {
+                let partition = field.get().parse().ok().filter(|number| *number >= 0);
+                record.partition =
+                    Some(partition.ok_or("`partition` is not the number of a partition")?);
+            }
+            "timestamp" => {
+                let text = serde_json::from_str::<String>(field.get()).ok();
+                let at =
+                    text.map_or_else(|| field.get().parse().ok(), |text| parse_timestamp(&text));
+                record.timestamp_ms = at.ok_or(
+                    "`timestamp` is neither a number of milliseconds nor as 2026-01-31T12:00:00Z",
+                )?;
+            }
+            // `consume` writes these fields too, and its output has to be readable.
+            "topic" | "offset" | "leader_epoch" | "key_error" | "value_error" => {}
+            other => return Err(format!("`{other}` is not a part of a record")),
+        }
+    }
+    Ok(())
+}
+
+/// The bytes of a string, nothing for null, and the unchanged JSON of any other value.
+fn json_value_to_bytes(value: &RawValue) -> Result<Option<Bytes>, String> {
+    match value.get() {
+        "null" => Ok(None),
+        text if text.starts_with('"') => {
+            deserialize_json::<String>(text).map(|text| Some(Bytes::from(text)))
+        }
+        other => Ok(Some(Bytes::copy_from_slice(other.as_bytes()))),
+    }
+}
+
+/// The headers that a JSON object or a list of pairs names.
+fn parse_headers(value: &RawValue) -> Result<Vec<(String, Option<Bytes>)>, String> {
+    match value.get().as_bytes().first() {
+        Some(b'{') => {
+            let OrderedJsonFields(fields) = deserialize_json(value.get())?;
+            fields
+                .into_iter()
+                .map(|(name, value)| Ok((name, json_value_to_bytes(value)?)))
+                .collect()
+        }
+        Some(b'[') => {
+            deserialize_json::<Vec<&RawValue>>(value.get())?.into_iter().map(parse_header).collect()
+        }
+        _ => Err("`headers` is neither an object nor a list of pairs".to_owned()),
+    }
+}
+
+fn parse_header(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
+    let wrong = || "a header is a pair of name and value".to_owned();
+    let (name, value) =
+        serde_json::from_str::<(String, &RawValue)>(pair.get()).map_err(|_| wrong())?;
+    if !value.get().starts_with('{') {
+        return Ok((name, json_value_to_bytes(value)?));
+    }
+    match deserialize_json::<OrderedJsonFields<'_>>(value.get())?.0.as_slice() {
+        [(key, hex)] if key == "hex" => Ok((name, Some(parse_hex(hex)?))),
+        _ => Err(wrong()),
+    }
+}
+
+/// Headers in a cell of a table: as JSON, or as `consume --with headers` writes them.
+pub(crate) fn parse_headers_cell(cell: &str) -> Result<Vec<(String, Option<Bytes>)>, String> {
+    if cell.starts_with(['{', '[']) {
+        return parse_headers(deserialize_json(cell)?);
+    }
+    cell.split(',')
+        .filter(|part| !part.trim().is_empty())
+        .map(|part| match part.split_once('=') {
+            Some((name, value)) => {
+                Ok((name.trim().to_owned(), Some(Bytes::copy_from_slice(value.as_bytes()))))
+            }
+            None => Err(format!(
+                "`{part}` is not a header: write NAME=VALUE, separated by commas, or a JSON object"
+            )),
+        })
+        .collect()
+}
+
+fn parse_hex(value: &RawValue) -> Result<Bytes, String> {
+    let digits = serde_json::from_str::<String>(value.get()).ok();
+    digits.and_then(|digits| decode_hex(&digits)).ok_or_else(|| "not hexadecimal".to_owned())
+}
+
+/// A part of a record that `consume` shows beside the value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum PrintedRecordField {
+    /// The partition's number
+    Partition,
+    /// The offset
+    Offset,
+    /// Milliseconds since 1970 UTC
+    Timestamp,
+    /// The key
+    Key,
+    /// NAME=VALUE, with commas between
+    Headers,
+}
+
+/// A record as a line of text: the parts asked for, in that order, and the value. Without its
+/// newline.
+pub(crate) fn record_to_text(
+    record: &ConsumerRecord,
+    parts: &[PrintedRecordField],
+    separator: &str,
+) -> Vec<u8> {
+    let mut line = Vec::new();
+    for part in parts {
+        match part {
+            PrintedRecordField::Partition => {
+                line.extend_from_slice(record.partition.partition.to_string().as_bytes())
+            }
+            PrintedRecordField::Offset => {
+                line.extend_from_slice(record.record.offset.to_string().as_bytes())
+            }
+            PrintedRecordField::Timestamp => {
+                line.extend_from_slice(record.record.timestamp.to_string().as_bytes())
+            }
+            PrintedRecordField::Key => {
+                line.extend_from_slice(record.record.key.as_deref().unwrap_or_default())
+            }
+            PrintedRecordField::Headers => {
+                for (index, (name, value)) in record.record.headers.iter().enumerate() {
+                    line.extend_from_slice(if index == 0 { b"" } else { b"," });
+                    line.extend_from_slice(name.as_bytes());
+                    line.push(b'=');
+                    line.extend_from_slice(value.as_deref().unwrap_or_default());
+                }
+            }
+        }
+        line.extend_from_slice(separator.as_bytes());
+    }
+
+    line.extend_from_slice(record.record.value.as_deref().unwrap_or_default());
+    line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_client::metadata::TopicPartition;
+    use kafkarium_protocol::records::Record;
+    use kafkarium_tasks::record_to_json;
+    use proptest::prelude::*;
+
+    fn parser(format: ProduceInputFormat) -> InputRecordParser {
+        InputRecordParser { topic: "orders".to_owned(), format, ..InputRecordParser::default() }
+    }
+
+    fn bytes(text: &str) -> Option<Bytes> {
+        Some(Bytes::copy_from_slice(text.as_bytes()))
+    }
+
+    #[test]
+    fn a_record_that_no_batch_takes_is_refused_with_size_and_setting() {
+        let parser = InputRecordParser { bytes_max: Some(100), ..parser(ProduceInputFormat::Text) };
+        assert!(parser.parse_line(&[b'x'; 32], 0, 0).is_ok());
+        assert_eq!(
+            parser.parse_line(&[b'x'; 33], 0, 0),
+            Err("the record has 101 bytes, and orders takes 100 at most: its setting max.message.bytes".to_owned())
+        );
+    }
+
+    #[test]
+    fn text_is_a_value_or_key_and_value() {
+        let plain = parser(ProduceInputFormat::Text);
+        assert_eq!(
+            plain.parse_line(b"a:b", 0, 5).map(|record| (
+                record.key,
+                record.value,
+                record.timestamp_ms
+            )),
+            Ok((None, bytes("a:b"), 5))
+        );
+        let keyed = InputRecordParser { key_separator: Some("::".to_owned()), ..plain };
+        assert_eq!(
+            keyed.parse_line(b"k::v::w", 0, 5).map(|record| (record.key, record.value)),
+            Ok((bytes("k"), bytes("v::w")))
+        );
+        assert!(keyed.parse_line(b"no key", 0, 5).is_err());
+    }
+
+    #[test]
+    fn json_is_an_object_with_nothing_unknown() {
+        let json = parser(ProduceInputFormat::Json);
+        let record = json.parse_line(
+            br#"{"key":"k","value":{"a":1},"headers":{"h":"x"},"partition":2,"timestamp":9}"#,
+            0,
+            5,
+        );
+        let record = record.expect("a record");
+        assert_eq!((record.key, record.value), (bytes("k"), bytes(r#"{"a":1}"#)));
+        assert_eq!((record.partition, record.timestamp_ms), (Some(2), 9));
+        assert_eq!(record.headers, [("h".to_owned(), bytes("x"))]);
+        for wrong in [
+            "",
+            "[]",
+            "{",
+            r#"{"kay":1}"#,
+            r#"{"partition":-1}"#,
+            r#"{"headers":3}"#,
+            r#"{"headers":[["a"]]}"#,
+            r#"{"key_hex":"abc"}"#,
+            r#"{"value_hex":"zz"}"#,
+            r#"{"value_hex":"é"}"#,
+            r#"{"timestamp":"now"}"#,
+        ] {
+            assert!(json.parse_line(wrong.as_bytes(), 0, 5).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn json_values_are_kept_verbatim() {
+        let json = parser(ProduceInputFormat::Json);
+        for value in [
+            "12345678901234567890123",
+            "3.14159265358979323846",
+            "1.10",
+            "1e2",
+            r#"{"z": 1, "a":[18446744073709551616]}"#,
+            "true",
+        ] {
+            let line =
+                format!(r#"{{"key": {value} ,"headers":{{"h":{value},"a":"é"}},"value":{value}}}"#);
+            let record = json
+                .parse_line(line.as_bytes(), 0, 5)
+                .unwrap_or_else(|reason| panic!("{value}: {reason}"));
+            assert_eq!((record.key, record.value), (bytes(value), bytes(value)));
+            assert_eq!(
+                record.headers,
+                [("h".to_owned(), bytes(value)), ("a".to_owned(), bytes("é"))]
+            );
+        }
+        let record = json.parse_line(
+            br#"{"key":null,"value":null,"timestamp":"1970-01-01T01:00:01+01:00"}"#,
+            0,
+            5,
+        );
+        let record = record.expect("a record");
+        assert_eq!((record.key, record.value, record.timestamp_ms), (None, None, 1_000));
+    }
+
+    #[test]
+    fn errors_name_their_position() {
+        let reason = |line: &[u8]| {
+            parser(ProduceInputFormat::Json).parse_line(line, 0, 5).expect_err("no record")
+        };
+        assert_eq!(
+            reason(b"[1]"),
+            "invalid type: sequence, expected an object: {\"key\":…,\"value\":…}"
+        );
+        assert_eq!(reason(b"{\"value\":1} x"), "trailing characters (character 13)");
+        assert_eq!(reason(b"{\"value\":\"\xE9\"}"), "it is not UTF-8 text: save it as UTF-8");
+    }
+
+    #[test]
+    fn keys_are_numbered_and_the_null_marker_means_null() {
+        let expand_template =
+            InputRecordParser { key: Some("k%n".to_owned()), ..parser(ProduceInputFormat::Text) };
+        assert_eq!(
+            expand_template.parse_line(b"%n", 7, 5).map(|record| (record.key, record.value)),
+            Ok((bytes("k7"), bytes("%n")))
+        );
+        let null = Some("NULL".to_owned());
+        let key_separator = Some(":".to_owned());
+        let marked = InputRecordParser { null, key_separator, ..parser(ProduceInputFormat::Text) };
+        let read =
+            |line: &[u8]| marked.parse_line(line, 0, 5).map(|record| (record.key, record.value));
+        assert_eq!(read(b"alice:NULL"), Ok((bytes("alice"), None)));
+        assert_eq!(read(b"NULL:"), Ok((None, bytes(""))));
+    }
+
+    #[test]
+    fn text_shows_the_requested_fields() {
+        let record = ConsumerRecord {
+            partition: TopicPartition::new("orders", 3),
+            record: Record {
+                offset: 7,
+                timestamp: 9,
+                key: bytes("k"),
+                value: bytes("v"),
+                headers: vec![("a".to_owned(), bytes("1")), ("b".to_owned(), None)],
+            },
+            leader_epoch: 0,
+        };
+        let all = [
+            PrintedRecordField::Partition,
+            PrintedRecordField::Offset,
+            PrintedRecordField::Timestamp,
+            PrintedRecordField::Key,
+            PrintedRecordField::Headers,
+        ];
+        assert_eq!(record_to_text(&record, &all, "|"), b"3|7|9|k|a=1,b=|v");
+        assert_eq!(record_to_text(&record, &[], "|"), b"v");
+    }
+
+    fn any_bytes() -> impl Strategy<Value = Option<Bytes>> {
+        proptest::option::of(prop_oneof![
+            proptest::collection::vec(any::<u8>(), 0..20).prop_map(Bytes::from),
+            ".{0,10}".prop_map(Bytes::from)
+        ])
+    }
+
+    proptest! {
+        #[test]
+        fn what_consume_writes_produce_reads(
+            key in any_bytes(),
+            value in any_bytes(),
+            headers in proptest::collection::vec((".{0,5}", any_bytes()), 0..3),
+            partition in 0..99_i32,
+            timestamp in any::<i64>(),
+        ) {
+            let record = Record { offset: 7, timestamp, key, value, headers };
+            let partition = TopicPartition::new("orders", partition);
+            let written = ConsumerRecord { partition: partition.clone(), record: record.clone(), leader_epoch: 2 };
+            let line = record_to_json(&written, None);
+            let read = parser(ProduceInputFormat::Json).parse_line(line.to_string().as_bytes(), 0, 0).expect("a record");
+            prop_assert_eq!((read.key, read.value, read.headers), (record.key, record.value, record.headers));
+            prop_assert_eq!((read.partition, read.timestamp_ms), (Some(partition.partition), timestamp));
+        }
+    }
+}

@@ -1,0 +1,296 @@
+//! `kafkarium resend TOPIC`: sends dead letters back to their original topics, each one once.
+//!
+//! Invariant: the offsets of the sent records are committed for a group in the same transaction;
+//! `kafkarium group describe` shows how many are left.
+//!
+//! Not here: the headers (`client::dead_letter`) and sending (`tasks::transfer`).
+
+use crate::cli::common::output::{self, OutputFormat};
+use crate::cli::common::runtime::new_runtime;
+use crate::cli::common::signals::register_shutdown_flag;
+use crate::cli::exit::{CliError, CliResult};
+use crate::cli::remote::connection::ConnectionArgs;
+use crate::cli::remote::name_hints::{UsedName, unknown_name};
+use clap::Args;
+use kafkarium_admin::groups::offsets;
+use kafkarium_admin::topic_copy::{self, OffsetSpec};
+use kafkarium_client::dead_letter::ResentDeadLetterOffsets;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::record_filter;
+use kafkarium_command::time::LocalTimeZone;
+use kafkarium_net::topic_lock::{GroupBackedTopicLock, TopicLockAcquireError};
+use kafkarium_net::wall_ms;
+use kafkarium_tasks::transfer::resend::{
+    self, DeadLetterResendOptions, DeadLetterResendProgress, DeadLetterResendStats,
+    ResentDeadLetter,
+};
+use kafkarium_tasks::transfer::{CopyOrResendOutcome, TRANSACTION_TIMEOUT_MS};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+/// How many times in a row the resend is restarted.
+const ATTEMPTS_MAX: u32 = 10;
+
+/// The text below the options in `--help`.
+const LONG_HELP: &str = "\
+Kafka Connect, Debezium, Kafka Streams, Spring Kafka, Spring Cloud Stream and Quarkus write the \
+                         original topic and partition into headers. Records without such headers \
+                         are not sent, and are reported.
+
+The command commits the sent records for a consumer group, so the next call sends only the others. \
+                         You can widen the condition from call to call.";
+
+/// Arguments of `resend`.
+#[derive(Debug, Args)]
+#[command(after_long_help = LONG_HELP)]
+pub(crate) struct DeadLetterResendArgs {
+    /// The dead letter topic
+    #[arg(value_name = "TOPIC")]
+    topic: String,
+    #[command(flatten)]
+    cluster: ConnectionArgs,
+    /// Send only records that match a filter of the Records screen:
+    /// header.kafka_dlt-exception-message ~ timeout
+    #[arg(long = "where", value_name = "CONDITION")]
+    condition: Option<String>,
+    /// Send all records to this topic instead of their original topics
+    #[arg(long, value_name = "TOPIC")]
+    to: Option<String>,
+    /// The highest number of records to send
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    max: Option<u64>,
+    /// Keep the headers about the error
+    #[arg(long)]
+    keep_headers: bool,
+    /// The consumer group that remembers the sent records
+    #[arg(long, value_name = "GROUP", default_value = "kafkarium-resend")]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    group: String,
+    /// Show the records and their targets, and send nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// json prints each record
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
+    output: OutputFormat,
+}
+
+impl DeadLetterResendArgs {
+    /// Resends the dead letters up to the current end offsets.
+    pub(crate) fn run(&self) -> CliResult {
+        let filter = record_filter::parse_record_filter(
+            self.condition.as_deref().unwrap_or_default(),
+            wall_ms(),
+            &LocalTimeZone::UTC,
+        );
+        let filter = filter.map_err(CliError::usage)?;
+        output::print_assumed_zone(filter.times());
+
+        if !self.dry_run {
+            self.cluster.check_writable()?;
+        }
+        let topics = topic_copy::describe_cluster(&mut self.cluster.connect()?)
+            .map_err(CliError::failed)?
+            .topics;
+        for name in [Some(&self.topic), self.to.as_ref()].into_iter().flatten() {
+            if !topics.contains_key(name) {
+                return Err(unknown_name("topic", name, topics.keys()));
+            }
+        }
+        if self.to.as_ref() == Some(&self.topic) {
+            return Err(CliError::usage(format!("they are in {} already", self.topic)));
+        }
+
+        let partitions =
+            |topic: &topic_copy::TopicInfo| i32::try_from(topic.leaders.len()).unwrap_or(i32::MAX);
+        let options = DeadLetterResendOptions {
+            connection: self.cluster.connection_config()?,
+            from: self.topic.clone(),
+            group: self.group.clone(),
+            transactional_id: format!("{}-{}", self.group, self.topic),
+            filter,
+            to: self.to.clone(),
+            keeps_headers: self.keep_headers,
+            max_records: self.max.unwrap_or(u64::MAX),
+            is_dry_run: self.dry_run,
+            // A dead letter whose original topic is this one would return forever.
+            topics: topics
+                .iter()
+                .filter(|(name, _)| **name != self.topic)
+                .map(|(n, t)| (n.clone(), partitions(t)))
+                .collect(),
+        };
+
+        let mut by_topic: BTreeMap<String, u64> = BTreeMap::new();
+        let stats = self.resend_dead_letters(&options, &mut by_topic).map_err(|failure| {
+            self.cluster.explain_names(failure, &[UsedName::ConsumerGroup(&self.group)])
+        })?;
+        self.print_summary(&stats, &by_topic)
+    }
+
+    /// The records already resent from each partition, and its current end offset.
+    fn fetch_partition_states(
+        &self,
+    ) -> Result<BTreeMap<TopicPartition, DeadLetterResendProgress>, CliError> {
+        let names = [self.topic.clone()];
+        let list_offsets = |which| {
+            topic_copy::list_offsets(&names, which, &mut self.cluster.open_transport()?)
+                .map_err(CliError::failed)
+        };
+        let starts = list_offsets(OffsetSpec::Earliest)?;
+        let ends = list_offsets(OffsetSpec::LastStable)?;
+
+        let partitions: Vec<TopicPartition> = starts.keys().cloned().collect();
+        let committed = offsets::fetch_stable_offsets(
+            &self.group,
+            &partitions,
+            &mut self.cluster.open_transport()?,
+        )
+        .map_err(CliError::failed)?;
+        let committed = committed.ok_or_else(|| {
+            CliError::failed(format!("{}: a transaction is in progress", self.group))
+        })?;
+
+        let resend_partition = |(at, start): (TopicPartition, i64)| {
+            let known = committed.get(&at).map_or_else(
+                || Some(ResentDeadLetterOffsets::default()),
+                |(offset, note)| ResentDeadLetterOffsets::new(*offset, note),
+            );
+            let mut done = known.ok_or_else(|| {
+                CliError::failed(format!(
+                    "{} has offsets of another program: name another group with --group",
+                    self.group
+                ))
+            })?;
+            // Records that retention has deleted count as sent.
+            done.add_range(0, start);
+            let end = ends.get(&at).copied().unwrap_or(start);
+            Ok((at, DeadLetterResendProgress { done, end }))
+        };
+        starts.into_iter().map(resend_partition).collect()
+    }
+
+    /// A lock, so that no other process sends dead letters of the topic.
+    fn acquire_lock(&self) -> Result<GroupBackedTopicLock, CliError> {
+        let starts = topic_copy::list_offsets(
+            std::slice::from_ref(&self.topic),
+            OffsetSpec::Earliest,
+            &mut self.cluster.open_transport()?,
+        );
+        let partitions: Vec<TopicPartition> =
+            starts.map_err(CliError::failed)?.into_keys().collect();
+        GroupBackedTopicLock::acquire(self.cluster.connection_config()?, &self.group, &partitions)
+            .map_err(|error| {
+                CliError::failed(match error {
+                    TopicLockAcquireError::HeldByOthers => {
+                        format!("another `resend` is running on {}", self.topic)
+                    }
+                    TopicLockAcquireError::Other(reason) => reason,
+                })
+            })
+    }
+
+    fn resend_dead_letters(
+        &self,
+        options: &DeadLetterResendOptions,
+        by_topic: &mut BTreeMap<String, u64>,
+    ) -> Result<DeadLetterResendStats, CliError> {
+        let shutdown = register_shutdown_flag().map_err(CliError::internal)?;
+        let runtime = new_runtime().map_err(CliError::internal)?;
+
+        let mut closed = None;
+        let mut on_sent = |sent: &ResentDeadLetter| {
+            *by_topic.entry(sent.to.topic.clone()).or_default() += 1;
+            let printed = match self.output {
+                OutputFormat::Text => Ok(()),
+                OutputFormat::Json => output::print_json(&json!({
+                    "partition": sent.from.partition, "offset": sent.offset,
+                    "to": sent.to.topic, "to_partition": sent.to.partition,
+                })),
+            };
+            let is_open = printed.is_ok();
+            closed = printed.err();
+            is_open
+        };
+
+        let mut stats = DeadLetterResendStats::default();
+        let mut lock = None;
+        for attempt in 1.. {
+            if !self.dry_run {
+                if !lock.as_ref().is_some_and(GroupBackedTopicLock::is_held) {
+                    lock = Some(self.acquire_lock()?);
+                }
+                // An earlier process may still have a transaction open.
+                let mut transport = self.cluster.open_transport()?;
+                topic_copy::fence_producers(
+                    &[&options.transactional_id],
+                    TRANSACTION_TIMEOUT_MS,
+                    &mut transport,
+                )
+                .map_err(CliError::failed)?;
+            }
+
+            let states = self.fetch_partition_states()?;
+            match runtime.block_on(resend::run_resend(
+                options,
+                lock.as_ref(),
+                states,
+                &mut stats,
+                &shutdown,
+                &mut on_sent,
+            )) {
+                CopyOrResendOutcome::Done => break,
+                CopyOrResendOutcome::Interrupted => {
+                    let message = "interrupted: the same command sends the others".to_owned();
+                    return Err(closed.take().unwrap_or_else(|| CliError::failed(message)));
+                }
+                CopyOrResendOutcome::Replaced => {
+                    return Err(CliError::failed("another process has started to send them"));
+                }
+                CopyOrResendOutcome::Aborted(reason) if attempt >= ATTEMPTS_MAX => {
+                    return Err(CliError::failed(reason));
+                }
+                CopyOrResendOutcome::Aborted(_) => stats.without_origin = None,
+                CopyOrResendOutcome::Failed(reason) | CopyOrResendOutcome::Denied(reason) => {
+                    return Err(CliError::failed(reason));
+                }
+            }
+        }
+        Ok(stats)
+    }
+
+    fn print_summary(
+        &self,
+        stats: &DeadLetterResendStats,
+        by_topic: &BTreeMap<String, u64>,
+    ) -> CliResult {
+        if self.output == OutputFormat::Text {
+            let rows: Vec<Vec<String>> = by_topic
+                .iter()
+                .map(|(topic, count)| vec![topic.clone(), count.to_string()])
+                .collect();
+            if !rows.is_empty() {
+                output::print_text(&kafkarium_base::format::format_table(
+                    &["TOPIC", "RECORDS"],
+                    &rows,
+                ))?;
+            }
+        }
+
+        let done = if self.dry_run { "would be sent; without --dry-run they are" } else { "sent" };
+        output::print_notice(&format!(
+            "{} of {} records that were not sent before {done}.",
+            stats.sent, stats.checked
+        ));
+        match &stats.without_origin {
+            None => Ok(()),
+            Some((first, count)) => {
+                let (left, them) = if *count == 1 {
+                    ("1 record is", "it")
+                } else {
+                    (&*format!("{count} records are"), "them")
+                };
+                Err(CliError::failed(format!("{left} left: {first}; --to TOPIC sends {them}")))
+            }
+        }
+    }
+}

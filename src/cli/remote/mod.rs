@@ -1,0 +1,10 @@
+//! What the commands for any Kafka-compatible cluster share: its options, the connection, and the
+//! explanation of errors.
+
+pub(crate) mod attached;
+pub(crate) mod connection;
+pub(crate) mod execute;
+pub(crate) mod name_hints;
+pub(crate) mod node_faults;
+pub(crate) mod own_clusters;
+pub(crate) mod registry_url;

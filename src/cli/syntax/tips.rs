@@ -1,0 +1,109 @@
+//! Adds a command that works to the error of a command line.
+//!
+//! Not here: the forms of other tools that work (`habits`).
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use kafkarium_command::CommandParseError;
+
+/// A command, the starts of words that other tools take there, and the command line for their
+/// purpose.
+const TIPS: &[(&str, &[&str], &str)] = &[
+    ("consume", &["--property", "--formatter", "%", "-K"], "consume TOPIC --with key,offset"),
+    ("consume", &["--isolation-level"], "consume TOPIC --read-committed"),
+    ("consume", &["--tail", "--last"], "consume TOPIC --from -10"),
+    // It ends by itself after the last record.
+    ("consume", &["--timeout", "--within"], "consume TOPIC"),
+    ("produce", &["--property", "--reader-property"], "produce TOPIC --key-separator :"),
+    ("produce", &["-f", "-l"], "produce TOPIC --file FILE"),
+    (
+        "produce",
+        &["--throughput", "--record-size"],
+        "produce TOPIC --count 10 --size 100 --rate 100/s",
+    ),
+    ("topics", &["--under-", "--unavailable-"], "status --why"),
+    ("topics", &["--zookeeper"], "topics list -b HOST:PORT"),
+    ("topics", &["<TOPIC>", "--if-"], "topics list"),
+    ("group", &["--all-groups", "<GROUP>"], "group list"),
+    ("group", &["--members", "--state", "--offsets"], "group describe GROUP"),
+    ("group", &["--shift-by"], "group export GROUP"),
+    ("group", &["--by-duration", "--to-datetime"], "group reset GROUP TOPIC --to 5m"),
+    ("produce", &["--max", "--limit"], "produce TOPIC -n 10"),
+    ("logs", &["logs"], "consume TOPIC"),
+    ("tail", &["tail"], "consume TOPIC --from -10"),
+    ("lag", &["lag"], "group describe GROUP"),
+    ("cluster-info", &["cluster-info"], "status"),
+    ("version", &["version"], "--version"),
+];
+
+/// Replaces clap's tip for `words`, which follow the program's name.
+pub(crate) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error {
+    let wrong = error.get(ContextKind::InvalidArg).or(error.get(ContextKind::InvalidSubcommand));
+    let (Some(wrong), Some(verb)) = (wrong.map(ToString::to_string), words.first()) else {
+        return error;
+    };
+
+    let listed = TIPS.iter().find(|(name, starts, _)| {
+        name == verb && starts.iter().any(|start| wrong.starts_with(start))
+    });
+    let line = match (listed, kafkarium_command::parse_words(words)) {
+        (Some((.., line)), _) => {
+            error.remove(ContextKind::SuggestedArg);
+            error.remove(ContextKind::SuggestedSubcommand);
+            (*line).to_owned()
+        }
+        (None, Err(CommandParseError::UnknownCommand { nearest, .. }))
+            if error.kind() == ErrorKind::InvalidSubcommand && !nearest.is_empty() =>
+        {
+            nearest
+        }
+        _ => {
+            // clap advises `--` before an unknown option. That helps only a value, such as SQL that
+            // starts with a comment.
+            if error.kind() == ErrorKind::UnknownArgument && !wrong.contains(char::is_whitespace) {
+                error.remove(ContextKind::Suggested);
+            }
+            return error;
+        }
+    };
+
+    let next = if wrong == "--shift-by" {
+        ", shift the offsets in its output, and pass that file to group reset --from-file"
+    } else {
+        ""
+    };
+    error.insert(
+        ContextKind::Suggested,
+        ContextValue::StyledStrs(vec![format!("try `kafkarium {line}`{next}").into()]),
+    );
+    error
+}
+
+/// The error for a command that also exists in `ctl`, if each of the two forms refuses an option
+/// that the other has.
+pub(crate) fn conflict_of_forms(
+    own: &clap::Error,
+    of_ctl: &clap::Error,
+    command: &clap::Command,
+) -> Option<clap::Error> {
+    let unknown = |error: &clap::Error| match error.kind() {
+        ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg).map(ToString::to_string),
+        _ => None,
+    };
+    let (of_cluster, of_process) = unknown(own).zip(unknown(of_ctl))?;
+
+    let has = |command: &clap::Command, option: &str| {
+        command.get_arguments().any(|known| {
+            known.get_long().is_some_and(|long| option.strip_prefix("--") == Some(long))
+        })
+    };
+    let is_conflict = has(command, &of_process)
+        && has(
+            kafkarium_command::build_grammar().find_subcommand(command.get_name())?,
+            &of_cluster,
+        );
+    let text = format!(
+        "{of_cluster} runs a client inside the cluster, which has no {of_process}: leave out one \
+         of the two"
+    );
+    is_conflict.then(|| clap::Error::raw(ErrorKind::ArgumentConflict, text))
+}
