@@ -92,7 +92,7 @@ fn measure(codec: Compression, megabytes: usize) {
         match progress {
             CleaningStepResult::InProgress => {}
             CleaningStepResult::Done(done) => break done,
-            CleaningStepResult::Aborted => panic!("there is something to do"),
+            CleaningStepResult::Aborted => panic!("a transaction is active"),
         }
     };
     let took = start.elapsed().as_secs_f64();

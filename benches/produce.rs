@@ -42,7 +42,7 @@ fn main() {
         "codec", "records", "bytes", "without, µs", "with, µs", "more"
     );
     for (records, value_bytes) in [(16, 1_000), (160, 100), (1_000, 1_000)] {
-        for compression in Compression::ALL {
+        for &compression in Compression::ALL {
             let batch = batch(compression, records, value_bytes);
             let frame = frame(&batch);
             let count = megabytes * MB / ROUNDS / (records * value_bytes);
