@@ -40,7 +40,7 @@ use kafkarium_sim::run::timeline::SimTimeline;
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_text::FileSizeLimit;
 use kafkarium_tui::terminal::formats;
-use kafkarium_tui::terminal::run::{self, ConsoleOptions};
+use kafkarium_tui::terminal::run::{self, ConsoleExitReason, ConsoleOptions};
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -183,7 +183,12 @@ impl PlayLessonArgs {
                 (true, _) => update_lesson_outputs(lesson)?,
                 (false, true) if lesson.incident.is_some() => incident::play_in_line_mode(lesson)?,
                 (false, true) => self.play_in_line_mode(lesson)?,
-                (false, false) => self.play_in_console(lesson, lessons.peek())?,
+                (false, false) => {
+                    // A signal ends the program, and not only this lesson.
+                    if self.play_in_console(lesson, lessons.peek())? != ConsoleExitReason::Quit {
+                        break;
+                    }
+                }
             }
         }
         Ok(())
@@ -493,7 +498,11 @@ impl PlayLessonArgs {
     }
 
     /// Plays a lesson in the console.
-    fn play_in_console(&self, lesson: Lesson, next: Option<&Lesson>) -> CliResult {
+    fn play_in_console(
+        &self,
+        lesson: Lesson,
+        next: Option<&Lesson>,
+    ) -> Result<ConsoleExitReason, CliError> {
         let console = self.console_options(next);
         let lesson = Arc::new(lesson);
         let listener = self.http.bind()?;
@@ -511,9 +520,7 @@ impl PlayLessonArgs {
             let backend = LiveBackend::open(cluster)?
                 .with_sql(RepeatingQuery::start)
                 .with_lesson(LiveLesson::open(lesson, LiveLessonHost::new(cluster.clone()))?);
-            return run::run_console(LessonBackend::new(backend), console)
-                .map(|_| ())
-                .map_err(CliError::from);
+            return run::run_console(LessonBackend::new(backend), console).map_err(CliError::from);
         }
 
         // After the lesson its reader can use the cluster.
@@ -525,7 +532,7 @@ impl PlayLessonArgs {
             .map(|listener| listener.serve_without_tls(lesson_backend.install_forwarding_api(api)))
             .transpose()?;
         lesson_backend.open_lesson(lesson, self.sandbox)?;
-        run::run_console(lesson_backend, console).map(|_| ()).map_err(CliError::from)
+        run::run_console(lesson_backend, console).map_err(CliError::from)
     }
 
     /// Prints a lesson as lines.

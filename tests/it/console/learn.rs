@@ -45,3 +45,15 @@ fn a_whole_lesson_by_keys_in_a_terminal() {
     assert_eq!(terminal.wait_exit(), 0);
     terminal.assert_restored();
 }
+
+#[test]
+fn sigterm_ends_a_series_of_lessons() {
+    let home = tempfile::tempdir().expect("a folder");
+    let mut command = kafkarium_command(home.path());
+    command.args(["play", "leader-failover", "price-of-acks"]);
+    let mut terminal = PtyTerminal::start(command, 160, 45);
+    terminal.wait_for_text("WAITS FOR YOU");
+
+    terminal.signal(rustix::process::Signal::TERM);
+    assert_eq!(terminal.wait_exit(), 0);
+}
