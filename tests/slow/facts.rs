@@ -239,8 +239,9 @@ impl ClusterUnderTest {
         if let Some(partitions) = data["partitions"].as_object() {
             reported.insert("leaderless".to_owned(), partitions["leaderless"].to_string());
 
-            // Without a controller, `status` also counts the dead replicas that the ISRs still list.
-            // The other interfaces report the metadata, whose count it then has in a second field.
+            // Without a controller, `status` also counts the dead replicas that the ISRs still
+            // list. The other interfaces report the metadata, whose count it then has in a second
+            // field.
             let counted = &partitions["under_replicated"];
             let in_metadata = partitions.get("under_replicated_in_metadata").unwrap_or(counted);
             assert!(counted.as_u64() >= in_metadata.as_u64(), "{partitions:?}");
