@@ -176,7 +176,8 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     );
     right = pen.draw_text_right(at, right, y, &chip, theme.badge_style(role)).saturating_sub(1);
     let has_key = (frame.width >= WidthBreakpoint::Medium || frame.tabs != frame.header)
-        && model.past.is_none();
+        && model.past.is_none()
+        && view.host.can.faults;
     let badge = faults_badge(view, theme);
     let undo = [("u", "undo")];
     if !badge.is_empty()

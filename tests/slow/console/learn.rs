@@ -288,6 +288,7 @@ fn commands_change_a_lesson_cluster_only_after_try_out() {
     assert_eq!(living(&reader), 3, "the world is the lesson's");
     reader.model.overlays.clear();
     reader.press(KeyCode::Char('t'));
+    assert!(reader.snapshot().contains("You can inject faults now."));
     line(&mut reader, "kill 2");
     assert_eq!(living(&reader), 2);
     assert!(reader.snapshot().contains("returns to the lesson"));

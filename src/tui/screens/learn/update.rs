@@ -6,6 +6,7 @@
 use super::presenter::{self, is_presented};
 use super::text::RenderedLesson;
 use super::{LearnScreen, list, view as look};
+use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::key_binding::KeyAction;
 use crate::layout::ScreenLayout;
@@ -17,7 +18,7 @@ use crate::overlays::Dialog;
 use crate::overlays::confirm::ConfirmDialog;
 use crate::screen::Screen;
 use crate::screens::{MouseClick, partition};
-use crate::update::actions::{dismiss_notices, open_help};
+use crate::update::actions::{dismiss_notices, open_help, show_toast};
 use kafkarium_lessons::next_lesson;
 use kafkarium_view::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
 use kafkarium_view::{
@@ -253,7 +254,17 @@ pub(super) fn show_hint(model: &mut Model) -> Vec<Cmd> {
 
 /// Gives the lesson's cluster to the reader, or takes it back.
 pub(super) fn toggle_free_play(model: &mut Model) -> Vec<Cmd> {
-    run_if_lesson_open(model, |_| vec![Cmd::Lesson(LessonReaderAction::TryOut)])
+    let Some(lesson) = &model.view.lesson else { return Vec::new() };
+
+    // A narrow key bar has no room for the hint that shows the state.
+    if model.view.host.world.is_some() && lesson.incident.is_none() {
+        let (title, body) = match lesson.allows_experiments {
+            false => ("You can inject faults now.", "The lesson discards them when it continues."),
+            true => ("Only the lesson changes the cluster now.", ""),
+        };
+        show_toast(model, HeadlineSeverity::Good, title.into(), body.into());
+    }
+    vec![Cmd::Lesson(LessonReaderAction::TryOut)]
 }
 
 /// Leaves the lesson, after a confirmation, or closes the list.
