@@ -168,6 +168,11 @@ impl Observer {
     pub fn group_lag(&self, group: &str) -> Measured {
         ClientReader::new(self).group_lag(group)
     }
+
+    /// Whether the offsets of a group were reported too long ago to describe the present.
+    pub fn has_stale_offsets(&self, group: &str) -> bool {
+        self.coordinators.groups().has_stale_offsets(group, self.timeline.now_ms())
+    }
 }
 
 /// A negative partition number of `__consumer_offsets`, for everything that a broker coordinates.

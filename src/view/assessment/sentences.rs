@@ -356,7 +356,10 @@ impl Finding {
             }
             Problem::OpenTransaction(long) => {
                 let partitions = format_counted_noun(long.open.partitions, "partition");
-                let left = format_seconds(long.open.timeout_ms.saturating_sub(long.open.for_ms));
+                let timeout = match long.open.timeout_ms.saturating_sub(long.open.for_ms) {
+                    0 => "has exceeded its timeout".to_owned(),
+                    left_ms => format!("times out in {}", format_seconds(left_ms)),
+                };
                 let subject = if long.transaction_count > 1 {
                     format!("The oldest, of {},", long.id)
                 } else {
@@ -364,7 +367,7 @@ impl Finding {
                 };
                 return vec![
                     "Consumers with read_committed wait.".to_owned(),
-                    format!("{subject} spans {partitions}, and times out in {left}."),
+                    format!("{subject} spans {partitions}, and {timeout}."),
                 ];
             }
             Problem::Throttled(throttled) => {

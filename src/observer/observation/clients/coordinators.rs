@@ -14,6 +14,7 @@ use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId};
 use kafkarium_engine::share::SHARE_TOPIC;
 use kafkarium_engine::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
+use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     LONG_TRANSACTION_MS, LongTransaction, OpenTransaction, PartitionName, TransactionRow,
@@ -101,8 +102,17 @@ impl ObservedCoordinators {
 
     /// Stores the lists of a snapshot. [`Self::update_groups`] follows once the partitions are up
     /// to date.
-    pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
-        self.snapshots.apply_snapshot(snapshot);
+    pub(crate) fn apply_snapshot(
+        &mut self,
+        snapshot: &BrokerSnapshot,
+        partitions: &ObservedPartitions,
+    ) {
+        self.snapshots.apply_snapshot(snapshot, partitions);
+    }
+
+    /// Notes that a broker starts again, and has yet to load its groups.
+    pub(crate) fn on_broker_start(&mut self, broker: BrokerId) {
+        self.groups.mark_unloaded(broker);
     }
 
     /// Updates the states and lags of the groups in a snapshot.
@@ -261,7 +271,7 @@ pub(crate) struct CoordinatorSnapshots {
 
 impl CoordinatorSnapshots {
     /// Stores the groups and transactional ids that a broker coordinates.
-    pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
+    fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot, partitions: &ObservedPartitions) {
         replace_if_changed(&mut self.shares, snapshot.broker, snapshot.shares.clone());
         replace_if_changed(
             &mut self.stored_shares,
@@ -273,7 +283,15 @@ impl CoordinatorSnapshots {
             return;
         }
 
-        let groups = snapshot.groups.iter().map(|group| {
+        // A coordinator that is cut off does not learn of its successor, and keeps its old state.
+        let is_replaced = |topic: &str, number: i32| {
+            let leader = partitions.by_name(topic, number).and_then(|known| known.last_leader);
+            leader.is_some_and(|leader| leader != snapshot.broker)
+        };
+
+        let groups =
+            snapshot.groups.iter().filter(|group| !is_replaced(GROUPS_TOPIC, group.partition));
+        let groups = groups.map(|group| {
             let committed = group
                 .offsets
                 .iter()
@@ -286,8 +304,11 @@ impl CoordinatorSnapshots {
         });
         replace_if_changed(&mut self.groups, snapshot.broker, groups.collect());
 
-        let transactions =
-            snapshot.transactions.iter().map(|transaction| ObservedTransactionalId {
+        let transactions = snapshot
+            .transactions
+            .iter()
+            .filter(|transaction| !is_replaced(TRANSACTIONS_TOPIC, transaction.partition))
+            .map(|transaction| ObservedTransactionalId {
                 id: Arc::clone(&transaction.id),
                 producer_id: transaction.state.producer_id,
                 is_open: transaction.is_open(),

@@ -127,7 +127,7 @@ impl Observer {
             EventKind::Truncated { partition, from, to, reason } => {
                 self.log_details.record_truncation(event.id.broker, *partition, *from, *to, at_ms);
                 self.update_partition(*partition, |partition| {
-                    partition.on_truncated(event.id.broker, *to);
+                    partition.on_truncated(event.id.broker, *to, at_ms);
                     Some(())
                 });
 

@@ -108,6 +108,11 @@ impl Observer {
 
         if state == BrokerState::Starting {
             self.reset_replica_roles(id);
+
+            // An attached cluster has no event that says when the groups are loaded.
+            if !self.host.is_attached() {
+                self.coordinators.on_broker_start(id);
+            }
         }
         self.refresh_brokers();
         event

@@ -98,9 +98,10 @@ impl Observer {
             return;
         }
 
+        let liveness = self.brokers.liveness().clone();
         let deposed = self.update_partition(id, |partition| {
             partition.min_isr = min_isr;
-            Some(partition.apply_state(at_ms, state))
+            Some(partition.apply_state(at_ms, state, &liveness))
         });
         self.record_leader_change(id, deposed.flatten(), at_ms);
     }

@@ -7,16 +7,24 @@ use super::super::partitions::PartitionSeverityChange;
 use super::super::partitions::replica::ObservedReplica;
 use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{PartitionSeverity, TimelineEventKind};
+use kafkarium_view::{BrokerState, PartitionSeverity, TimelineEventKind};
 use std::collections::BTreeSet;
 
 /// How far an event can be ahead of the metadata, in milliseconds. A decision that is not committed
 /// by then came from a controller that had already been replaced.
 pub(in crate::observation) const UNCOMMITTED_MAX_MS: u64 = 1_000;
+/// A write usually leaves the memory of a broker within this time, in milliseconds.
+const PERSIST_DELAY_MS: u64 = 2;
 
 impl Observer {
-    /// Applies the offsets of a dead broker's logs, as read from its store.
+    /// Applies the offsets of the logs of a dead or suspended broker, as read from its store.
     pub fn apply_stored_log_offsets(&mut self, broker: BrokerId, logs: &[StoreLogSummary]) {
+        let lost_since_ms = self.brokers.get(broker).and_then(|known| match known.host_state {
+            BrokerState::Killed => Some(known.since_ms.saturating_sub(PERSIST_DELAY_MS)),
+            BrokerState::PowerLost | BrokerState::Crashed { .. } => Some(0),
+            _ => None,
+        });
+
         for log in logs {
             // This is called repeatedly while it is down. Known values change nothing, so that
             // recorded states continue to share the partition.
@@ -29,7 +37,12 @@ impl Observer {
             }
 
             self.update_partition(log.partition, |partition| {
-                partition.set_stored_offsets(broker, log.start_offset, log.end_offset);
+                partition.set_stored_offsets(
+                    broker,
+                    log.start_offset,
+                    log.end_offset,
+                    lost_since_ms,
+                );
                 Some(())
             });
         }

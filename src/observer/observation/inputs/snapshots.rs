@@ -98,7 +98,7 @@ impl Observer {
         let is_running = broker.host_state.is_responsive();
 
         self.brokers.apply_snapshot(snapshot);
-        self.coordinators.apply_snapshot(snapshot);
+        self.coordinators.apply_snapshot(snapshot, &self.partitions);
         self.controller.history_mut().apply_snapshot(snapshot, self.metadata.image());
         self.log_details.apply_snapshot(snapshot);
 

@@ -222,7 +222,12 @@ impl ObservedPartition {
 
     /// Adopts a decision of the controller. Returns the former leader if another broker has taken
     /// over.
-    pub(crate) fn apply_state(&mut self, at_ms: u64, state: PartitionState) -> Option<BrokerId> {
+    pub(crate) fn apply_state(
+        &mut self,
+        at_ms: u64,
+        state: PartitionState,
+        liveness: &LivenessByBroker,
+    ) -> Option<BrokerId> {
         let state = if state.leader_epoch < self.state.leader_epoch {
             // An event was newer than the metadata.
             PartitionState {
@@ -234,9 +239,13 @@ impl ObservedPartition {
             state
         };
         let deposed = self.set_leader(at_ms, state.leader, state.leader_epoch);
-        // A replica that a later reassignment adds again starts with an empty log.
+
+        // A broker deletes a replica that is moved away, so a later reassignment that adds it again
+        // starts with an empty log. A broker that is down keeps its log.
         self.replica_reports.retain(|report| {
-            state.replicas.contains(&report.broker) || !self.state.replicas.contains(&report.broker)
+            let is_removed = self.state.replicas.contains(&report.broker)
+                && !state.replicas.contains(&report.broker);
+            !is_removed || !is_up(liveness, report.broker)
         });
         self.state = Arc::new(state);
         deposed
@@ -398,8 +407,15 @@ impl ObservedPartition {
         }
     }
 
-    /// Sets the offsets of a dead broker's replica, as read from its store.
-    pub(crate) fn set_stored_offsets(&mut self, broker: BrokerId, log_start: i64, log_end: i64) {
+    /// Sets the offsets of the replica of a dead or suspended broker, as read from its store. The
+    /// store may lack the writes since `lost_since_ms`.
+    pub(crate) fn set_stored_offsets(
+        &mut self,
+        broker: BrokerId,
+        log_start: i64,
+        log_end: i64,
+        lost_since_ms: Option<u64>,
+    ) {
         let Some(index) = self.replica_reports.iter().position(|report| report.broker == broker)
         else {
             if self.state.replicas.contains(&broker) {
@@ -415,15 +431,17 @@ impl ObservedPartition {
             return;
         };
 
-        self.replica_reports[index].undo_unpersisted_truncation(log_end);
+        if let Some(since_ms) = lost_since_ms {
+            self.replica_reports[index].undo_unpersisted_truncation(log_end, since_ms);
+        }
 
         // A follower whose log has grown since its last report has fetched, so its log is a prefix
-        // of that leader's. A former leader can also have written records of its own, unless it has
-        // handed over within the ISR.
+        // of that leader's. A former leader with diverging records would have truncated them before
+        // it fetched, so its new records are its own.
         let report = &self.replica_reports[index];
-        let has_only_fetched = !report.may_have_own_records()
-            || (report.role != observe::ReplicaRole::Leader && self.state.isr.contains(&broker));
-        if has_only_fetched && log_end > report.log_end {
+        let has_own_records = report.role == observe::ReplicaRole::Leader
+            || (report.has_led_since && self.end_shared_with_last_leader(report) < report.log_end);
+        if !has_own_records && log_end > report.log_end {
             let followed = self
                 .replica_reports
                 .iter()
@@ -441,7 +459,13 @@ impl ObservedPartition {
     /// Notes that a broker starts again, and so has no role yet. `None` if it had reported no
     /// replica.
     pub(crate) fn reset_role(&mut self, broker: BrokerId) -> Option<()> {
-        self.replica_report_mut(broker).map(ObservedReplica::reset_role)
+        self.replica_report_mut(broker)?.reset_role();
+
+        // It deletes a replica that was moved away while it was down.
+        if !self.state.replicas.contains(&broker) {
+            self.replica_reports.retain(|report| report.broker != broker);
+        }
+        Some(())
     }
 
     /// Notes that a broker has lost its log together with its disk. `None` if it had reported none.
@@ -465,9 +489,9 @@ impl ObservedPartition {
         }
     }
 
-    pub(crate) fn on_truncated(&mut self, broker: BrokerId, log_end: i64) {
+    pub(crate) fn on_truncated(&mut self, broker: BrokerId, log_end: i64, at_ms: u64) {
         if let Some(report) = self.replica_report_mut(broker) {
-            report.truncate(log_end);
+            report.truncate(log_end, at_ms);
         }
     }
 
@@ -514,12 +538,9 @@ impl ObservedPartition {
 
     /// The log end offset that replicas are compared with: the leader's, or the highest.
     fn reference_log_end(&self) -> Option<i64> {
-        let of_leader = self
-            .state
-            .leader
-            .and_then(|leader| self.replica_report(leader))
-            .map(|report| report.log_end);
-        of_leader.or_else(|| self.replica_reports.iter().map(|report| report.log_end).max())
+        let log_end = |broker: &BrokerId| Some(self.replica_report(*broker)?.log_end);
+        let of_leader = self.state.leader.as_ref().and_then(log_end);
+        of_leader.or_else(|| self.state.replicas.iter().filter_map(log_end).max())
     }
 
     /// Whether a replica can lead without an unclean election.

@@ -36,7 +36,7 @@ pub(crate) struct ObservedReplica {
     fetched_at_ms: u64,
     /// It has been the leader since this report, and has not truncated its log.
     #[serde(skip)]
-    has_led_since: bool,
+    pub(super) has_led_since: bool,
     /// `None` for an empty log, in an attached cluster, and in older recordings.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "crate::once::option")]
     pub(crate) epochs: Option<LogEpochs>,
@@ -48,6 +48,7 @@ pub(crate) struct ObservedReplica {
 /// A truncation that is undone if the broker ends before it is on the disk.
 #[derive(Debug, PartialEq, Eq)]
 struct UnpersistedTruncation {
+    at_ms: u64,
     new_end: i64,
     former_end: i64,
     former_epochs: Option<LogEpochs>,
@@ -156,15 +157,11 @@ impl ObservedReplica {
         }
     }
 
-    /// Whether records beyond the reported end may be its own, and not fetched ones.
-    pub(super) fn may_have_own_records(&self) -> bool {
-        self.role == ReplicaRole::Leader || self.has_led_since
-    }
-
     /// Notes that it has truncated its log to match the leader's.
-    pub(super) fn truncate(&mut self, log_end: i64) {
+    pub(super) fn truncate(&mut self, log_end: i64, at_ms: u64) {
         if log_end < self.log_end {
             let truncation = UnpersistedTruncation {
+                at_ms,
                 new_end: log_end,
                 former_end: self.log_end,
                 former_epochs: self.epochs.clone(),
@@ -177,12 +174,13 @@ impl ObservedReplica {
         self.persisted_end = self.persisted_end.min(log_end);
     }
 
-    /// Takes back the last truncation if the store of the dead broker still ends where the log did
-    /// before it.
-    pub(super) fn undo_unpersisted_truncation(&mut self, stored_end: i64) {
-        if let Some(truncation) =
-            self.unpersisted_truncation.take_if(|truncation| truncation.former_end == stored_end)
-        {
+    /// Takes back a truncation since `since_ms`, if the store of the dead broker still ends where
+    /// the log did before it. After an earlier one, the same end comes from a producer that has
+    /// sent the dropped records again.
+    pub(super) fn undo_unpersisted_truncation(&mut self, stored_end: i64, since_ms: u64) {
+        if let Some(truncation) = self.unpersisted_truncation.take_if(|truncation| {
+            truncation.former_end == stored_end && truncation.at_ms >= since_ms
+        }) {
             self.log_end = stored_end;
             self.epochs = truncation.former_epochs.clone();
         }

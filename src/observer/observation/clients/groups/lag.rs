@@ -208,8 +208,13 @@ impl ObservedGroups {
 }
 
 impl ObservedGroup {
-    /// A lag from its last measurement, with the age of that.
+    /// A lag from its last measurement, with the age of that. One that was only a lower bound
+    /// then says nothing now.
     pub(super) fn as_old(&self, records: Option<u64>, now_ms: u64) -> Measured {
+        if self.had_last_known_end {
+            return Measured::Awaited;
+        }
+
         let age_ms = self.measured_ms.map(|measured_ms| now_ms.saturating_sub(measured_ms));
         records.map_or(Measured::Awaited, |value| Measured::Old { value, age_ms })
     }

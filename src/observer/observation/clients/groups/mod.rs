@@ -70,6 +70,9 @@ struct ObservedGroup {
     snapshot: Arc<GroupSnapshot>,
     coordinator: BrokerId,
     coordinator_before: Option<BrokerId>,
+    /// Its coordinator has started again since its last report.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_unloaded: bool,
     state: GroupState,
     since_ms: u64,
     stable_until_ms: Option<u64>,
@@ -325,7 +328,7 @@ impl ObservedGroups {
                 .loaded
                 .get(&known.snapshot.partition)
                 .is_some_and(|(id, loaded_ms)| *id == broker && *loaded_ms < at_ms);
-            (known.coordinator == broker || has_loaded)
+            ((known.coordinator == broker && !known.is_unloaded) || has_loaded)
                 && !reported_names.contains(name)
                 && context.coordinator(known.snapshot.partition) == Some(broker)
         };
@@ -534,6 +537,14 @@ impl ObservedGroups {
         self.loaded.insert(partition, (broker, at_ms));
     }
 
+    /// Notes that the reports of a broker's groups are from its former process.
+    pub(crate) fn mark_unloaded(&mut self, broker: BrokerId) {
+        self.loaded.retain(|_, (id, _)| *id != broker);
+        for known in self.known.values_mut().filter(|known| known.coordinator == broker) {
+            Arc::make_mut(known).is_unloaded = true;
+        }
+    }
+
     /// The state of a group, its present or last coordinator, the time of its last change of state,
     /// and the event of its last rebalance.
     pub(crate) fn group_status(
@@ -579,6 +590,7 @@ impl ObservedGroup {
             snapshot: Arc::new(snapshot.clone()),
             coordinator,
             coordinator_before: None,
+            is_unloaded: false,
             state: group_state(snapshot),
             since_ms: at_ms,
             stable_until_ms: None,
@@ -613,7 +625,7 @@ impl ObservedGroup {
         at_ms: u64,
         context: &dyn ObservedGroupLookups,
     ) -> bool {
-        if self.coordinator != broker || *self.snapshot != *snapshot {
+        if self.is_unloaded || self.coordinator != broker || *self.snapshot != *snapshot {
             return false;
         }
 
@@ -707,6 +719,7 @@ impl ObservedGroup {
         at_ms: u64,
         context: &dyn ObservedGroupLookups,
     ) {
+        self.is_unloaded = false;
         if self.coordinator != broker {
             let cause = format!("coordinator moved {} → {broker}", self.coordinator);
             self.coordinator_before = Some(std::mem::replace(&mut self.coordinator, broker));
@@ -812,7 +825,8 @@ impl ObservedGroup {
 
     fn current_state(&self, context: &dyn ObservedGroupLookups) -> GroupState {
         // A new coordinator refuses the group's requests until it has loaded it.
-        let has_coordinator = context.is_coordinated_by(self.snapshot.partition, self.coordinator);
+        let has_coordinator = !self.is_unloaded
+            && context.is_coordinated_by(self.snapshot.partition, self.coordinator);
         if has_coordinator { self.state } else { GroupState::NoCoordinator }
     }
 
