@@ -70,8 +70,8 @@ pub(super) struct AttachedClusterPollStatus {
     outdated_partitions: BTreeSet<PartitionId>,
     /// The partitions in view whose leader has not returned a high watermark lately.
     outdated_high_watermarks: BTreeSet<PartitionId>,
-    /// The replicas whose broker answers, and has refused the last request for their log end.
-    refused_log_ends: BTreeSet<(PartitionId, BrokerId)>,
+    /// The replicas whose broker counts as running, but has not returned their log end lately.
+    outdated_log_ends: BTreeSet<(PartitionId, BrokerId)>,
     /// Topics in view whose log sizes are not known.
     unsized_topics: BTreeSet<String>,
     /// The records of each topic in view whose offsets are all known.
@@ -245,11 +245,16 @@ impl AttachedObserverState {
             .into_iter()
             .filter(|id| poller.is_high_watermark_outdated(*id, now_ms))
             .collect();
-        coverage.refused_log_ends = remote
+        let unpolled_leaders = coverage
+            .outdated_high_watermarks
+            .iter()
+            .filter_map(|id| Some((*id, remote.leader_without_log_end(*id)?)));
+        coverage.outdated_log_ends = remote
             .refused_log_ends
             .iter()
-            .filter(|(_, broker)| poller.responding.contains_key(broker))
             .copied()
+            .chain(unpolled_leaders)
+            .filter(|(_, broker)| poller.responding.contains_key(broker))
             .collect();
         coverage.attached.missing = remote.unavailable.values().cloned().collect();
         coverage.missing_rights.clone_from(&remote.missing_rights);
@@ -581,7 +586,7 @@ impl AttachedObserverState {
         };
         let lacks_log_end = |id: PartitionId, broker: BrokerId| {
             coverage.outdated_partitions.contains(&id)
-                || coverage.refused_log_ends.contains(&(id, broker))
+                || coverage.outdated_log_ends.contains(&(id, broker))
         };
 
         for row in &mut view.rows.rows {
@@ -629,7 +634,7 @@ impl AttachedObserverState {
     /// they stay, beside that mark.
     fn mask_outdated_commits(&self, detail: &mut GroupDetail) {
         if detail.state != GroupState::NoCoordinator
-            && matches!(self.observer.group_lag(&detail.name), Measured::Old { .. })
+            && self.observer.has_stale_offsets(&detail.name)
         {
             for partition in &mut detail.partitions {
                 partition.committed = None;

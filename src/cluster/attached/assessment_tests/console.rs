@@ -11,6 +11,7 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_sim::assessment::AssessedConsole;
 use kafkarium_sim::world::{World, wall_time};
 use kafkarium_view::{AttachedClusterStatus, ClusterView, ViewRequest};
+use std::collections::BTreeSet;
 
 /// How often it sends and receives, in virtual milliseconds.
 pub(crate) const POLL_MS: u64 = 50;
@@ -35,6 +36,8 @@ pub(crate) struct AttachedConsole {
     pending: Vec<PendingPoll>,
     /// The requests whose connection was refused, by their id in the poller.
     refused: Vec<u64>,
+    /// The brokers whose last request has timed out.
+    timed_out: BTreeSet<BrokerId>,
     next_poll_ms: u64,
 }
 
@@ -63,6 +66,7 @@ impl AttachedConsole {
             ),
             pending: Vec::new(),
             refused: Vec::new(),
+            timed_out: BTreeSet::new(),
             next_poll_ms: 0,
         }
     }
@@ -89,9 +93,25 @@ impl AttachedConsole {
                     "no response",
                 )),
             };
+            if now_ms >= poll.deadline_ms {
+                self.timed_out.insert(poll.broker);
+            } else {
+                self.timed_out.remove(&poll.broker);
+            }
             self.poller.on_result(now_ms, poll.id, result);
             false
         });
+    }
+
+    /// Every broker is a bootstrap server. The driver of a real console moves on from one that has
+    /// timed out.
+    fn bootstrap_server(&self, world: &World, request_id: u64) -> BrokerId {
+        let brokers = world.nodes.values().filter(|node| !node.config.is_dedicated_controller);
+        let ids: Vec<BrokerId> = brokers.map(|node| node.config.broker).collect();
+        let first = usize::try_from(request_id).expect("a few requests") % ids.len();
+
+        let mut in_turn = ids.iter().cycle().skip(first).take(ids.len());
+        in_turn.find(|id| !self.timed_out.contains(id)).copied().unwrap_or(ids[first])
     }
 
     fn send(&mut self, world: &mut World) {
@@ -101,15 +121,7 @@ impl AttachedConsole {
                 DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
                     broker
                 }
-                // Every broker is a bootstrap server.
-                DestinationBroker::Any => {
-                    let brokers = world
-                        .nodes
-                        .values()
-                        .filter(|node| !node.config.is_dedicated_controller)
-                        .count();
-                    BrokerId(1 + i32::try_from(request.id % brokers as u64).expect("a few brokers"))
-                }
+                DestinationBroker::Any => self.bootstrap_server(world, request.id),
             };
             let is_cut = [(CLIENTS, broker), (broker, CLIENTS)]
                 .iter()

@@ -11,7 +11,7 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 16] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 26] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
@@ -28,10 +28,20 @@ const HOSTED_REGRESSION_SEEDS: [u64; 16] = [
     7_100_207, // A share group appears between two samples.
     7_100_253, // A fenced broker returns to its ISRs under the next controller.
     7_200_002, // A broker dies before its truncation is on the disk.
+    7_300_138, // A coordinator that is cut off has a transaction that its successor has aborted.
+    7_300_144, // A group's coordinator starts again, and another broker takes over at once.
+    7_300_224, // As 7300138, after several changes of the coordinator.
+    7_300_384, // A zombie without own records follows, fetches and dies between two reports.
+    7_300_422, // A broker fetches as many records as it has truncated, and is suspended.
+    7_400_324, // The same, and it is killed.
+    7_500_031, // The same, within a few milliseconds.
+    7_500_052, // A first commit creates a group, and its coordinator dies before the next view.
+    7_500_059, // A dead zombie's replica is moved away, and back.
+    7_600_056, // A coordinator starts again, and dies before it has loaded its groups.
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 23] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 33] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -55,6 +65,16 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 23] = [
     7_200_192, // A replica is moved away between two samples.
     7_200_232, // The ISR shrinks after the last response about a stall.
     7_200_259, // A node of a previewed command is down, so that the command is refused.
+    7_300_104, // A fenced broker answers for a deleted topic whose name is used again.
+    7_300_249, // A zombie leads a partition that has been moved away from it.
+    7_300_281, // A broker is suspended before the console has reached the cluster.
+    7_300_495, // The offset of a stuck group is deleted.
+    7_400_134, // One bootstrap server is suspended, and only one other answers.
+    7_400_213, // A lag that was a lower bound becomes old.
+    7_500_113, // The lag after the first commit of a share group becomes old.
+    7_500_195, // The partitions of a zombie stall before the console has new metadata.
+    7_500_196, // A broker leads again, and is suspended before it has returned its log end.
+    7_500_406, // A follower with a damaged log refuses to return its end.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

@@ -132,7 +132,7 @@ impl ClusterPoller {
                         .responding
                         .get(&broker)
                         .is_some_and(|at_ms| *at_ms > pending.at_ms + pending.timeout_ms / 2) => {}
-            (_, Some(broker)) => self.on_broker_failure(now_ms, broker, pending.kind, error),
+            (_, Some(broker)) => self.on_broker_failure(now_ms, broker, pending, error),
             (_, None) if pending.to == DestinationBroker::Any => self.bootstrap_error = Some(error),
             _ => {}
         }
@@ -148,7 +148,7 @@ impl ClusterPoller {
         &mut self,
         now_ms: u64,
         broker: BrokerId,
-        kind: AttachedClusterPollKind,
+        pending: &InFlightClusterPoll,
         error: ClientRequestError,
     ) {
         if let Some(failure) = self.unresponsive.get_mut(&broker) {
@@ -160,11 +160,15 @@ impl ClusterPoller {
         self.sources.forget(broker);
         self.choose_metadata_source();
 
-        // One failure is enough for a broker that has never answered, and that the controller has
-        // fenced.
+        // One failure is enough for a broker that has never answered, if the controller has fenced
+        // it or the request has had the longest timeout.
         let was_suspect = !self.suspect.insert(broker);
-        let is_fenced = !self.remote.is_listed(broker) && !self.responding.contains_key(&broker);
-        if !(is_fenced || (was_suspect && matches!(kind, AttachedClusterPollKind::Probe(_)))) {
+        let has_waited_longest = now_ms >= pending.at_ms + TIMEOUT_MS.1;
+        let needs_no_probe = !self.responding.contains_key(&broker)
+            && (!self.remote.is_listed(broker) || has_waited_longest);
+        let has_probe_failed =
+            was_suspect && matches!(pending.kind, AttachedClusterPollKind::Probe(_));
+        if !needs_no_probe && !has_probe_failed {
             return;
         }
 

@@ -59,6 +59,7 @@ impl ClusterPoller {
         if let Some(broker) = from {
             let comparison = self.remote.compare_metadata(broker, response);
             is_ahead = comparison.is_ahead;
+            self.remote.record_foreign_topics(broker, response);
             self.sources.on_metadata(now_ms, broker, &comparison);
             self.choose_metadata_source();
 

@@ -161,6 +161,25 @@ impl PolledClusterState {
         comparison
     }
 
+    /// Notes the topics in a broker's metadata whose ids are not known.
+    pub(crate) fn record_foreign_topics(&mut self, broker: BrokerId, response: &MetadataResponse) {
+        let foreign = response
+            .topics
+            .iter()
+            .filter(|topic| !topic.topic_id.is_nil() && self.known_topic(topic).is_none())
+            .filter_map(|topic| {
+                Some((topic.name.as_ref()?.0.to_string(), TopicId(topic.topic_id)))
+            });
+        self.foreign_topics.insert(broker, foreign.collect());
+    }
+
+    /// Whether a fenced broker still has a deleted topic of this name. ListOffsets has no topic
+    /// ids, so the broker answers for that one.
+    pub(super) fn has_deleted_topic(&self, broker: BrokerId, name: &str) -> bool {
+        let own_id = self.foreign_topics.get(&broker).and_then(|topics| topics.get(name));
+        !self.is_listed(broker) && own_id.is_some() && own_id != self.image.topic_ids.get(name)
+    }
+
     fn is_new_topic(
         &self,
         from: Option<BrokerId>,
@@ -246,6 +265,7 @@ impl PolledClusterState {
     pub(crate) fn forget_broker(&mut self, id: BrokerId) {
         self.nodes.remove(&id);
         self.stale_leaderships.remove(&id);
+        self.foreign_topics.remove(&id);
         self.limits_min_isr.remove(&id);
         self.replica_logs.remove(&id);
         self.groups.remove(&id);

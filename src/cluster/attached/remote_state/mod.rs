@@ -32,7 +32,7 @@ use kafkarium_engine::observe::{ReplicaRole, ReplicaStateReport};
 use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_observer::observation::DiskUsage;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
+use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
 use kafkarium_view::{AttachedClusterDataKind, TopicConfigRow, UnavailableClusterData};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -93,6 +93,8 @@ pub(super) struct PolledClusterState {
     pub(super) hosts_without_address: BTreeSet<BrokerId>,
     /// The partitions that a zombie still claims to lead, each with its old leader epoch.
     pub(super) stale_leaderships: BTreeMap<BrokerId, BTreeMap<PartitionId, i32>>,
+    /// The topics in the last metadata of each broker that the known metadata lacked, by name.
+    foreign_topics: BTreeMap<BrokerId, BTreeMap<String, TopicId>>,
     /// How many topics have got an id of our own, because the cluster has none.
     invented_topic_ids: u64,
     /// Whether each broker limits `min.insync.replicas` to the number of replicas.
@@ -245,6 +247,11 @@ impl PolledClusterState {
                 else {
                     continue;
                 };
+                if self.has_deleted_topic(broker, topic.name.0.as_str()) {
+                    self.refused_log_ends.insert((id, broker));
+                    continue;
+                }
+
                 let leads =
                     self.image.partition(id).is_some_and(|state| state.leader == Some(broker));
                 match ErrorCode::from_code(reported.error_code) {
@@ -377,6 +384,14 @@ impl PolledClusterState {
     /// When a leader has last returned the high watermark of a partition.
     pub(super) fn high_watermark_polled_ms(&self, id: PartitionId) -> Option<u64> {
         self.high_watermarks.get(&id).map(|mark| mark.polled_ms)
+    }
+
+    /// The leader of a partition, if it has not returned its log end in its present epoch.
+    pub(super) fn leader_without_log_end(&self, id: PartitionId) -> Option<BrokerId> {
+        let state = self.image.partition(id)?;
+        let leader = state.leader?;
+        let log = self.replica_logs.get(&leader)?.get(&id)?;
+        (log.leader_epoch != state.leader_epoch).then_some(leader)
     }
 
     /// Since when records have been uncommitted in some partition whose high watermark has not been

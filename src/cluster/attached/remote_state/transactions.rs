@@ -11,6 +11,9 @@ use kafkarium_view::AttachedClusterDataKind;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// No response says which partition of `__transaction_state` stores a transactional id.
+const UNKNOWN_PARTITION: i32 = -1;
+
 /// Kafka's names of the states (`TransactionState`).
 fn parse_transaction_state(name: &str) -> TransactionStatus {
     match name {
@@ -61,7 +64,7 @@ impl PolledClusterState {
             let status = parse_transaction_state(state.transaction_state.as_str());
             let mut one = known.remove(&id).unwrap_or_else(|| TransactionalIdSnapshot {
                 id: Arc::clone(&id),
-                partition: 0,
+                partition: UNKNOWN_PARTITION,
                 state: TransactionMetadata {
                     producer_id: state.producer_id.0,
                     previous_producer_id: -1,

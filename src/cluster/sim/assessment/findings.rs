@@ -10,7 +10,7 @@ use super::history::PastElection;
 use super::judge::{Judge, is_true_count};
 use super::replicas::is_silent;
 use super::truth::{PartitionTruth, Truth};
-use kafkarium_engine::observe::{EventKind, PartitionElectionReason, ReplicaRole};
+use kafkarium_engine::observe::{EventKind, PartitionElectionReason};
 use kafkarium_faults::{BrokerExit, CLIENTS};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::assessment::{Finding, Problem};
@@ -424,7 +424,7 @@ pub(super) fn has_unreadable(partition: PartitionTruth<'_>) -> bool {
 
 /// Whether a broker acts as the leader although the metadata has another.
 pub(super) fn is_stale_leader(partition: PartitionTruth<'_>, broker: BrokerId) -> bool {
-    partition.acting(broker, ReplicaRole::Leader).is_some() && partition.leader != Some(broker)
+    partition.acts_as_leader(broker) && partition.leader != Some(broker)
 }
 
 /// Whether a node is down, starts, stops or is fenced.

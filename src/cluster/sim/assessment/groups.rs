@@ -177,7 +177,7 @@ impl Judge<'_> {
                 let then = self
                     .history
                     .period(measured_ms.saturating_sub(self.tolerances.value_ms), u64::MAX);
-                then.spans_lag(value, |truth| truth.group_lag(name))
+                self.was_lag(then, name, value)
             }
             // Beside the mark of a missing coordinator, the offsets are the last known ones.
             Measured::Current(lag) | Measured::AtLeast(lag)
@@ -430,9 +430,12 @@ impl Judge<'_> {
                         truth.acting_leaders(*id).any(|leader| leader.log_start > *at.start())
                     })
                 }),
-                DiagnosisCause::StuckConsumer => self.now().group_is(name, |group| {
-                    group.positions.keys().any(|id| self.had_no_commit(name, *id, STUCK_AFTER_MS))
-                }),
+                DiagnosisCause::StuckConsumer => {
+                    // A committed offset can have been deleted since.
+                    let groups = lately.samples().filter_map(|truth| truth.groups.get(name));
+                    let read: BTreeSet<_> = groups.flat_map(|one| one.positions.keys()).collect();
+                    read.into_iter().any(|id| self.had_no_commit(name, *id, STUCK_AFTER_MS))
+                }
                 // What a consumer does with its records is its own matter, so any consumer with a
                 // lag can be too slow.
                 _ => true,

@@ -234,6 +234,17 @@ impl RunHistory {
         self.elections.get(&partition).map_or(&[], Vec::as_slice)
     }
 
+    /// Whether a broker has found its log damaged, and has not repaired it.
+    pub(super) fn is_damaged(&self, id: PartitionId, broker: BrokerId) -> bool {
+        let mut events = self.events.iter().rev().filter(|event| event.reporter == broker);
+        let last = events.find_map(|event| match event.kind {
+            EventKind::LogDamaged { partition, .. } if partition == id => Some(true),
+            EventKind::LogRepaired { partition } if partition == id => Some(false),
+            _ => None,
+        });
+        last.unwrap_or(false)
+    }
+
     /// The batches that have had an offset, one for each leader that wrote there.
     pub(super) fn batches_at(
         &self,

@@ -420,10 +420,14 @@ fn state_revision(world: &World) -> [u64; 4] {
     ]
 }
 
-/// Whether an event completes the commit of a group's offsets. The next commit can replace them
-/// before the next view.
+/// Whether an event begins or completes the commit of a group's offsets. A first commit creates the
+/// group, and the next one can replace the offsets before the next view.
 fn commits_offsets(world: &World, event: &EventKind) -> bool {
-    let EventKind::HighWatermark { partition, .. } = event else { return false };
+    let (EventKind::Appended { partition, .. } | EventKind::HighWatermark { partition, .. }) =
+        event
+    else {
+        return false;
+    };
     truth::newest_metadata(world)
         .is_some_and(|image| image.topic_ids.get(OFFSETS_TOPIC) == Some(&partition.topic))
 }

@@ -6,8 +6,7 @@
 
 use super::console::ConsoleOutput;
 use super::findings::{
-    has_uncommitted, is_leaderless, is_out_of_service, is_stale_leader,
-    may_get_no_answer_from_controller,
+    is_leaderless, is_out_of_service, is_stale_leader, may_get_no_answer_from_controller, may_stall,
 };
 use super::history::{LagBounds, Period};
 use super::judge::{BrokerEvidence, Judge, is_true_count};
@@ -214,7 +213,7 @@ impl Judge<'_> {
         let counts: [(&str, u32, Counts, Counts); 5] = [
             ("all", totals.partitions, &|_| true, &|_| true),
             ("without a leader", totals.no_leader, lacks_leader, &is_leaderless),
-            ("stalled", totals.stalled, &has_uncommitted, &|_| false),
+            ("stalled", totals.stalled, &may_stall, &|_| false),
             ("under-replicated", totals.missing_copy, &|one| one.lacks_replica(), &|_| false),
             ("in sync", totals.all_in_sync, is_whole, &|_| false),
         ];
@@ -319,9 +318,13 @@ impl Judge<'_> {
         };
         self.check("replica state", replica, replica.role, has_role);
 
+        let history = self.history;
         let is_readable = |one: PartitionTruth<'_>| {
-            // A broker refuses the request of a client until it has the metadata.
-            let answers = is_hosted || one.truth.node_is(broker, |node| !node.has_old_metadata);
+            // A broker refuses the request of a client until it has the metadata, and while the log
+            // is damaged.
+            let answers = is_hosted
+                || (one.truth.node_is(broker, |node| !node.has_old_metadata)
+                    && !history.is_damaged(one.id, broker));
             answers
                 && one.truth.is_observable(broker)
                 && one.replica(broker).is_some_and(|own| own.state.is_some())

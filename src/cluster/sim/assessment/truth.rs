@@ -61,6 +61,8 @@ pub(super) struct Truth {
     /// The leaders that a controller has just chosen, and that the metadata does not have yet.
     decided_leaders: BTreeMap<PartitionId, Option<BrokerId>>,
     replicas: BTreeMap<PartitionId, BTreeMap<BrokerId, ReplicaTruth>>,
+    /// The brokers that act as the leader of a partition that has been moved away from them.
+    removed_leaders: BTreeSet<(PartitionId, BrokerId)>,
     /// A new leader starts below the high watermark of its predecessor, so both are true for a
     /// while.
     high_watermarks: BTreeMap<PartitionId, RangeInclusive<i64>>,
@@ -213,6 +215,12 @@ impl<'a> PartitionTruth<'a> {
         role: ReplicaRole,
     ) -> Option<&'a ReplicaStateReport> {
         self.replica(broker)?.state.as_ref().filter(|state| state.role == role)
+    }
+
+    /// Whether a broker acts as the leader, also if it is no replica any more.
+    pub(super) fn acts_as_leader(self, broker: BrokerId) -> bool {
+        self.acting(broker, ReplicaRole::Leader).is_some()
+            || self.truth.removed_leaders.contains(&(self.id, broker))
     }
 
     /// The state of the leader, if it has taken over.
@@ -473,6 +481,7 @@ impl Truth {
             unreachable_at_ms: previous.and_then(|previous| previous.unreachable_at_ms),
             decided_leaders: BTreeMap::new(),
             replicas: BTreeMap::new(),
+            removed_leaders: BTreeSet::new(),
             high_watermarks: BTreeMap::new(),
             min_isr: BTreeMap::new(),
             groups: BTreeMap::new(),
@@ -567,6 +576,8 @@ impl Truth {
                     self.replicas.get_mut(&state.partition).and_then(|all| all.get_mut(&id))
                 {
                     replica.state = Some(state);
+                } else if state.role == ReplicaRole::Leader {
+                    self.removed_leaders.insert((state.partition, id));
                 }
             }
         }
