@@ -9,8 +9,8 @@ use std::process::Stdio;
 /// The calls that read an input to its end.
 const WHOLE_READS: [&str; 3] = ["fs::read(", "read_to_string(", "read_to_end("];
 
-/// What shows in the same statement that a read is bounded: a count, a file of the kernel, or a body
-/// of HTTP, which `ureq` limits.
+/// What shows in the same statement that a read is bounded: a count, a file of the kernel, or a
+/// body of HTTP, which `ureq` limits.
 const BOUNDS: [&str; 3] = [".take(", "\"/proc/", ".body_mut()"];
 
 /// The code that may read without a limit, and why.
