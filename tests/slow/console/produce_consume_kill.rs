@@ -197,7 +197,7 @@ fn the_records_that_match_are_saved_and_no_file_is_overwritten() {
     terminal.keys("/offset < 2\r");
     terminal.wait_for_text("6 match");
     terminal.keys(&format!("s{}\r", file.display()));
-    terminal.wait_for_text("6 records");
+    terminal.wait_for_text("Saved 6 records");
 
     let saved = std::fs::read_to_string(&file).expect("the file");
     let position = |line: &str| {
