@@ -655,9 +655,12 @@ impl ObservedGroup {
     /// Whether its lag counts up to the last known high watermark of a partition, or leaves out a
     /// partition that no broker reports.
     pub(super) fn has_last_known_end(&self, context: &dyn ObservedGroupLookups) -> bool {
-        self.histories
-            .keys()
-            .any(|(topic, number)| !context.has_current_high_watermark(topic, *number))
+        let sampled = self.histories.keys().map(|(topic, number)| (topic, *number));
+        let committed =
+            each_committed_offset(&self.snapshot).map(|(topic, number, _)| (topic, number));
+        sampled
+            .chain(committed)
+            .any(|(topic, number)| !context.has_current_high_watermark(topic, number))
             || self.share_starts.keys().any(|partition| !self.histories.contains_key(partition))
     }
 
