@@ -11,7 +11,7 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 26] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 27] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
@@ -38,6 +38,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 26] = [
     7_500_052, // A first commit creates a group, and its coordinator dies before the next view.
     7_500_059, // A dead zombie's replica is moved away, and back.
     7_600_056, // A coordinator starts again, and dies before it has loaded its groups.
+    7_600_098, // A follower truncates a batch that has the leader's log start offset.
 ];
 
 /// Seeds on which an attached console has made a false statement.

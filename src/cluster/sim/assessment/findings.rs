@@ -92,7 +92,7 @@ impl Judge<'_> {
                 self.was_in_state(lately, node.id, &state)
             }
             Problem::NoLeader { partition, count } => {
-                let brokers = self.broker_evidence();
+                let brokers = &self.brokers;
                 let lacks_leader =
                     |partition: PartitionTruth<'_>| brokers.may_lack_leader(partition);
                 self.was(&partition.name, lacks_leader)
@@ -103,7 +103,7 @@ impl Judge<'_> {
             }
             // An uncertain one says that the broker has to fetch, and not that it does.
             Problem::CatchingUp(one) => {
-                let brokers = self.broker_evidence();
+                let brokers = &self.brokers;
                 self.was_any(|partition| {
                     partition.is_out_of_sync(one.broker)
                         && (partition.truth.runs(one.broker)
@@ -337,7 +337,7 @@ impl Judge<'_> {
         let has_faulty_disk =
             |id: BrokerId| lately.any(|truth| truth.node_is(id, |node| node.has_faulty_disk));
         let is_behind = |id: BrokerId| {
-            let brokers = self.broker_evidence();
+            let brokers = &self.brokers;
             self.was_any(|partition| {
                 partition.is_out_of_sync(id)
                     && partition

@@ -4,7 +4,7 @@
 use super::console::ConsoleOutput;
 use super::findings::{has_uncommitted, is_leaderless};
 use super::history::{LagBounds, Period};
-use super::judge::{BrokerEvidence, Judge};
+use super::judge::Judge;
 use super::truth::{GroupTruth, PartitionTruth, Truth};
 use kafkarium_engine::share::SHARE_TOPIC;
 use kafkarium_protocol::ids::PartitionId;
@@ -216,13 +216,12 @@ impl Judge<'_> {
     /// Whether a group has had no coordinator, or one that an attached console may have missed.
     pub(super) fn lacked_coordinator(&self, period: Period<'_>, name: &str) -> bool {
         let Some(group) = self.now().groups.get(name) else { return false };
-        let brokers = self.broker_evidence();
         let present =
             self.now().partition(&group.offsets_partition).first().and_then(|one| one.leader);
         period.any(|truth| {
             truth.group_is(name, |group| !group.has_coordinator)
                 || truth.may_be(&group.offsets_partition, |one| {
-                    brokers.may_lack_leader(one) || one.leader != present
+                    self.brokers.may_lack_leader(one) || one.leader != present
                 })
         })
     }
@@ -235,18 +234,17 @@ impl Judge<'_> {
             self.ever()
                 .any(|truth| truth.group_is(name, |group| group.positions.contains_key(&one.id)))
         };
-        let brokers = self.broker_evidence();
         self.now().partition_names().iter().any(|partition| {
             let is_needed = self.now().may_be(partition, is_read)
                 || (is_share_group && *partition.topic == *SHARE_TOPIC);
-            is_needed && self.lacked_high_watermark_of(partition, &brokers)
+            is_needed && self.lacked_high_watermark_of(partition)
         })
     }
 
-    fn lacked_high_watermark_of(&self, name: &PartitionName, brokers: &BrokerEvidence) -> bool {
+    fn lacked_high_watermark_of(&self, name: &PartitionName) -> bool {
         let epoch = self.now().partition(name).first().map(|one| one.state.leader_epoch);
         self.was(name, |one| {
-            brokers.may_lack_leader(one)
+            self.brokers.may_lack_leader(one)
                 || !one.has_observable_high_watermark()
                 || Some(one.state.leader_epoch) != epoch
         })
@@ -286,8 +284,8 @@ impl Judge<'_> {
                         end: least_end..=*end.end(),
                     })
                 };
-                let has_true_mark = !is_end_last_known
-                    || self.lacked_high_watermark_of(&partition.name, &self.broker_evidence());
+                let has_true_mark =
+                    !is_end_last_known || self.lacked_high_watermark_of(&partition.name);
                 self.check(
                     "lag of a group in a partition",
                     &subject,
@@ -319,6 +317,14 @@ impl Judge<'_> {
         is_old: bool,
     ) -> bool {
         let period = if is_old { self.ever() } else { self.lately() };
+
+        // Each arrival takes a pass over the history, and most samples have the same positions.
+        let mut arrivals = BTreeMap::new();
+        let mut arrival_ms = |id: PartitionId, offset: i64| -> RangeInclusive<u64> {
+            let known = arrivals.entry((id, offset));
+            known.or_insert_with(|| self.history.arrival_ms(id, offset)).clone()
+        };
+
         let bounds = |truth: &Truth| {
             let mut least_ms = 0;
             let mut most_ms = 0;
@@ -333,9 +339,9 @@ impl Judge<'_> {
                 if [truth, latest].iter().any(|one| {
                     one.high_watermark(*id).is_some_and(|end| end.end() > position.start())
                 }) {
-                    let arrival_ms = self.history.arrival_ms(*id, *position.start());
-                    most_ms = most_ms.max(latest.at_ms.saturating_sub(*arrival_ms.start()));
-                    let last_arrival_ms = self.history.arrival_ms(*id, *position.end());
+                    let first_arrival_ms = arrival_ms(*id, *position.start());
+                    most_ms = most_ms.max(latest.at_ms.saturating_sub(*first_arrival_ms.start()));
+                    let last_arrival_ms = arrival_ms(*id, *position.end());
                     least_ms = least_ms.max(truth.at_ms.saturating_sub(*last_arrival_ms.end()));
                 }
             }

@@ -90,7 +90,7 @@ impl<'a> Period<'a> {
     }
 
     /// Whether a number lies between the lowest and the highest true one.
-    pub(super) fn spans<Bounds>(self, shown: i64, bounds: impl Fn(&'a Truth) -> Bounds) -> bool
+    pub(super) fn spans<Bounds>(self, shown: i64, bounds: impl FnMut(&'a Truth) -> Bounds) -> bool
     where
         Bounds: IntoIterator<Item = RangeInclusive<i64>>,
     {

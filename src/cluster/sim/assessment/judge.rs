@@ -89,7 +89,7 @@ impl Verdicts {
 /// An attached console reads the metadata and asks each broker with separate requests, and each
 /// response has the tolerance. So it can combine a partition of one moment with the state of a
 /// broker at another. For a hosted console, the sets are empty.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct BrokerEvidence {
     answered: BTreeSet<BrokerId>,
     unanswered: BTreeSet<BrokerId>,
@@ -97,6 +97,20 @@ pub(super) struct BrokerEvidence {
 }
 
 impl BrokerEvidence {
+    /// What the console may know of each broker now.
+    pub(super) fn new(history: &RunHistory, tolerances: Tolerances) -> BrokerEvidence {
+        let lately = history.last(tolerances.finding_ms);
+        let ever = |holds: &dyn Fn(&Truth, BrokerId) -> bool| -> BTreeSet<BrokerId> {
+            let polled = history.now().brokers().filter(|_| !tolerances.is_hosted);
+            polled.filter(|id| lately.any(|truth| holds(truth, *id))).collect()
+        };
+        BrokerEvidence {
+            answered: ever(&|truth, id| truth.is_observable(id)),
+            unanswered: ever(&|truth, id| !truth.is_observable(id)),
+            silent: ever(&is_silent),
+        }
+    }
+
     pub(super) fn may_answer(&self, truth: &Truth, id: BrokerId) -> bool {
         truth.is_observable(id) || self.answered.contains(&id)
     }
@@ -122,6 +136,7 @@ pub(super) struct Judge<'a> {
     pub(super) history: &'a RunHistory,
     pub(super) tolerances: Tolerances,
     pub(super) verdicts: &'a mut Verdicts,
+    pub(super) brokers: BrokerEvidence,
 }
 
 impl<'a> Judge<'a> {
@@ -163,19 +178,6 @@ impl<'a> Judge<'a> {
     /// The period in which a value that is marked as old has to have been true.
     pub(super) fn ever(&self) -> Period<'a> {
         self.history.period(0, u64::MAX)
-    }
-
-    /// What the console may know of each broker.
-    pub(super) fn broker_evidence(&self) -> BrokerEvidence {
-        let ever = |holds: &dyn Fn(&Truth, BrokerId) -> bool| -> BTreeSet<BrokerId> {
-            let polled = self.now().brokers().filter(|_| !self.tolerances.is_hosted);
-            polled.filter(|id| self.lately().any(|truth| holds(truth, *id))).collect()
-        };
-        BrokerEvidence {
-            answered: ever(&|truth, id| truth.is_observable(id)),
-            unanswered: ever(&|truth, id| !truth.is_observable(id)),
-            silent: ever(&is_silent),
-        }
     }
 
     /// Records the verdict on a value.

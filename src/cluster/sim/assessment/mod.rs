@@ -30,7 +30,7 @@ use crate::run::{SimOptions, SimRun, SimRunReport};
 use crate::world::{SimStepOutcome, World};
 use console::RandomUser;
 use history::RunHistory;
-use judge::{Judge, Tolerances, Verdicts};
+use judge::{BrokerEvidence, Judge, Tolerances, Verdicts};
 use kafkarium_base::prng::Prng;
 use kafkarium_command::parse_line;
 use kafkarium_engine::group::OFFSETS_TOPIC;
@@ -89,6 +89,16 @@ impl ConsoleVariant {
         self.bug.is_some_and(|bug| {
             self.verdicts.mistakes.iter().any(|mistake| mistake.kind == bug.found_as)
         })
+    }
+
+    fn judge<'a>(
+        &'a mut self,
+        run: &'a SimRun,
+        history: &'a RunHistory,
+        tolerances: Tolerances,
+    ) -> Judge<'a> {
+        let brokers = BrokerEvidence::new(history, tolerances);
+        Judge { world: &run.world, history, tolerances, verdicts: &mut self.verdicts, brokers }
     }
 
     /// Tries the truncations that a view predicts for the first time.
@@ -233,8 +243,7 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
             self.observe(&SimStepOutcome::default(), true);
             self.user.act(self.history.now());
             self.for_each_variant(|variant, run, history, tolerances, output| {
-                Judge { world: &run.world, history, tolerances, verdicts: &mut variant.verdicts }
-                    .judge(output);
+                variant.judge(run, history, tolerances).judge(output);
                 variant.try_truncations(run, history, output);
             });
         }
@@ -299,8 +308,7 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
     /// that.
     pub fn require_lost_records(&mut self) {
         self.for_each_variant(|variant, run, history, tolerances, output| {
-            Judge { world: &run.world, history, tolerances, verdicts: &mut variant.verdicts }
-                .require_lost_records(&output.findings);
+            variant.judge(run, history, tolerances).require_lost_records(&output.findings);
         });
     }
 

@@ -90,6 +90,7 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
     };
     let first_end = log_end(world);
     let mut lowest_end = first_end;
+    let mut previous_end = first_end;
     let mut has_other_cause = false;
     let mut has_new_leader = false;
 
@@ -102,16 +103,22 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
             && let Some(outcome) = world.step()
         {
             lowest_end = lowest_end.min(log_end(world));
+
+            // A log that restarts at the leader's start offset drops all of those records, and
+            // others too. It has no event if it was empty by then.
+            let log = world.nodes[&broker].disk.partition_log(partition);
+            if log.is_some_and(|log| log.start_offset > previous_end) {
+                has_other_cause = true;
+                lowest_end = 0;
+            }
+            previous_end = log_end(world);
+
             for event in outcome.events {
                 match event.kind {
                     EventKind::Truncated { partition: id, reason, .. }
                         if (id, event.id.broker) == (partition, broker) =>
                     {
-                        // A log that is restarted or repaired drops all of those records, and
-                        // others too.
-                        has_other_cause |= reason != TruncationReason::DivergingEpoch;
-                        lowest_end =
-                            if reason == TruncationReason::OutOfRange { 0 } else { lowest_end };
+                        has_other_cause |= reason != TruncationReason::DivergingEpoch
                     }
                     EventKind::LeaderElected { partition: id, .. } => {
                         has_new_leader |= id == partition

@@ -153,7 +153,7 @@ impl Judge<'_> {
 
     pub(super) fn judge_partitions(&mut self, output: &ConsoleOutput) {
         let view = &output.view;
-        let brokers = &self.broker_evidence();
+        let brokers = &self.brokers.clone();
         self.judge_totals(view, brokers);
         if output.request.row_count > 0 {
             self.require("missing rows", "the table", !view.rows.rows.is_empty(), |truth| {
