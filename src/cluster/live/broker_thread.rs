@@ -25,9 +25,8 @@ use kafkarium_command::Acks;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::BrokerConfig;
 use kafkarium_engine::injection::InjectedError;
-use kafkarium_engine::io::{
-    Ctx, Effect, Input, LogReader, RequestToken, StoreLogSummary, WriteAndEventSequences,
-};
+use kafkarium_engine::io::{Ctx, Effect, Input, RequestToken, WriteAndEventSequences};
+use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::quota::image::QuotaImage;
 use kafkarium_faults::DiskFaults;
@@ -148,7 +147,7 @@ pub(crate) struct BrokerThreadResult {
     /// Its counters.
     pub seqs: WriteAndEventSequences,
     /// What is left of its logs.
-    pub logs: Vec<StoreLogSummary>,
+    pub logs: Vec<StoredLog>,
 }
 
 /// Runs a broker. Call on a thread of its own; `ready` is called once it takes part.
@@ -901,20 +900,20 @@ impl BrokerThread {
         self.mailbox.close();
 
         let store = self.store.take().expect("open until the end");
-        let store_logs = store.log_summaries();
         let (reason, ended) = match loop_exit {
             BrokerLoopExit::ShutdownComplete
             | BrokerLoopExit::Requested(BrokerTerminationRequest::Close) => {
-                (BrokerExitReason::Stopped, store.close().map(|memory| (store_logs, memory)))
+                let logs = StoredLog::read_all(&store);
+                (BrokerExitReason::Stopped, store.close().map(|memory| (logs, memory)))
             }
             BrokerLoopExit::Requested(BrokerTerminationRequest::Kill) => {
-                (BrokerExitReason::Killed, store.crash(CrashKind::Kill))
+                (BrokerExitReason::Killed, crash_store(store, CrashKind::Kill))
             }
             BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss) => {
-                (BrokerExitReason::PowerLost, store.crash(CrashKind::PowerLoss))
+                (BrokerExitReason::PowerLost, crash_store(store, CrashKind::PowerLoss))
             }
             BrokerLoopExit::Crash(message) => {
-                (BrokerExitReason::Crashed { message }, store.crash(CrashKind::Kill))
+                (BrokerExitReason::Crashed { message }, crash_store(store, CrashKind::Kill))
             }
         };
         let (reason, logs, memory) = match ended {
@@ -926,6 +925,25 @@ impl BrokerThread {
         self.status.set_phase(BrokerThreadLifecycleState::Ended(reason.clone()));
         BrokerThreadResult { reason, memory, seqs: self.seqs, logs }
     }
+}
+
+/// Ends a store at once. Returns what is left of its logs, and the store if it is in memory.
+fn crash_store(
+    store: BrokerStore,
+    kind: CrashKind,
+) -> Result<(Vec<StoredLog>, Option<MemoryStore>), StoreError> {
+    let mut logs = StoredLog::read_all(&store);
+    let (left, memory) = store.crash(kind)?;
+    if let Some(memory) = memory {
+        return Ok((StoredLog::read_all(&memory), Some(memory)));
+    }
+
+    // A store on a disk cannot be read any more. Its logs have lost their last batches.
+    let ends: HashMap<_, _> = left.iter().map(|log| (log.log, log.end_offset)).collect();
+    for log in &mut logs {
+        log.truncate(ends.get(&log.log).copied().unwrap_or(log.end_offset));
+    }
+    Ok((logs, None))
 }
 
 /// Scales a client's waits to real time, however slow the brokers' time is.

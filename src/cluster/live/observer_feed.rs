@@ -15,7 +15,8 @@ use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::{Supervisor, is_broker_alive};
 use kafkarium_config::options::Durability;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::{LogReader, StoreLogSummary};
+use kafkarium_engine::io::LogReader;
+use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshotScope, EventKind as BrokerEventKind};
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_observer::observation::file::ClusterStateRecording;
@@ -49,7 +50,7 @@ pub(crate) struct LiveObserver {
 
 /// The logs of a dead broker that the observer got.
 struct ReportedLogs {
-    logs: Arc<[StoreLogSummary]>,
+    logs: Arc<[StoredLog]>,
     /// The end of the observer's metadata at that time.
     metadata_end_offset: i64,
 }
@@ -58,7 +59,7 @@ struct ReportedLogs {
 #[derive(Default)]
 struct StoreStates {
     /// What is left of the logs of each broker that is down.
-    dead_logs: Vec<(BrokerId, Arc<[StoreLogSummary]>)>,
+    dead_logs: Vec<(BrokerId, Arc<[StoredLog]>)>,
     /// The disk of each broker whose store is open.
     disks: Vec<(BrokerId, DiskUsage)>,
 }
@@ -156,7 +157,7 @@ impl LiveObserver {
 
     /// Passes the logs of dead brokers to the observer. The same logs are passed again only after
     /// new metadata, which may have more partitions.
-    fn report_dead_logs(&mut self, dead_logs: Vec<(BrokerId, Arc<[StoreLogSummary]>)>) {
+    fn report_dead_logs(&mut self, dead_logs: Vec<(BrokerId, Arc<[StoredLog]>)>) {
         let metadata_end_offset = self.observer.metadata_image().end_offset;
         let previous = std::mem::take(&mut self.reported_dead_logs);
         for (id, logs) in dead_logs {
@@ -165,7 +166,7 @@ impl LiveObserver {
                     && reported.metadata_end_offset == metadata_end_offset
             });
             if !is_known {
-                self.observer.apply_stored_log_offsets(id, &logs);
+                self.observer.apply_stored_logs(id, &logs);
             }
             self.reported_dead_logs.push(ReportedLogs { logs, metadata_end_offset });
         }

@@ -42,7 +42,8 @@ use kafkarium_config::security::state::{
 use kafkarium_engine::access::jwt::JwtValidator;
 use kafkarium_engine::config::BrokerConfig;
 use kafkarium_engine::controller::timeouts::align_timeouts;
-use kafkarium_engine::io::{StoreLogSummary, WriteAndEventSequences};
+use kafkarium_engine::io::WriteAndEventSequences;
+use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::observation::{ObservedClusterInfo, Observer};
@@ -89,7 +90,7 @@ pub(super) struct BrokerHandle {
     /// When its state changed last.
     pub(super) since: Instant,
     /// What is left of its logs, while it is down.
-    pub(super) logs: Arc<[StoreLogSummary]>,
+    pub(super) logs: Arc<[StoredLog]>,
 }
 
 /// The shared state of a live cluster.

@@ -18,6 +18,7 @@ mod read;
 mod recovery;
 mod retention;
 mod segments;
+mod stored;
 mod time_index;
 mod transactions;
 
@@ -31,4 +32,5 @@ pub use cleaner::{CleanerStats, CleaningPass, CleaningPriority, CleaningStepResu
 pub use partition_log::PartitionLog;
 pub use producer_state::is_commit_marker;
 pub use read::TimestampAndOffset;
+pub use stored::StoredLog;
 pub use transactions::AbortedTransaction;

@@ -9,8 +9,8 @@
 use crate::check::InvariantViolation;
 use crate::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_base::time::Instant;
+use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{self, BrokerEvent};
-use kafkarium_engine::replica::moves::current_logs;
 use kafkarium_faults::{BrokerExit, FaultCategory};
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::active_faults;
@@ -209,7 +209,7 @@ impl SimObserver {
                 BrokerExit::Killed => BrokerState::Killed,
             };
             self.observer.set_broker_state(id, exit, None);
-            self.observer.apply_stored_log_offsets(id, &current_logs(&node.disk));
+            self.observer.apply_stored_logs(id, &StoredLog::read_all(&node.disk));
         }
         if node.config.directory != before.directory {
             self.observer.record_disk_replacement(id);
@@ -222,7 +222,7 @@ impl SimObserver {
             (_, SimProcessState::Suspended) => {
                 self.observer.set_broker_state(id, BrokerState::Suspended, None);
                 // Its logs have grown since its last report.
-                self.observer.apply_stored_log_offsets(id, &current_logs(&node.disk));
+                self.observer.apply_stored_logs(id, &StoredLog::read_all(&node.disk));
             }
             (SimProcessState::Suspended, SimProcessState::On) => {
                 _ = self.observer.set_broker_state(id, BrokerState::Running, None)
@@ -243,7 +243,7 @@ impl SimObserver {
                 }
                 _ => {
                     // A fault can change the disk of a broker that is down.
-                    self.observer.apply_stored_log_offsets(*id, &current_logs(&node.disk));
+                    self.observer.apply_stored_logs(*id, &StoredLog::read_all(&node.disk));
                     self.observer.read_selected_from_store(*id, &node.disk);
                 }
             }

@@ -117,17 +117,10 @@ impl Observer {
                 });
                 None
             }
-            EventKind::BecameFollower { partition, leader_epoch, .. } => {
-                self.update_partition(*partition, |partition| {
-                    partition.on_became_follower(event.id.broker, *leader_epoch);
-                    Some(())
-                });
-                None
-            }
             EventKind::Truncated { partition, from, to, reason } => {
                 self.log_details.record_truncation(event.id.broker, *partition, *from, *to, at_ms);
                 self.update_partition(*partition, |partition| {
-                    partition.on_truncated(event.id.broker, *to, at_ms);
+                    partition.on_truncated(event.id.broker, *to);
                     Some(())
                 });
 

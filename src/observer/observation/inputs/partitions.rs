@@ -4,47 +4,29 @@ use super::super::Observer;
 use super::super::event_ring::NewClusterEvent;
 use super::super::partition::ObservedPartition;
 use super::super::partitions::PartitionSeverityChange;
-use super::super::partitions::replica::ObservedReplica;
-use kafkarium_engine::io::StoreLogSummary;
+use kafkarium_engine::log::StoredLog;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{BrokerState, PartitionSeverity, TimelineEventKind};
+use kafkarium_view::{PartitionSeverity, TimelineEventKind};
 use std::collections::BTreeSet;
 
 /// How far an event can be ahead of the metadata, in milliseconds. A decision that is not committed
 /// by then came from a controller that had already been replaced.
 pub(in crate::observation) const UNCOMMITTED_MAX_MS: u64 = 1_000;
-/// A write usually leaves the memory of a broker within this time, in milliseconds.
-const PERSIST_DELAY_MS: u64 = 2;
 
 impl Observer {
-    /// Applies the offsets of the logs of a dead or suspended broker, as read from its store.
-    pub fn apply_stored_log_offsets(&mut self, broker: BrokerId, logs: &[StoreLogSummary]) {
-        let lost_since_ms = self.brokers.get(broker).and_then(|known| match known.host_state {
-            BrokerState::Killed => Some(known.since_ms.saturating_sub(PERSIST_DELAY_MS)),
-            BrokerState::PowerLost | BrokerState::Crashed { .. } => Some(0),
-            _ => None,
-        });
-
+    /// Applies the logs of a dead or suspended broker, as read from its store.
+    pub fn apply_stored_logs(&mut self, broker: BrokerId, logs: &[StoredLog]) {
         for log in logs {
             // This is called repeatedly while it is down. Known values change nothing, so that
             // recorded states continue to share the partition.
             let Some(partition) = self.partitions.get(log.partition) else { continue };
-            let is_known = |report: &ObservedReplica| {
-                (report.log_start, report.log_end) == (log.start_offset, log.end_offset)
+            let is_new = match partition.replica_report(broker) {
+                Some(report) => !report.has_log(log),
+                None => partition.state.replicas.contains(&broker),
             };
-            if partition.replica_report(broker).is_some_and(is_known) {
-                continue;
+            if is_new {
+                self.update_partition(log.partition, |one| one.set_stored_log(broker, log));
             }
-
-            self.update_partition(log.partition, |partition| {
-                partition.set_stored_offsets(
-                    broker,
-                    log.start_offset,
-                    log.end_offset,
-                    lost_since_ms,
-                );
-                Some(())
-            });
         }
 
         // A new log is gone after a power loss.

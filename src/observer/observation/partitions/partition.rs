@@ -13,6 +13,7 @@ use super::replica::ObservedReplica;
 use crate::meter::RateMeter;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
@@ -407,53 +408,20 @@ impl ObservedPartition {
         }
     }
 
-    /// Sets the offsets of the replica of a dead or suspended broker, as read from its store. The
-    /// store may lack the writes since `lost_since_ms`.
-    pub(crate) fn set_stored_offsets(
-        &mut self,
-        broker: BrokerId,
-        log_start: i64,
-        log_end: i64,
-        lost_since_ms: Option<u64>,
-    ) {
-        let Some(index) = self.replica_reports.iter().position(|report| report.broker == broker)
-        else {
-            if self.state.replicas.contains(&broker) {
-                let mut report = ObservedReplica::from_store(
-                    broker,
-                    self.state.leader_epoch,
-                    log_start,
-                    log_end,
-                );
-                report.assume_first_epoch();
-                self.replica_reports.push(report);
-            }
-            return;
-        };
-
-        if let Some(since_ms) = lost_since_ms {
-            self.replica_reports[index].undo_unpersisted_truncation(log_end, since_ms);
+    /// Sets the log of a dead or suspended broker, as read from its store. `None` if the broker has
+    /// no replica.
+    pub(crate) fn set_stored_log(&mut self, broker: BrokerId, log: &StoredLog) -> Option<()> {
+        // The broker has ended before it could report the replica.
+        if self.replica_report(broker).is_none() && self.state.replicas.contains(&broker) {
+            self.replica_reports.push(ObservedReplica::from_store(
+                broker,
+                self.state.leader_epoch,
+                log.start_offset,
+                log.end_offset,
+            ));
         }
 
-        // A follower whose log has grown since its last report has fetched, so its log is a prefix
-        // of that leader's. A former leader with diverging records would have truncated them before
-        // it fetched, so its new records are its own.
-        let report = &self.replica_reports[index];
-        let has_own_records = report.role == observe::ReplicaRole::Leader
-            || (report.has_led_since && self.end_shared_with_last_leader(report) < report.log_end);
-        if !has_own_records && log_end > report.log_end {
-            let followed = self
-                .replica_reports
-                .iter()
-                .find_map(|other| other.epochs_through(report.leader_epoch));
-            self.replica_reports[index].epochs = followed;
-        }
-
-        let report = &mut self.replica_reports[index];
-        report.log_start = log_start;
-        report.log_end = log_end;
-        report.persisted_end = report.persisted_end.min(log_end);
-        report.assume_first_epoch();
+        self.replica_report_mut(broker).map(|report| report.set_log(log))
     }
 
     /// Notes that a broker starts again, and so has no role yet. `None` if it had reported no
@@ -483,15 +451,9 @@ impl ObservedPartition {
         }
     }
 
-    pub(crate) fn on_became_follower(&mut self, broker: BrokerId, leader_epoch: i32) {
+    pub(crate) fn on_truncated(&mut self, broker: BrokerId, log_end: i64) {
         if let Some(report) = self.replica_report_mut(broker) {
-            report.set_role(observe::ReplicaRole::Follower, leader_epoch);
-        }
-    }
-
-    pub(crate) fn on_truncated(&mut self, broker: BrokerId, log_end: i64, at_ms: u64) {
-        if let Some(report) = self.replica_report_mut(broker) {
-            report.truncate(log_end, at_ms);
+            report.truncate(log_end);
         }
     }
 

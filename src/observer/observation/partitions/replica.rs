@@ -4,6 +4,7 @@
 //! diverge follows from their epochs, as in the brokers (KIP-101, KIP-279), and not from their
 //! ends, because two brokers never report at the same moment.
 
+use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{ReplicaRole, ReplicaStateReport};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::epoch_at;
@@ -34,24 +35,9 @@ pub(crate) struct ObservedReplica {
     /// When it was last seen to fetch, while it catches up.
     #[serde(skip)]
     fetched_at_ms: u64,
-    /// It has been the leader since this report, and has not truncated its log.
-    #[serde(skip)]
-    pub(super) has_led_since: bool,
     /// `None` for an empty log, in an attached cluster, and in older recordings.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "crate::once::option")]
     pub(crate) epochs: Option<LogEpochs>,
-    /// Its last truncation, until later records show that it has reached the disk.
-    #[serde(skip)]
-    unpersisted_truncation: Option<Arc<UnpersistedTruncation>>,
-}
-
-/// A truncation that is undone if the broker ends before it is on the disk.
-#[derive(Debug, PartialEq, Eq)]
-struct UnpersistedTruncation {
-    at_ms: u64,
-    new_end: i64,
-    former_end: i64,
-    former_epochs: Option<LogEpochs>,
 }
 
 impl ObservedReplica {
@@ -65,7 +51,6 @@ impl ObservedReplica {
             .and_then(|before| before.epochs.clone())
             .filter(|known| **known == report.epochs);
         let new = || (!report.epochs.is_empty()).then(|| Arc::new(report.epochs.clone()));
-        let truncation = before.and_then(|before| before.unpersisted_truncation.clone());
         ObservedReplica {
             broker,
             role: report.role,
@@ -77,10 +62,7 @@ impl ObservedReplica {
             size_bytes: report.size_bytes,
             is_catching_up: false,
             fetched_at_ms: 0,
-            has_led_since: false,
             epochs: known.or_else(new),
-            unpersisted_truncation: truncation
-                .filter(|truncation| report.persisted_end <= truncation.new_end),
         }
     }
 
@@ -102,9 +84,7 @@ impl ObservedReplica {
             size_bytes: 0,
             is_catching_up: false,
             fetched_at_ms: 0,
-            has_led_since: false,
             epochs: None,
-            unpersisted_truncation: None,
         }
     }
 
@@ -120,9 +100,8 @@ impl ObservedReplica {
             return;
         }
 
-        let has_followed = before.role == ReplicaRole::Follower
-            && !before.has_led_since
-            && before.leader_epoch == self.leader_epoch;
+        let has_followed =
+            before.role == ReplicaRole::Follower && before.leader_epoch == self.leader_epoch;
         let has_grown = has_followed && self.log_end > before.log_end;
         let is_recent = before.is_catching_up
             && at_ms < before.fetched_at_ms + CATCHING_UP_MS.max(2 * poll_period_ms);
@@ -132,58 +111,30 @@ impl ObservedReplica {
         }
     }
 
-    /// Notes a change of the role. The broker may end before its next report, and its role then
-    /// explains what its store has.
-    pub(super) fn set_role(&mut self, role: ReplicaRole, leader_epoch: i32) {
-        if leader_epoch > self.leader_epoch {
-            self.has_led_since |= self.role == ReplicaRole::Leader;
-            self.role = role;
-            self.leader_epoch = leader_epoch;
-        }
-    }
-
     /// Forgets the role that it had in an earlier process.
     pub(super) fn reset_role(&mut self) {
         self.role = ReplicaRole::Idle;
-        self.has_led_since = false;
         self.is_catching_up = false;
     }
 
-    /// Sets the epochs of a log that has none reported, if all its records must be from the
-    /// partition's first leader.
-    pub(super) fn assume_first_epoch(&mut self) {
-        if self.epochs.is_none() && self.leader_epoch == 0 && self.log_end > 0 {
-            self.epochs = Some(Arc::new(vec![(0, 0)]));
-        }
+    /// Whether its log is the stored one.
+    pub(crate) fn has_log(&self, log: &StoredLog) -> bool {
+        let epochs = self.epochs.as_deref().map_or(&[][..], Vec::as_slice);
+        (self.log_start, self.log_end) == (log.start_offset, log.end_offset) && log.epochs == epochs
+    }
+
+    /// Replaces its log with the stored one.
+    pub(super) fn set_log(&mut self, log: &StoredLog) {
+        self.log_start = log.start_offset;
+        self.log_end = log.end_offset;
+        self.persisted_end = self.persisted_end.min(log.end_offset);
+        self.epochs = (!log.epochs.is_empty()).then(|| Arc::new(log.epochs.clone()));
     }
 
     /// Notes that it has truncated its log to match the leader's.
-    pub(super) fn truncate(&mut self, log_end: i64, at_ms: u64) {
-        if log_end < self.log_end {
-            let truncation = UnpersistedTruncation {
-                at_ms,
-                new_end: log_end,
-                former_end: self.log_end,
-                former_epochs: self.epochs.clone(),
-            };
-            self.unpersisted_truncation = Some(Arc::new(truncation));
-        }
-
-        self.has_led_since = false;
+    pub(super) fn truncate(&mut self, log_end: i64) {
         self.log_end = self.log_end.min(log_end);
         self.persisted_end = self.persisted_end.min(log_end);
-    }
-
-    /// Takes back a truncation since `since_ms`, if the store of the dead broker still ends where
-    /// the log did before it. After an earlier one, the same end comes from a producer that has
-    /// sent the dropped records again.
-    pub(super) fn undo_unpersisted_truncation(&mut self, stored_end: i64, since_ms: u64) {
-        if let Some(truncation) = self.unpersisted_truncation.take_if(|truncation| {
-            truncation.former_end == stored_end && truncation.at_ms >= since_ms
-        }) {
-            self.log_end = stored_end;
-            self.epochs = truncation.former_epochs.clone();
-        }
     }
 
     /// Notes that it has become the leader, and that its epoch begins at `log_end`.
@@ -192,7 +143,8 @@ impl ObservedReplica {
             return;
         }
 
-        self.set_role(ReplicaRole::Leader, leader_epoch);
+        self.role = ReplicaRole::Leader;
+        self.leader_epoch = leader_epoch;
         self.log_end = log_end;
         let earlier = self
             .epochs
@@ -200,13 +152,6 @@ impl ObservedReplica {
             .flat_map(|epochs| epochs.iter())
             .filter(|(_, start)| *start < log_end);
         self.epochs = Some(Arc::new(earlier.copied().chain([(leader_epoch, log_end)]).collect()));
-    }
-
-    /// The epochs of its log up to a leader epoch, if it has that one.
-    pub(super) fn epochs_through(&self, leader_epoch: i32) -> Option<LogEpochs> {
-        let epochs = self.epochs.as_ref()?;
-        let last = epochs.iter().position(|(epoch, _)| *epoch == leader_epoch)?;
-        Some(Arc::new(epochs[..=last].to_vec()))
     }
 
     /// The offset up to which its log is the same as the leader's; `None` if the epochs of one are

@@ -18,8 +18,8 @@ use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group::classic::ClassicGroupState;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
-use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
+use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{
     self, BrokerEvent, BrokerSnapshot, CausalEventId, PartitionElectionReason, QuorumNodeStatus,
     QuorumRole as Role, ReplicaRole, ReplicaStateReport, TruncationReason,
@@ -632,14 +632,14 @@ fn a_power_loss_shows_what_is_left_in_the_store() {
     host.advance(100);
     host.report_snapshots();
     host.observer.set_broker_state(broker_id(2), BrokerState::PowerLost, None);
-    let left = StoreLogSummary {
+    let left = StoredLog {
         log: LogId(1),
         partition: orders(0),
-        topic: "orders".into(),
         start_offset: 3,
         end_offset: 60,
+        epochs: vec![(0, 3)],
     };
-    host.observer.apply_stored_log_offsets(broker_id(2), &[left]);
+    host.observer.apply_stored_logs(broker_id(2), &[left]);
     let view = host.view();
     let row = view.rows.rows.iter().find(|row| row.name.partition == 0).expect("it is in view");
     let dead =
@@ -658,14 +658,14 @@ fn an_unreported_replica_of_a_dead_broker_is_read_from_its_store() {
     host.down.push(broker_id(2));
     host.report_snapshots();
     host.observer.set_broker_state(broker_id(2), BrokerState::Killed, None);
-    let left = StoreLogSummary {
+    let left = StoredLog {
         log: LogId(1),
         partition: orders(0),
-        topic: "orders".into(),
         start_offset: 0,
         end_offset: 1,
+        epochs: vec![(0, 0)],
     };
-    host.observer.apply_stored_log_offsets(broker_id(2), &[left]);
+    host.observer.apply_stored_logs(broker_id(2), &[left]);
     let view = host.view();
     let row = view.rows.rows.iter().find(|row| row.name.partition == 0).expect("it is in view");
     let dead =
