@@ -304,7 +304,7 @@ impl ObservedBroker {
         let state = match (&self.host_state, registered) {
             (state, _) if self.is_controller_only => state.clone(),
             (BrokerState::Running, Some(known))
-                if !known.fenced && (self.was_unfenced || !self.reports_fenced) =>
+                if !known.fenced && (self.was_unfenced || has_served || !self.reports_fenced) =>
             {
                 self.was_unfenced = true;
                 BrokerState::Running
