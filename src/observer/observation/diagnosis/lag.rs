@@ -552,13 +552,14 @@ fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
 
     if let stuck @ [worst, ..] = group.partitions_falling_behind()
         && stuck.iter().all(|trend| !trend.is_advancing)
+        && worst.waited_ms >= STUCK_AFTER_MS
     {
         let place = if read().any(|trend| trend.is_advancing) {
             format!(" in {}", worst.name)
         } else {
             String::new()
         };
-        let waited = format_duration(STUCK_AFTER_MS.max(worst.waited_ms / 1_000 * 1_000));
+        let waited = format_duration(worst.waited_ms / 1_000 * 1_000);
         let summary = format!("{subject} has committed nothing{place} for {waited} or more.");
         return LagCause { cause: DiagnosisCause::StuckConsumer, suspects: readers, summary };
     }

@@ -89,7 +89,8 @@ impl CommitHistory {
         self.commits.iter().flatten().filter(|commit| commit.at_ms > since_ms).count()
     }
 
-    /// Starts the wait again, because the partition has a new member.
+    /// Starts the wait again, because the partition has a new member or the group a new
+    /// coordinator.
     pub(super) fn restart_wait(&mut self) {
         self.waiting = None;
     }

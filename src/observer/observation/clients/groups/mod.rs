@@ -719,7 +719,11 @@ impl ObservedGroup {
         at_ms: u64,
         context: &dyn ObservedGroupLookups,
     ) {
-        self.is_unloaded = false;
+        // A new coordinator can lack the last commits, so the same offsets may be new ones.
+        if std::mem::take(&mut self.is_unloaded) || self.coordinator != broker {
+            self.commits.values_mut().for_each(commits::CommitHistory::restart_wait);
+        }
+
         if self.coordinator != broker {
             let cause = format!("coordinator moved {} → {broker}", self.coordinator);
             self.coordinator_before = Some(std::mem::replace(&mut self.coordinator, broker));
