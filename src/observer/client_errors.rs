@@ -44,6 +44,9 @@ pub(crate) struct SlowClientLink {
     pub(crate) transit_ms: u64,
     pub(crate) since_ms: u64,
     pub(crate) until_ms: u64,
+    /// The frame went to the broker.
+    #[serde(skip)]
+    is_request: bool,
 }
 
 /// The recent errors of a cluster's clients. Copies share them.
@@ -117,13 +120,21 @@ impl ClientErrorLog {
     pub fn record_transit(&mut self, (from, to): Link, sent_at: Instant, arrives_at: Instant) {
         let sent_ms = sent_at.as_millis();
         let arrives_ms = arrives_at.as_millis();
+        let is_request = from == CLIENTS;
+        let broker = if is_request { to } else { from };
+
         if arrives_ms >= sent_ms + SLOW_MS {
             self.slow_links.retain(|_, link| sent_ms < link.until_ms);
-            let broker = if from == CLIENTS { to } else { from };
             let since_ms = self.slow_links.get(&broker).map_or(sent_ms, |link| link.since_ms);
             let transit_ms = arrives_ms - sent_ms;
             let until_ms = (sent_ms + SLOW_RETENTION_MS).max(arrives_ms + NEXT_FRAME_MS);
-            self.slow_links.insert(broker, SlowClientLink { transit_ms, since_ms, until_ms });
+            let link = SlowClientLink { transit_ms, since_ms, until_ms, is_request };
+            self.slow_links.insert(broker, link);
+        } else if let Some(link) = self.slow_links.get_mut(&broker)
+            && link.is_request == is_request
+        {
+            // Other connections are fast again, although the slow frame may still be in transit.
+            link.until_ms = link.until_ms.min(sent_ms + SLOW_RETENTION_MS);
         }
     }
 
