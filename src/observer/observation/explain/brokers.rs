@@ -158,13 +158,16 @@ impl Explainer<'_> {
             return;
         }
 
+        let is_election =
+            |step: &CausalExplanationStep| step.kind == TimelineEventKind::LeaderElected;
+        let Some(index) = explanation.steps.iter().rposition(is_election) else { return };
+
         let text = "Each new leader was in sync: it has every record that acks=all acknowledged, \
                     so none is lost.";
-        let index = explanation.steps.partition_point(|step| step.at_ms <= outage.last_election_ms);
-        explanation.steps.insert(
-            index,
-            observed_step(outage.last_election_ms, TimelineEventKind::LeaderElected, text),
-        );
+        let at_ms = explanation.steps[index].at_ms;
+        let index = explanation.steps.partition_point(|step| step.at_ms <= at_ms);
+        let step = observed_step(at_ms, TimelineEventKind::LeaderElected, text);
+        explanation.steps.insert(index, step);
     }
 
     pub(super) fn expected_fence_step(&self, broker: BrokerId) -> Option<CausalExplanationStep> {
