@@ -12,8 +12,8 @@ use crate::pen::{to_single_line, truncate_partition_name, width};
 use crate::theme::ColorRole;
 use crate::widgets::{controller_row, fault_summary, mark};
 use kafkarium_view::{
-    BrokerCard, BrokerState, PartitionDetailView, QuorumRoleView, ReplicaLogView, SCENE_VALUES_MAX,
-    SceneLayer, TruncationStage,
+    BrokerCard, BrokerState, PartitionDetailView, QuorumRoleView, ReplicaLogView,
+    ReplicaSyncStatus, SCENE_VALUES_MAX, SceneLayer, TruncationStage,
 };
 use ratatui::layout::{Position, Rect};
 use std::ops::Range;
@@ -457,8 +457,19 @@ fn cell_content(
 
     // An in-sync replica lacks new records for a moment all the time.
     let missing =
-        part_in_cell(replica.log_end?..partition.log_end()?).filter(|_| !replica.in_isr)?;
+        part_in_cell(replica.log_end?..known_log_end(partition)?).filter(|_| !replica.in_isr)?;
     Some((SceneSymbol::Missing, missing))
+}
+
+/// The end of the records that are known to exist. An attached console has only the last known log
+/// of a silent broker, which may have lost records since.
+fn known_log_end(partition: &PartitionDetailView) -> Option<i64> {
+    let is_silent = |replica: &&ReplicaLogView| {
+        matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete)
+    };
+    let end = partition.log_end()?;
+    let current = partition.replicas.iter().filter(|one| !partition.is_attached || !is_silent(one));
+    current.filter_map(|replica| replica.log_end).max().map(|highest| highest.min(end))
 }
 
 fn add_records(
