@@ -3,6 +3,7 @@
 
 use crate::observer_state::AttachedObserverState;
 use crate::poller::ClusterPoller;
+use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker,
 };
@@ -11,7 +12,6 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_sim::assessment::AssessedConsole;
 use kafkarium_sim::world::{World, wall_time};
 use kafkarium_view::{AttachedClusterStatus, ClusterView, ViewRequest};
-use std::collections::BTreeSet;
 
 /// How often it sends and receives, in virtual milliseconds.
 pub(crate) const POLL_MS: u64 = 50;
@@ -36,8 +36,8 @@ pub(crate) struct AttachedConsole {
     pending: Vec<PendingPoll>,
     /// The requests whose connection was refused, by their id in the poller.
     refused: Vec<u64>,
-    /// The brokers whose last request has timed out.
-    timed_out: BTreeSet<BrokerId>,
+    /// Chooses the bootstrap server, as in the driver of a real console.
+    rotation: AddressRotation,
     next_poll_ms: u64,
 }
 
@@ -66,7 +66,7 @@ impl AttachedConsole {
             ),
             pending: Vec::new(),
             refused: Vec::new(),
-            timed_out: BTreeSet::new(),
+            rotation: AddressRotation::default(),
             next_poll_ms: 0,
         }
     }
@@ -74,6 +74,7 @@ impl AttachedConsole {
     fn receive(&mut self, world: &mut World) {
         let now_ms = world.now.as_millis();
         for id in self.refused.drain(..) {
+            self.rotation.on_connection_closed();
             self.poller.on_result(now_ms, id, connection_refused());
         }
 
@@ -93,25 +94,19 @@ impl AttachedConsole {
                     "no response",
                 )),
             };
-            if now_ms >= poll.deadline_ms {
-                self.timed_out.insert(poll.broker);
-            } else {
-                self.timed_out.remove(&poll.broker);
+            if matches!(result, ClientRequestResult::Failed(_)) {
+                self.rotation.on_connection_closed();
             }
             self.poller.on_result(now_ms, poll.id, result);
             false
         });
     }
 
-    /// Every broker is a bootstrap server. The driver of a real console moves on from one that has
-    /// timed out.
-    fn bootstrap_server(&self, world: &World, request_id: u64) -> BrokerId {
+    /// Every broker is a bootstrap server.
+    fn bootstrap_server(&mut self, world: &World) -> BrokerId {
         let brokers = world.nodes.values().filter(|node| !node.config.is_dedicated_controller);
         let ids: Vec<BrokerId> = brokers.map(|node| node.config.broker).collect();
-        let first = usize::try_from(request_id).expect("a few requests") % ids.len();
-
-        let mut in_turn = ids.iter().cycle().skip(first).take(ids.len());
-        in_turn.find(|id| !self.timed_out.contains(id)).copied().unwrap_or(ids[first])
+        ids[self.rotation.next_index(ids.len())]
     }
 
     fn send(&mut self, world: &mut World) {
@@ -121,7 +116,7 @@ impl AttachedConsole {
                 DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
                     broker
                 }
-                DestinationBroker::Any => self.bootstrap_server(world, request.id),
+                DestinationBroker::Any => self.bootstrap_server(world),
             };
             let is_cut = [(CLIENTS, broker), (broker, CLIENTS)]
                 .iter()

@@ -11,7 +11,7 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 27] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 33] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
@@ -39,10 +39,16 @@ const HOSTED_REGRESSION_SEEDS: [u64; 27] = [
     7_500_059, // A dead zombie's replica is moved away, and back.
     7_600_056, // A coordinator starts again, and dies before it has loaded its groups.
     7_600_098, // A follower truncates a batch that has the leader's log start offset.
+    7_700_406, // An election is decided before a truncation is predicted, and committed later.
+    7_700_465, // A broker serves clients before a heartbeat tells it that it is unfenced.
+    7_701_201, // The same, and the controller ends before the next heartbeat.
+    7_700_573, // A slow frame is still in transit long after its link has healed.
+    7_700_719, // A controller ends right after an election in a new topic.
+    7_701_173, // A new coordinator lacks commits, and the group commits the same offsets again.
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 33] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 38] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -76,6 +82,11 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 33] = [
     7_500_195, // The partitions of a zombie stall before the console has new metadata.
     7_500_196, // A broker leads again, and is suspended before it has returned its log end.
     7_500_406, // A follower with a damaged log refuses to return its end.
+    7_700_315, // A silent broker has truncated the log that it last returned.
+    7_700_324, // A group is out of view between two reports of its offsets.
+    7_700_587, // All bootstrap servers but one have timed out, and that one is down.
+    7_700_894, // Two brokers have different metadata with the same leader epochs.
+    7_700_936, // A leader appends records, and is suspended before the next sample.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

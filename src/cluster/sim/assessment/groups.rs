@@ -53,6 +53,16 @@ impl Truth {
         self.groups.get(name).is_some_and(holds)
     }
 
+    /// Whether a group has a coordinator, and the console can tell which broker that is. An
+    /// attached one needs the metadata for that.
+    fn has_known_coordinator(&self, name: &str) -> bool {
+        self.group_is(name, |group| {
+            let is_in_metadata =
+                || self.must_be(&group.offsets_partition, |one| !is_leaderless(one));
+            group.has_coordinator && (self.is_hosted || is_in_metadata())
+        })
+    }
+
     /// Whether the console can read a group's offsets, and the end of each of its partitions.
     fn is_lag_observable(&self, name: &str) -> bool {
         let is_led = |id: &PartitionId| {
@@ -72,7 +82,7 @@ impl Truth {
             // A coordinator returns only the offsets that are committed in its own partition.
             let is_committed = self.is_hosted
                 || self.must_be(&group.offsets_partition, |one| !has_uncommitted(one));
-            group.has_coordinator
+            self.has_known_coordinator(name)
                 && is_committed
                 && (!group.is_share_group || has_share_coordinators())
                 && !group.positions.is_empty()
@@ -102,7 +112,7 @@ impl Judge<'_> {
             for name in self.now().groups.keys() {
                 let is_listed = rows.iter().any(|row| row.name == *name);
                 self.require("missing group", name, is_listed, |truth| {
-                    truth.group_is(name, |one| one.has_coordinator)
+                    truth.has_known_coordinator(name)
                 });
             }
         }
@@ -470,7 +480,7 @@ impl Judge<'_> {
         let committed =
             |one: PartitionTruth<'_>| one.committed_by(&shown.group).map(|offset| offset..=offset);
         let leader_end = |one: PartitionTruth<'_>| {
-            one.leader_state().map(|leader| leader.log_end..=leader.log_end)
+            one.replica(one.leader?).map(|leader| leader.log_end..=leader.peak_end)
         };
         self.was(&shown.partition, |one| one.has_commit_beyond_end(&shown.group))
             && self.lately().spans(shown.committed, |truth| {

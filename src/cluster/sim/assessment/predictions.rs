@@ -88,11 +88,13 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
     let log_end = |world: &World| {
         world.nodes[&broker].disk.partition_log(partition).map_or(0, |log| log.end_offset)
     };
+    let leader_epoch =
+        |world: &World| Some(newest_metadata(world)?.partition(partition)?.leader_epoch);
+    let first_epoch = leader_epoch(world);
     let first_end = log_end(world);
     let mut lowest_end = first_end;
     let mut previous_end = first_end;
     let mut has_other_cause = false;
-    let mut has_new_leader = false;
 
     heal_all(world);
     let nodes: Vec<BrokerId> = world.nodes.keys().copied().collect();
@@ -120,9 +122,6 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
                     {
                         has_other_cause |= reason != TruncationReason::DivergingEpoch
                     }
-                    EventKind::LeaderElected { partition: id, .. } => {
-                        has_new_leader |= id == partition
-                    }
                     EventKind::LogDamaged { partition: id, .. } => {
                         has_other_cause |= id == partition
                     }
@@ -136,6 +135,7 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
     }
 
     // The prediction is for the present leader. Another one can have more records, or fewer.
+    let has_new_leader = leader_epoch(world) > first_epoch;
     if lowest_end == offset || has_new_leader || (lowest_end < offset && has_other_cause) {
         return Ok(());
     }
