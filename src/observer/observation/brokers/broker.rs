@@ -107,6 +107,9 @@ pub(crate) struct ObservedBroker {
     /// that it is not.
     #[serde(default)]
     reports_fenced: bool,
+    /// Its process has begun a controlled shutdown, which continues after a suspension.
+    #[serde(skip)]
+    is_stopping: bool,
     /// The end of its own metadata when it first reported that it serves clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     serving_since_offset: Option<i64>,
@@ -167,6 +170,7 @@ impl ObservedBroker {
             since_ms: at_ms,
             state_event: None,
             was_unfenced: false,
+            is_stopping: false,
             reports_fenced: false,
             serving_since_offset: None,
             fenced_at_ms: None,
@@ -248,6 +252,9 @@ impl ObservedBroker {
             self.serving_since_offset = None;
             self.quorum = None;
         }
+        if !matches!(state, BrokerState::Running | BrokerState::Suspended) {
+            self.is_stopping = state == BrokerState::Stopping;
+        }
         if !matches!(state, BrokerState::Running | BrokerState::Stopping) {
             self.next_wake = None;
         }
@@ -302,6 +309,7 @@ impl ObservedBroker {
             .filter(|known| self.broker_epoch == Some(known.broker_epoch));
         let has_served = self.serving_since_offset.is_some_and(|offset| offset <= image.end_offset);
         let state = match (&self.host_state, registered) {
+            (BrokerState::Running, _) if self.is_stopping && !is_attached => BrokerState::Stopping,
             (state, _) if self.is_controller_only => state.clone(),
             (BrokerState::Running, Some(known))
                 if !known.fenced && (self.was_unfenced || has_served || !self.reports_fenced) =>
