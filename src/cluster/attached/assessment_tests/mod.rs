@@ -11,7 +11,7 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 33] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 35] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
@@ -45,10 +45,12 @@ const HOSTED_REGRESSION_SEEDS: [u64; 33] = [
     7_700_573, // A slow frame is still in transit long after its link has healed.
     7_700_719, // A controller ends right after an election in a new topic.
     7_701_173, // A new coordinator lacks commits, and the group commits the same offsets again.
+    7_800_309, // A first commit creates a group, and its coordinator dies before any report.
+    7_800_416, // A broker is suspended and resumed during its controlled shutdown.
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 38] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 39] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -87,6 +89,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 38] = [
     7_700_587, // All bootstrap servers but one have timed out, and that one is down.
     7_700_894, // Two brokers have different metadata with the same leader epochs.
     7_700_936, // A leader appends records, and is suspended before the next sample.
+    7_800_274, // The ELR changes while the console reaches no broker.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

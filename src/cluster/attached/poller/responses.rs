@@ -113,8 +113,9 @@ impl ClusterPoller {
             return;
         }
 
-        // Only the list of moves shows whether a replica is missing or being added.
+        // The metadata shows neither whether a replica is being added, nor whether it is eligible.
         self.last_sent_ms.remove(&AttachedClusterPollKind::Reassignments);
+        self.last_sent_ms.remove(&AttachedClusterPollKind::EligibleLeaders);
         self.remote.is_metadata_corrected |= is_correction;
         self.poll_new_leaders_now(&before);
     }
@@ -222,7 +223,7 @@ impl ClusterPoller {
                 AttachedClusterPollKind::EligibleLeaders,
                 Response::DescribeTopicPartitions(response),
             ) => {
-                self.remote.on_describe_topic_partitions(response);
+                self.remote.on_describe_topic_partitions(now_ms, response);
                 self.eligible_leaders_cursor = response.next_cursor.as_ref().map(|next| {
                     Cursor::default()
                         .with_topic_name(next.topic_name.clone())

@@ -223,6 +223,7 @@ impl PolledClusterState {
 
         self.nodes.values_mut().for_each(|node| node.is_listed = false);
         self.nodes.extend(listed_nodes(response));
+        self.expire_elrs(now_ms);
         self.update_topics(from, response, is_full);
         self.update_broker_images();
         self.metadata_source = from;

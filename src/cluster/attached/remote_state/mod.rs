@@ -41,6 +41,8 @@ use std::sync::Arc;
 pub(super) const BROKER_EPOCH: i64 = 0;
 /// The leader epoch of a high watermark that no present leader has confirmed.
 const NO_LEADER_EPOCH: i32 = -1;
+/// An ELR is unknown after this long without a response, in milliseconds: four polls.
+const ELR_AGE_MAX_MS: u64 = 20_000;
 
 /// A broker as the metadata names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,6 +120,8 @@ pub(super) struct PolledClusterState {
     /// for it.
     pub(super) refused_log_ends: BTreeSet<(PartitionId, BrokerId)>,
     high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
+    /// When a broker has last returned the ELR of each partition that has one, in milliseconds.
+    elr_polled_ms: BTreeMap<PartitionId, u64>,
     pub(super) quorum: Option<PolledQuorum>,
     /// When a broker last returned an answer of the controller. It may have been cut off since, and
     /// then its metadata is old.
@@ -503,6 +507,7 @@ impl PolledClusterState {
     /// Stores the eligible leader replicas.
     pub(super) fn on_describe_topic_partitions(
         &mut self,
+        now_ms: u64,
         response: &m::DescribeTopicPartitionsResponse,
     ) {
         let mut changed = Vec::new();
@@ -518,7 +523,17 @@ impl PolledClusterState {
                 changed.extend(id.map(|id| (id, elr)));
             }
         }
+
+        let with_elr = changed.iter().filter(|(_, elr)| !elr.is_empty());
+        self.elr_polled_ms.extend(with_elr.map(|(id, _)| (*id, now_ms)));
         self.update_partitions(changed, |state, elr| state.elr = elr);
+    }
+
+    /// Forgets the ELRs that no broker has returned for long, which may not fit new metadata.
+    fn expire_elrs(&mut self, now_ms: u64) {
+        let is_old = |_: &PartitionId, polled_ms: &mut u64| now_ms > *polled_ms + ELR_AGE_MAX_MS;
+        let expired = self.elr_polled_ms.extract_if(.., is_old).collect();
+        self.update_partitions(expired, |state, _| state.elr.clear());
     }
 
     /// Stores the reassignments in progress.
