@@ -15,6 +15,7 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::PartitionName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Display};
+use std::sync::Arc;
 
 /// What a console can observe, and how late. Times are in milliseconds.
 #[derive(Debug, Clone, Copy)]
@@ -51,6 +52,8 @@ pub(super) struct Verdicts {
     omitted_ms: BTreeMap<(&'static str, String), u64>,
     /// The ids of the events whose time is judged.
     pub(super) judged_events: BTreeSet<u64>,
+    /// The groups that had a coordinator and an offset at the time of a view.
+    pub(super) observable_groups: BTreeSet<Arc<str>>,
 }
 
 impl Verdicts {

@@ -11,6 +11,7 @@ use super::truth::{PartitionTruth, Truth};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::assessment::{Finding, FindingLevel, Problem};
 use kafkarium_view::{DiagnosisCause, FaultSuspect, LONG_TRANSACTION_MS, PartitionName};
+use std::sync::Arc;
 
 /// A lag grows if it has risen by this many records in each of two such periods, in milliseconds.
 const GROWTH_RECORDS: i64 = 40;
@@ -221,9 +222,13 @@ impl Judge<'_> {
             has(findings, |problem| matches!(problem, Problem::CommitBeyondLogEnd(_)));
         for (name, group) in &self.now().groups {
             // A console cannot know a group whose coordinator failed right after creating it.
-            let has_commits = !group.positions.is_empty();
+            if group.has_coordinator && !group.positions.is_empty() {
+                self.verdicts.observable_groups.insert(Arc::clone(name));
+            }
+            let is_known =
+                !group.positions.is_empty() && self.verdicts.observable_groups.contains(name);
             self.require("missing no_coordinator", name, says_none, |truth| {
-                has_commits && truth.must_be(&group.offsets_partition, is_leaderless)
+                is_known && truth.must_be(&group.offsets_partition, is_leaderless)
             });
             self.require("missing commit_beyond_log_end", name, says_beyond, |truth| {
                 let is_beyond = |one: PartitionTruth<'_>| {
