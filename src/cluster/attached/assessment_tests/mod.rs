@@ -50,7 +50,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 35] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 39] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 40] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -90,6 +90,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 39] = [
     7_700_894, // Two brokers have different metadata with the same leader epochs.
     7_700_936, // A leader appends records, and is suspended before the next sample.
     7_800_274, // The ELR changes while the console reaches no broker.
+    7_810_388, // A zombie is unfenced again, and its log grows by its own appends.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

@@ -67,6 +67,11 @@ impl MetadataSources {
         self.metadata.contains_key(&broker)
     }
 
+    /// The brokers whose last metadata has lower leader epochs than that of another.
+    pub(super) fn brokers_behind(&self) -> BTreeSet<BrokerId> {
+        self.metadata.iter().filter(|(_, known)| known.is_behind).map(|(id, _)| *id).collect()
+    }
+
     /// Whether a broker still names itself as a leader, long after its successor's election.
     pub(super) fn is_zombie(&self, broker: BrokerId) -> bool {
         self.metadata.get(&broker).is_some_and(|known| known.is_zombie)

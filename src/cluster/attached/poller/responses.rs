@@ -61,6 +61,7 @@ impl ClusterPoller {
             is_ahead = comparison.is_ahead;
             self.remote.record_foreign_topics(broker, response);
             self.sources.on_metadata(now_ms, broker, &comparison);
+            self.remote.outdated_brokers = self.sources.brokers_behind();
             self.choose_metadata_source();
 
             let claimed = if self.sources.is_zombie(broker) {

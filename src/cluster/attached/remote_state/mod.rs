@@ -95,6 +95,8 @@ pub(super) struct PolledClusterState {
     pub(super) hosts_without_address: BTreeSet<BrokerId>,
     /// The partitions that a zombie still claims to lead, each with its old leader epoch.
     pub(super) stale_leaderships: BTreeMap<BrokerId, BTreeMap<PartitionId, i32>>,
+    /// The brokers that have not returned the newest leader epochs yet.
+    pub(super) outdated_brokers: BTreeSet<BrokerId>,
     /// The topics in the last metadata of each broker that the known metadata lacked, by name.
     foreign_topics: BTreeMap<BrokerId, BTreeMap<String, TopicId>>,
     /// How many topics have got an id of our own, because the cluster has none.
@@ -649,8 +651,8 @@ impl PolledClusterState {
         let log_end = log.log_end?;
         let high_watermark = mark.map_or(log_end, |mark| mark.high_watermark.min(log_end));
 
-        // A leader has taken over once it returns a high watermark. A fenced broker may be a zombie
-        // that has not been confirmed yet.
+        // A leader has taken over once it returns a high watermark. A broker that is fenced or has
+        // old metadata may be a zombie that has not been confirmed yet.
         let claimed_epoch = self
             .stale_leaderships
             .get(&broker)
@@ -661,6 +663,9 @@ impl PolledClusterState {
             None if leads && log.leader_epoch != state.leader_epoch => return None,
             None if leads => {
                 (ReplicaRole::Leader, mark.map_or(NO_LEADER_EPOCH, |mark| mark.leader_epoch))
+            }
+            None if self.outdated_brokers.contains(&broker) => {
+                (ReplicaRole::Idle, log.leader_epoch)
             }
             None if self.is_listed(broker) => (ReplicaRole::Follower, log.leader_epoch),
             None => (ReplicaRole::Idle, state.leader_epoch),
