@@ -9,7 +9,7 @@
 
 use super::poller::{ClusterPoller, INITIAL_POLL_BROKERS_MAX};
 use super::remote_state::{BROKER_EPOCH, PolledClusterState};
-use crate::remote_state::PolledQuorum;
+use crate::remote_state::{ABSENT_MS, PolledQuorum};
 use kafkarium_base::time::Instant;
 use kafkarium_client::ClientRequestErrorKind;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -296,7 +296,12 @@ impl PolledClusterEventEmitter {
                 }
                 (None, false) => None,
             };
-            let Some(state) = state else { continue };
+            // A broker that was known only as a voter has registered, and has yet to answer.
+            let was_voter_only =
+                !is_controller_only && self.states.get(&id) == Some(&BrokerState::Unknown);
+            let Some(state) = state.or(was_voter_only.then_some(BrokerState::Starting)) else {
+                continue;
+            };
             let state = match self.known_states.get(&id) {
                 Some(known) if !state.is_responsive() => known.clone(),
                 _ => state,
@@ -324,7 +329,14 @@ impl PolledClusterEventEmitter {
                 .unresponsive
                 .get(&id)
                 .map_or_else(|| poller.responding.get(&id).copied(), |one| one.last_response_ms);
-            observer.set_earliest_event_time(before.and(last_response_ms.or(self.metadata_ms)));
+            let earliest_ms = if is_controller_only {
+                // The previous description of the quorum has the last fetch up to this long ago.
+                let age_ms = if state.is_responsive() { 0 } else { ABSENT_MS };
+                Some(self.controller_confirmed_ms.unwrap_or(0).saturating_sub(age_ms))
+            } else {
+                last_response_ms.or(self.metadata_ms)
+            };
+            observer.set_earliest_event_time(before.and(earliest_ms));
             let event = observer.set_broker_state(id, state.clone(), None);
             if matches!(state, BrokerState::Starting | BrokerState::Unknown) {
                 // Neither is an outage, or the cause of an election.

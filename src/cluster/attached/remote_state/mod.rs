@@ -18,7 +18,7 @@ pub(super) use configs::MIN_ISR;
 pub(super) use groups::{AttachedClusterGroup, DescribedGroupType};
 pub(super) use metadata::MetadataComparison;
 use quorum::ControllerOutage;
-pub(super) use quorum::{PolledQuorum, denies_controller};
+pub(super) use quorum::{ABSENT_MS, PolledQuorum, denies_controller};
 
 use super::requests::{DEBUGGING_REPLICA_ID, EARLIEST};
 

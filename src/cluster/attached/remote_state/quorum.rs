@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 /// A member that has fetched nothing for this long does not take part, in milliseconds (Kafka's
 /// `controller.quorum.fetch.timeout.ms` is 2 s).
-const ABSENT_MS: i64 = 6_000;
+pub(crate) const ABSENT_MS: u64 = 6_000;
 
 /// For this long a broker of Kafka can forward requests to a controller that is frozen or cut off,
 /// although that one has a successor, in milliseconds (`request.timeout.ms`).
@@ -154,7 +154,7 @@ impl PolledClusterState {
         let member = |replica: &ReplicaState, is_voter: bool| {
             let fetched = Some(replica.last_fetch_timestamp).filter(|at_ms| *at_ms >= 0);
             // Clocks differ: the leader's newest timestamp is the reference.
-            let silent_ms = fetched.map(|at_ms| newest_ms.max(at_ms) - at_ms);
+            let silent_ms = fetched.map(|at_ms| newest_ms.max(at_ms).abs_diff(at_ms));
             let ago_ms = fetched.map(|at_ms| u64::try_from(wall_ms - at_ms).unwrap_or(0));
             let is_leader = to_broker_id(replica.replica_id) == leader;
             PolledQuorumMember {
