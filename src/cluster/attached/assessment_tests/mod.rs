@@ -50,7 +50,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 35] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 42] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 43] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -93,6 +93,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 42] = [
     7_810_388, // A zombie is unfenced again, and its log grows by its own appends.
     7_900_093, // A broker that was known only as a voter registers.
     7_900_129, // A dedicated controller returns and dies while the console reaches no broker.
+    8_000_331, // A group returns to the classic protocol between two descriptions.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

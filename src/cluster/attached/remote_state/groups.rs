@@ -75,7 +75,7 @@ pub(crate) struct AttachedClusterGroup {
 /// The states of a classic group, and of the newer protocol those that are nearest.
 pub(super) fn parse_group_state(name: &str) -> ClassicGroupState {
     match name {
-        "PreparingRebalance" | "Assigning" => ClassicGroupState::PreparingRebalance,
+        "PreparingRebalance" | "Assigning" | "NotReady" => ClassicGroupState::PreparingRebalance,
         "CompletingRebalance" | "Reconciling" => ClassicGroupState::CompletingRebalance,
         "Stable" => ClassicGroupState::Stable,
         _ => ClassicGroupState::Empty,
@@ -273,6 +273,11 @@ impl PolledClusterState {
                 offsets_requested_ms: None,
             });
             group.snapshot.partition = coordinator_pseudo_partition(broker);
+
+            // A group returns to the classic protocol when its last other member leaves (KIP-848).
+            if !listed.group_type.is_empty() && kind != DescribedGroupType::Consumer {
+                group.snapshot.consumer = None;
+            }
             if !listed.group_state.is_empty() {
                 group.snapshot.state = parse_group_state(&listed.group_state);
                 if let Some(consumer) = &mut group.snapshot.consumer {
