@@ -11,7 +11,7 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 35] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 37] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
@@ -47,6 +47,8 @@ const HOSTED_REGRESSION_SEEDS: [u64; 35] = [
     7_701_173, // A new coordinator lacks commits, and the group commits the same offsets again.
     7_800_309, // A first commit creates a group, and its coordinator dies before any report.
     7_800_416, // A broker is suspended and resumed during its controlled shutdown.
+    8_100_132, // A controller ends right after it has committed an election.
+    8_100_390, // The same, and the former leader still runs.
 ];
 
 /// Seeds on which an attached console has made a false statement.

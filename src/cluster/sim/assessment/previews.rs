@@ -78,17 +78,15 @@ pub(super) fn has_come_true(outcome: &PredictedOutcome, before: &Truth, after: &
             after.controller.is_none()
         }
         PredictedOutcome::NotServing(ids) => !ids.iter().any(|id| after.is_observable(*id)),
-        PredictedOutcome::NoLeader(names) => {
-            all_are(names, &|_, one| one.serving_leader().is_none())
-        }
+        PredictedOutcome::NoLeader(names) => all_are(names, &|_, one| acting_leader(one).is_none()),
         PredictedOutcome::BelowMinIsr(names) => {
-            all_are(names, &|_, one| one.serving_leader().is_some() && one.is_below_min_isr())
+            all_are(names, &|_, one| acting_leader(one).is_some() && one.is_below_min_isr())
         }
         PredictedOutcome::WritesStop(names) => all_are(names, &|_, one| blocks_writes(one)),
         PredictedOutcome::Fenced(ids) => ids.iter().all(is_fenced),
         PredictedOutcome::NewLeaders(names) => all_are(names, &|name, one| {
             let former = before.partition(name).first().and_then(|former| former.leader);
-            one.serving_leader().is_some_and(|leader| Some(leader) != former)
+            acting_leader(one).is_some_and(|leader| Some(leader) != former)
         }),
         PredictedOutcome::ControllerMoves(former) => {
             after.controller.is_some_and(|controller| controller != *former)
@@ -99,9 +97,15 @@ pub(super) fn has_come_true(outcome: &PredictedOutcome, before: &Truth, after: &
     }
 }
 
+/// The leader, if it serves clients and knows of its election. A controller can end between the
+/// commit of an election and the next fetch of the metadata.
+fn acting_leader(partition: PartitionTruth<'_>) -> Option<BrokerId> {
+    partition.serving_leader().filter(|_| partition.leader_state().is_some())
+}
+
 /// Whether a write with `acks=all` is refused, or waits for a replica that cannot fetch it.
 fn blocks_writes(partition: PartitionTruth<'_>) -> bool {
-    let Some(leader) = partition.serving_leader() else { return true };
+    let Some(leader) = acting_leader(partition) else { return true };
     let cannot_fetch = |id: &BrokerId| {
         !partition.truth.is_observable(*id) || partition.truth.is_link_blocked(leader, *id)
     };
