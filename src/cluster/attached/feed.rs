@@ -151,6 +151,7 @@ impl PolledClusterEventEmitter {
         let offset_times =
             groups.filter_map(|(name, group)| Some((Arc::clone(name), group.offsets_ms?)));
         observer.set_offsets_reported_at(offset_times.collect());
+        observer.set_ends_reported_at(poller.remote.ends_polled_ms.clone());
         let snapshots: Vec<_> = responding
             .iter()
             .map(|broker| self.build_broker_snapshot(&poller.remote, *broker, now_ms))

@@ -74,6 +74,11 @@ impl Observer {
         self.coordinators.set_offsets_reported_at(reported);
     }
 
+    /// Sets when each broker has last returned high watermarks, in milliseconds.
+    pub fn set_ends_reported_at(&mut self, reported: BTreeMap<BrokerId, u64>) {
+        self.coordinators.set_ends_reported_at(reported);
+    }
+
     /// Adopts the newest metadata, from any broker.
     pub fn set_metadata_image(&mut self, image: Arc<MetadataImage>) {
         self.replace_image(&image);

@@ -11,7 +11,7 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 37] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 39] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
@@ -49,10 +49,12 @@ const HOSTED_REGRESSION_SEEDS: [u64; 37] = [
     7_800_416, // A broker is suspended and resumed during its controlled shutdown.
     8_100_132, // A controller ends right after it has committed an election.
     8_100_390, // The same, and the former leader still runs.
+    8_200_265, // A zombie's replica is moved away, deleted, and added again.
+    8_200_438, // A leader is suspended after a report with a pending record.
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 43] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 44] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -96,6 +98,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 43] = [
     7_900_093, // A broker that was known only as a voter registers.
     7_900_129, // A dedicated controller returns and dies while the console reaches no broker.
     8_000_331, // A group returns to the classic protocol between two descriptions.
+    8_200_005, // A leader stops answering between its last log end and a commit.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

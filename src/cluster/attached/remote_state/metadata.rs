@@ -269,6 +269,7 @@ impl PolledClusterState {
         self.foreign_topics.remove(&id);
         self.limits_min_isr.remove(&id);
         self.replica_logs.remove(&id);
+        self.ends_polled_ms.remove(&id);
         self.groups.remove(&id);
         self.transactions.remove(&id);
         self.disks.remove(&id);

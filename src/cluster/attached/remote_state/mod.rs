@@ -122,6 +122,8 @@ pub(super) struct PolledClusterState {
     /// for it.
     pub(super) refused_log_ends: BTreeSet<(PartitionId, BrokerId)>,
     high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
+    /// When each broker has last returned a high watermark, in milliseconds.
+    pub(super) ends_polled_ms: BTreeMap<BrokerId, u64>,
     /// When a broker has last returned the ELR of each partition that has one, in milliseconds.
     elr_polled_ms: BTreeMap<PartitionId, u64>,
     pub(super) quorum: Option<PolledQuorum>,
@@ -362,6 +364,7 @@ impl PolledClusterState {
         let Some(state) = self.image.partition(id) else { return };
         let leader_epoch = state.leader_epoch;
         let isr_size = state.isr.len();
+        self.ends_polled_ms.insert(leader, now_ms);
 
         // The leader has at least the records below the high watermark. It may have truncated the
         // log that it had in an earlier epoch.

@@ -44,6 +44,9 @@ pub(crate) struct ObservedCoordinators {
     /// When the offsets of groups were reported, in milliseconds; `None` if every snapshot has
     /// them.
     offsets_reported_at: Option<BTreeMap<Arc<str>, u64>>,
+    /// When each broker has last returned high watermarks, in milliseconds; empty if every snapshot
+    /// has new ones.
+    ends_reported_at: BTreeMap<BrokerId, u64>,
 }
 
 impl ObservedCoordinators {
@@ -52,7 +55,7 @@ impl ObservedCoordinators {
         snapshots: CoordinatorSnapshots,
         groups: ObservedGroups,
     ) -> ObservedCoordinators {
-        ObservedCoordinators { snapshots, groups, offsets_reported_at: None }
+        ObservedCoordinators { snapshots, groups, ..ObservedCoordinators::default() }
     }
 
     /// A copy without the data that only the next report needs.
@@ -90,6 +93,15 @@ impl ObservedCoordinators {
 
     pub(crate) fn set_offsets_reported_at(&mut self, reported: BTreeMap<Arc<str>, u64>) {
         self.offsets_reported_at = Some(reported);
+    }
+
+    pub(crate) fn set_ends_reported_at(&mut self, reported: BTreeMap<BrokerId, u64>) {
+        self.ends_reported_at = reported;
+    }
+
+    /// Whether the offsets of a leader's partitions are from after a time, in milliseconds.
+    pub(crate) fn has_reported_ends_since(&self, leader: BrokerId, since_ms: u64) -> bool {
+        self.ends_reported_at.get(&leader).is_none_or(|reported_ms| *reported_ms > since_ms)
     }
 
     pub(crate) fn record_rebalance_event(&mut self, group: &str, event: CausalEventId) {

@@ -23,10 +23,13 @@ impl ClientReader<'_> {
     }
 
     pub(crate) fn commits_beyond_log_end(&self) -> Vec<CommitBeyondLogEnd> {
-        let log_end = |topic: &str, number| {
+        let log_end = |topic: &str, number, since_ms| {
             let partition = self.partitions.by_name(topic, number)?;
-            let report = partition.replica_report(partition.counted.leader?)?;
-            (report.role == ReplicaRole::Leader).then_some(report.log_end)
+            let leader = partition.counted.leader?;
+            let report = partition.replica_report(leader)?;
+            let is_current = report.role == ReplicaRole::Leader
+                && self.coordinators.has_reported_ends_since(leader, since_ms);
+            is_current.then_some(report.log_end)
         };
         self.groups.commits_beyond_log_end(&self.group_lookups(), self.report_delay_ms(), log_end)
     }

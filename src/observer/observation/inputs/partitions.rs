@@ -184,7 +184,13 @@ impl Observer {
         let affected: Vec<PartitionId> =
             self.partitions.iter().filter(is_affected).map(|partition| partition.id).collect();
         for id in affected {
-            self.update_partition(id, |_| Some(()));
+            self.update_partition(id, |partition| {
+                // A stall can have ended before the leader's outage. If not, it is reported again.
+                if partition.counted.leader.is_none() {
+                    partition.stalled_since_ms = None;
+                }
+                Some(())
+            });
         }
     }
 }

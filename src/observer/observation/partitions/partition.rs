@@ -242,11 +242,12 @@ impl ObservedPartition {
         let deposed = self.set_leader(at_ms, state.leader, state.leader_epoch);
 
         // A broker deletes a replica that is moved away, so a later reassignment that adds it again
-        // starts with an empty log. A broker that is down keeps its log.
+        // starts with an empty log. A zombie reports it until then, and a broker that is down keeps
+        // its log.
         self.replica_reports.retain(|report| {
-            let is_removed = self.state.replicas.contains(&report.broker)
-                && !state.replicas.contains(&report.broker);
-            !is_removed || !is_up(liveness, report.broker)
+            let is_moved = self.state.replicas.contains(&report.broker)
+                != state.replicas.contains(&report.broker);
+            !is_moved || !is_up(liveness, report.broker)
         });
         self.state = Arc::new(state);
         deposed

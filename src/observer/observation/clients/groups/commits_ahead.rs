@@ -82,12 +82,12 @@ impl ObservedGroup {
 
 impl ObservedGroups {
     /// The groups that have been beyond a `log_end` for `delay_ms`, the longest time between two
-    /// reports of a partition.
+    /// reports of a partition. `log_end` also gets the time after which it has to be reported.
     pub(crate) fn commits_beyond_log_end(
         &self,
         context: &dyn ObservedGroupLookups,
         delay_ms: u64,
-        log_end: impl Fn(&str, i32) -> Option<i64>,
+        log_end: impl Fn(&str, i32, u64) -> Option<i64>,
     ) -> Vec<CommitBeyondLogEnd> {
         let now_ms = context.now_ms();
         let lasting = self.known.values().filter(|known| {
@@ -95,7 +95,11 @@ impl ObservedGroups {
                 && !known.has_stale_offsets(now_ms)
                 && known.current_state(context) != GroupState::NoCoordinator
         });
-        lasting.filter_map(|known| known.commits_beyond(&log_end)).take(GROUPS_MAX).collect()
+        let furthest = |known: &Arc<ObservedGroup>| {
+            let since_ms = known.ahead.as_ref()?.since_ms;
+            known.commits_beyond(|topic, number| log_end(topic, number, since_ms))
+        };
+        lasting.filter_map(furthest).take(GROUPS_MAX).collect()
     }
 
     /// Whether a commit is ahead, but that is not confirmed yet.
