@@ -54,7 +54,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 39] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 44] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 45] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -99,6 +99,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 44] = [
     7_900_129, // A dedicated controller returns and dies while the console reaches no broker.
     8_000_331, // A group returns to the classic protocol between two descriptions.
     8_200_005, // A leader stops answering between its last log end and a commit.
+    8_300_008, // The source of the metadata has not learned that a topic was created again.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

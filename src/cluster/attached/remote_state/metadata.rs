@@ -173,11 +173,11 @@ impl PolledClusterState {
         self.foreign_topics.insert(broker, foreign.collect());
     }
 
-    /// Whether a fenced broker still has a deleted topic of this name. ListOffsets has no topic
-    /// ids, so the broker answers for that one.
-    pub(super) fn has_deleted_topic(&self, broker: BrokerId, name: &str) -> bool {
+    /// Whether a broker has another topic of this name, because its metadata or ours is old.
+    /// ListOffsets has no topic ids, so the broker answers for that one.
+    pub(super) fn has_other_topic(&self, broker: BrokerId, name: &str) -> bool {
         let own_id = self.foreign_topics.get(&broker).and_then(|topics| topics.get(name));
-        !self.is_listed(broker) && own_id.is_some() && own_id != self.image.topic_ids.get(name)
+        own_id.is_some() && own_id != self.image.topic_ids.get(name)
     }
 
     fn is_new_topic(

@@ -255,7 +255,7 @@ impl PolledClusterState {
                 else {
                     continue;
                 };
-                if self.has_deleted_topic(broker, topic.name.0.as_str()) {
+                if self.has_other_topic(broker, topic.name.0.as_str()) {
                     self.refused_log_ends.insert((id, broker));
                     continue;
                 }

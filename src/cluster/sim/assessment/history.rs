@@ -207,9 +207,7 @@ impl RunHistory {
                 self.exits.push(PastExit { at_ms: truth.at_ms, node: *id, how: node.last_exit });
             }
         }
-        if let Some(previous) = self.samples.last_mut() {
-            previous.add_last_records(&truth, &self.progress);
-        }
+        truth.add_last_records(&mut self.samples, &self.progress);
         self.samples.push(truth);
         self.progress.on_sample();
     }

@@ -583,24 +583,27 @@ impl Truth {
         }
     }
 
-    /// Adds the last records of the partitions and replicas that are deleted by the next sample.
-    pub(super) fn add_last_records(&mut self, next: &Truth, progress: &ProgressSinceSample) {
-        for (id, replicas) in &mut self.replicas {
-            let Some(&end) = progress.appended_ends.get(id) else { continue };
-            let remaining = next.replicas.get(id);
-            for (broker, replica) in replicas {
+    /// Adds new records to the last sample that has a partition or a replica which is deleted by
+    /// now. A broker with old metadata still appends to it.
+    pub(super) fn add_last_records(&self, earlier: &mut [Truth], progress: &ProgressSinceSample) {
+        for (id, &end) in &progress.appended_ends {
+            let Some(last) = earlier.iter_mut().rfind(|truth| truth.replicas.contains_key(id))
+            else {
+                continue;
+            };
+
+            let remaining = self.replicas.get(id);
+            for (broker, replica) in last.replicas.get_mut(id).into_iter().flatten() {
                 if remaining.is_none_or(|remaining| !remaining.contains_key(broker)) {
                     replica.peak_end = replica.peak_end.max(end);
                 }
             }
 
-            if remaining.is_some() {
-                continue;
-            }
-            if let Some((range, (_, last))) =
-                self.high_watermarks.get_mut(id).zip(progress.high_watermarks.get(id))
+            if remaining.is_none()
+                && let Some(range) = last.high_watermarks.get_mut(id)
+                && let Some(&(_, offset)) = progress.high_watermarks.get(id)
             {
-                *range = hull(range, &(*last..=*last));
+                *range = hull(range, &(offset..=offset));
             }
         }
     }
