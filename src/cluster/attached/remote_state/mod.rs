@@ -536,9 +536,12 @@ impl PolledClusterState {
 
     /// Forgets the ELRs that no broker has returned for long, which may not fit new metadata.
     fn expire_elrs(&mut self, now_ms: u64) {
-        let is_old = |_: &PartitionId, polled_ms: &mut u64| now_ms > *polled_ms + ELR_AGE_MAX_MS;
-        let expired = self.elr_polled_ms.extract_if(.., is_old).collect();
-        self.update_partitions(expired, |state, _| state.elr.clear());
+        let is_old = |polled_ms: &u64| now_ms > polled_ms + ELR_AGE_MAX_MS;
+        let expired = self.elr_polled_ms.iter().filter(|(_, polled_ms)| is_old(polled_ms));
+        let expired = expired.map(|(id, _)| (*id, ())).collect();
+
+        self.elr_polled_ms.retain(|_, polled_ms| !is_old(polled_ms));
+        self.update_partitions(expired, |state, ()| state.elr.clear());
     }
 
     /// Stores the reassignments in progress.
