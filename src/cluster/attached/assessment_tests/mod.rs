@@ -40,7 +40,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 39] = [
     7_600_056, // A coordinator starts again, and dies before it has loaded its groups.
     7_600_098, // A follower truncates a batch that has the leader's log start offset.
     7_700_406, // An election is decided before a truncation is predicted, and committed later.
-    7_700_465, // A broker serves clients before a heartbeat tells it that it is unfenced.
+    7_700_465, // A broker is unfenced, and the response to its heartbeat is lost.
     7_701_201, // The same, and the controller ends before the next heartbeat.
     7_700_573, // A slow frame is still in transit long after its link has healed.
     7_700_719, // A controller ends right after an election in a new topic.

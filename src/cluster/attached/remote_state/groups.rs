@@ -274,7 +274,7 @@ impl PolledClusterState {
             });
             group.snapshot.partition = coordinator_pseudo_partition(broker);
 
-            // A group returns to the classic protocol when its last other member leaves (KIP-848).
+            // A group is downgraded when only classic members are left (KIP-848).
             if !listed.group_type.is_empty() && kind != DescribedGroupType::Consumer {
                 group.snapshot.consumer = None;
             }
