@@ -104,6 +104,12 @@ fn a_flush_waits_for_space_and_a_deletion_provides_it() {
     let mut rig = StoreHarness::new(Some(folder.path()), quick_options());
     fill_database(&mut rig, 24);
 
+    // The count of flushes would not tell where the batch is. If another store of this process has
+    // had the right to a large write, a small flush is left over from before the last stop.
+    let database = folder.path().join("store.redb");
+    let database_bytes = || files::allocated_bytes(&database.metadata().expect("the database"));
+    let filled_bytes = database_bytes();
+
     // The journal takes the batch, and the database has no room for it.
     disk.leave_free(8 * MIB);
     rig.step(&StoreAction::Append { log: 0, gap: 0, records: 1, body: 5 << 20 });
@@ -112,8 +118,8 @@ fn a_flush_waits_for_space_and_a_deletion_provides_it() {
     assert!(rig.store().has_client_write_capacity(), "clients get their error");
     assert!(!rig.store().has_write_capacity(), "followers wait");
     eventually("a sync", || (rig.store().synced_end_offset(LogId(0)) == Some(51)).then_some(()));
-    assert_eq!(rig.store().fault_control().flush_count(), 0);
     rig.close();
+    assert!(database_bytes() < filled_bytes + MIB, "the batch is only in the journal");
     assert_matches_model(&rig);
 
     rig.write(StorageOp::DeleteLog { log: LARGE });
