@@ -54,7 +54,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 39] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 45] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 46] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -100,6 +100,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 45] = [
     8_000_331, // A group returns to the classic protocol between two descriptions.
     8_200_005, // A leader stops answering between its last log end and a commit.
     8_300_008, // The source of the metadata has not learned that a topic was created again.
+    8_400_149, // The request to a share coordinator times out.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

@@ -6,8 +6,8 @@
 //! Not here: the states of single records and the tasks of members, which the screens show only for
 //! a hosted cluster.
 
+use super::PolledClusterState;
 use super::groups::{new_committed_offset, parse_group_state};
-use super::{PolledClusterState, is_temporary_error};
 use kafka_protocol::messages::{DescribeShareGroupOffsetsResponse, ShareGroupDescribeResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
@@ -16,6 +16,18 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::StreamsGroupDescribeResponse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// Whether the error of a partition hides a start offset that the console could otherwise show. The
+/// group coordinator passes on any error of its own requests, also `NETWORK_EXCEPTION`.
+fn is_start_offset_unavailable(error: ErrorCode) -> bool {
+    !matches!(
+        error,
+        ErrorCode::None
+            | ErrorCode::UnknownTopicOrPartition
+            | ErrorCode::UnknownTopicId
+            | ErrorCode::TopicAuthorizationFailed
+    )
+}
 
 /// A member by its id, client id and host, with the topics that it reads.
 fn member_snapshot(
@@ -119,14 +131,14 @@ impl PolledClusterState {
                 continue;
             }
 
-            // Without a share coordinator for each partition, the others would pass for the whole
-            // group.
+            // Without a response from the share coordinator of each partition, the others would
+            // pass for the whole group.
             let mut errors = reported
                 .topics
                 .iter()
                 .flat_map(|topic| &topic.partitions)
                 .map(|one| ErrorCode::from_code(one.error_code));
-            if errors.any(is_temporary_error) {
+            if errors.any(is_start_offset_unavailable) {
                 continue;
             }
 
