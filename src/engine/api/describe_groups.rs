@@ -35,7 +35,7 @@ impl GroupRequestHandler for DescribeGroupsRequest {
         let described = request.groups.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
             let mut described = match groups.shard_for_key(context, id) {
                 Err(error) => group_error_entry(error),
-                Ok(shard) => match shard.classic_group(id) {
+                Ok(shard) => match shard.visible_classic_group(id) {
                     Some(group) => describe_group(group, header.version),
                     None if shard.has_non_classic_group(id) => {
                         dead_group_entry(id, "is not a classic group", header.version)

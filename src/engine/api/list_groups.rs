@@ -32,7 +32,7 @@ impl GroupRequestHandler for ListGroupsRequest {
             response.error_code = ErrorCode::CoordinatorLoadInProgress.code();
             return cx.respond(token, Response::ListGroups(response));
         }
-        let classic = groups.shards().flat_map(GroupShard::classic_groups).map(|group| {
+        let classic = groups.shards().flat_map(GroupShard::visible_classic_groups).map(|group| {
             let protocol_type = group.protocol_type().map_or("", |kind| &**kind);
             GroupListing {
                 id: group.id(),

@@ -39,6 +39,11 @@ pub struct CoordinatorGroupImage {
 }
 
 impl CoordinatorGroupImage {
+    /// Whether it is a classic group, or has only committed offsets.
+    pub(crate) fn is_classic(&self) -> bool {
+        !self.consumer.exists() && !self.share.exists() && !self.streams.exists()
+    }
+
     pub fn offset(&self, topic: &str, partition: i32) -> Option<&CommittedOffset> {
         self.offsets.get(topic)?.get(&partition)
     }

@@ -16,7 +16,7 @@ use crate::group::classic::{ClassicGroup, ClassicGroupState};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState};
 use crate::group::consumer::record::ConsumerGroupRecord;
 use crate::group::consumer::timers::InMemoryGroupState;
-use crate::group::image::{GroupImageChange, GroupShardImage};
+use crate::group::image::{CoordinatorGroupImage, GroupImageChange, GroupShardImage};
 use crate::group::member::JoinGroupParams;
 use crate::group::outcome::{ClassicGroupEnv, GroupOperationResult, GroupWriteFollowUp};
 use crate::group::record::{CommittedOffset, GroupRecord};
@@ -59,7 +59,9 @@ pub struct GroupShard {
     /// commits them.
     uncommitted: VecDeque<(i64, GroupImageChange)>,
     pub(super) classic_groups: BTreeMap<Arc<str>, ClassicGroup>,
-    /// Consumer groups; their names do not occur in `groups`.
+    /// Classic groups whose tombstone is not committed yet, as they were before it.
+    removed_classic_groups: BTreeMap<Arc<str>, ClassicGroup>,
+    /// Consumer groups; their names do not occur in `classic_groups`.
     pub(super) consumers: BTreeMap<Arc<str>, InMemoryGroupState>,
     /// Share groups; their names do not occur in the other maps.
     pub(super) shares: BTreeMap<Arc<str>, ShareGroupRuntime>,
@@ -110,9 +112,18 @@ impl GroupShard {
         self.classic_groups.get(group)
     }
 
-    /// All classic groups, by name.
-    pub(crate) fn classic_groups(&self) -> impl Iterator<Item = &ClassicGroup> {
-        self.classic_groups.values()
+    /// A classic group as it is listed and described. A group that changes its protocol has the
+    /// former one until that change is committed, so it is neither missing nor listed twice.
+    pub(crate) fn visible_classic_group(&self, id: &str) -> Option<&ClassicGroup> {
+        let group = self.classic_groups.get(id).or_else(|| self.removed_classic_groups.get(id));
+        group.filter(|_| self.committed.group(id).is_none_or(CoordinatorGroupImage::is_classic))
+    }
+
+    /// All groups that [`GroupShard::visible_classic_group`] returns.
+    pub(crate) fn visible_classic_groups(&self) -> impl Iterator<Item = &ClassicGroup> {
+        let removed =
+            self.removed_classic_groups.keys().filter(|id| !self.classic_groups.contains_key(*id));
+        self.classic_groups.keys().chain(removed).filter_map(|id| self.visible_classic_group(id))
     }
 
     /// All committed consumer groups, by name.
@@ -280,7 +291,7 @@ impl GroupShard {
         let id = record.group_id();
         match record {
             GroupRecord::Group { value: None, .. } => {
-                self.classic_groups.remove(id);
+                self.removed_classic_groups.extend(self.classic_groups.remove_entry(id));
             }
             GroupRecord::Group { value: Some(metadata), .. }
                 if !self.classic_groups.contains_key(id) =>
@@ -660,6 +671,13 @@ impl GroupShard {
     }
 }
 
+fn load_classic_group(id: &Arc<str>, image: &CoordinatorGroupImage, now: Instant) -> ClassicGroup {
+    match &image.metadata {
+        Some(metadata) => ClassicGroup::load(Arc::clone(id), metadata, now),
+        None => ClassicGroup::new(Arc::clone(id)),
+    }
+}
+
 impl CoordinatorShard for GroupShard {
     const TOPIC: &'static str = OFFSETS_TOPIC;
     const LOADING_REASON: &'static str = "a group coordinator loads";
@@ -678,6 +696,7 @@ impl CoordinatorShard for GroupShard {
             committed: GroupShardImage::default(),
             uncommitted: VecDeque::new(),
             classic_groups: BTreeMap::new(),
+            removed_classic_groups: BTreeMap::new(),
             consumers: BTreeMap::new(),
             shares: BTreeMap::new(),
             streams: BTreeMap::new(),
@@ -751,11 +770,13 @@ impl CoordinatorShard for GroupShard {
                 );
                 continue;
             }
-            let group = match &image.metadata {
-                Some(metadata) => ClassicGroup::load(Arc::clone(id), metadata, cx.now),
-                None => ClassicGroup::new(Arc::clone(id)),
-            };
-            self.classic_groups.insert(Arc::clone(id), group);
+            self.classic_groups.insert(Arc::clone(id), load_classic_group(id, image, cx.now));
+        }
+        for (id, image) in self.committed.groups() {
+            if image.is_classic() && !self.classic_groups.contains_key(id) {
+                let group = load_classic_group(id, image, cx.now);
+                self.removed_classic_groups.insert(Arc::clone(id), group);
+            }
         }
 
         // A group may have nothing but offsets in an open transaction.
@@ -793,6 +814,10 @@ impl CoordinatorShard for GroupShard {
             let (_, change) = self.uncommitted.pop_front().expect("just seen");
             self.committed.apply_change(&change);
         }
+        self.removed_classic_groups.retain(|id, _| {
+            !self.uncommitted.is_empty()
+                && self.committed.group(id).is_some_and(CoordinatorGroupImage::is_classic)
+        });
     }
 
     fn on_write_complete(

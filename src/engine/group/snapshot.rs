@@ -115,7 +115,8 @@ impl GroupCoordinators {
     /// The groups that this broker coordinates, by partition; classic ones first.
     pub fn snapshot(&self, metadata: &MetadataImage, config: &ClusterConfig) -> Vec<GroupSnapshot> {
         let classic = |shard| {
-            GroupShard::classic_groups(shard).map(move |group| classic_snapshot(shard, group))
+            GroupShard::visible_classic_groups(shard)
+                .map(move |group| classic_snapshot(shard, group))
         };
         let consumers = |shard| {
             let groups = GroupShard::committed_consumer_groups(shard);
@@ -140,7 +141,7 @@ impl GroupCoordinators {
         metadata: &MetadataImage,
         config: &ClusterConfig,
     ) -> Option<GroupSnapshot> {
-        self.shards().find_map(|shard| match shard.classic_group(name) {
+        self.shards().find_map(|shard| match shard.visible_classic_group(name) {
             Some(group) => Some(classic_snapshot(shard, group)),
             None => {
                 let image = shard.committed_image().group(name)?;

@@ -299,7 +299,7 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
         let fenced = call!(cluster, Heartbeat, 4, beat);
         assert_eq!(fenced.error_code, ErrorCode::FencedInstanceId.code());
         let cluster = cluster.assert_replay_equals_live();
-        assert_eq!(cluster.shards().flat_map(|shard| shard.classic_groups()).count(), 1);
+        assert_eq!(cluster.shards().flat_map(|shard| shard.visible_classic_groups()).count(), 1);
     }
 }
 

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafkarium_base::config::GroupMigrationPolicy;
+use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::consumer_protocol::{
     ConsumerSubscription, decode_assignment, encode_assignment, encode_subscription,
 };
@@ -86,6 +87,28 @@ fn a_classic_group_is_upgraded_and_downgraded_while_it_works() {
     let token = cluster.sync(3, &old, joined.generation_id, &[(&old, b"all")]);
     assert_eq!(cluster.sync_response(token), (ErrorCode::None, Bytes::from_static(b"all")));
     cluster.assert_replay_equals_live();
+}
+
+#[test]
+fn a_group_is_listed_with_its_former_protocol_until_the_change_is_committed() {
+    let listed_types = |cluster: &mut Cluster| -> Vec<String> {
+        let response = call!(cluster, ListGroups, 5, m::ListGroupsRequest::default());
+        response.groups.iter().map(|group| group.group_type.to_string()).collect()
+    };
+    let mut cluster = Cluster::new();
+    create_classic_group(&mut cluster);
+    let new = TestConsumer::new("new");
+
+    for (epoch, before, after) in [(0, "classic", "consumer"), (-1, "consumer", "classic")] {
+        cluster.set_disk_slow(true);
+        cluster.send(1, Request::ConsumerGroupHeartbeat(new.request().with_member_epoch(epoch)));
+        assert_eq!(listed_types(&mut cluster), [before]);
+        assert_eq!(cluster.describe().members.len(), usize::from(before == "classic"));
+
+        cluster.set_disk_slow(false);
+        cluster.run_until_idle();
+        assert_eq!(listed_types(&mut cluster), [after]);
+    }
 }
 
 /// A rebalance that is interrupted clears the members' assignments, but a cooperative member
