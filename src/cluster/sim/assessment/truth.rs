@@ -87,6 +87,8 @@ pub(super) struct NodeTruth {
     pub(super) is_stopping: bool,
     /// It runs, and is the leader of the quorum as far as it knows.
     pub(super) leads_quorum: bool,
+    /// Its store has lost metadata, so its position does not count for commits.
+    pub(super) is_recovering_voter: bool,
     pub(super) has_faulty_disk: bool,
     /// It serves clients, and has not applied the newest metadata.
     pub(super) has_old_metadata: bool,
@@ -426,12 +428,15 @@ impl Truth {
     }
 
     /// Whether nothing keeps the controller from committing: it and a majority of the voters have
-    /// working links and disks.
+    /// working links and disks, and have lost no metadata.
     pub(super) fn has_working_quorum(&self) -> bool {
         let (Some(controller), Some(image)) = (self.controller, self.images.first()) else {
             return false;
         };
-        let works = |id: BrokerId| self.runs(id) && self.node_is(id, |node| !node.has_faulty_disk);
+        let works = |id: BrokerId| {
+            self.runs(id)
+                && self.node_is(id, |node| !node.has_faulty_disk && !node.is_recovering_voter)
+        };
         let connected =
             image.voters.keys().filter(|id| works(**id) && !self.is_link_faulty(controller, **id));
         works(controller) && connected.count() > image.voters.len() / 2
@@ -867,6 +872,7 @@ fn read_node(world: &World, node: &SimBroker, metadata_end: i64) -> NodeTruth {
         is_stopping: node.broker.as_ref().is_some_and(Broker::is_shutting_down),
         leads_quorum: node.power == SimProcessState::On
             && node.broker.as_ref().is_some_and(|one| one.quorum().is_leader()),
+        is_recovering_voter: node.broker.as_ref().is_some_and(|one| one.quorum().is_recovering()),
         has_old_metadata: node.broker.as_ref().is_some_and(|one| {
             one.serves_clients() && one.metadata_image().end_offset < metadata_end
         }),
