@@ -331,10 +331,10 @@ impl ObservedBroker {
         if state == BrokerState::Running {
             if self.state != BrokerState::Running {
                 self.disk_error = None;
+                // Only on a return: the metadata may be older than the event of a fencing.
+                self.fencing = None;
             }
-            // For a broker that is down, the metadata may be older than the event of its fencing.
             self.fenced_at_ms = None;
-            self.fencing = None;
         } else if is_fenced && state != BrokerState::Starting && self.fenced_at_ms.is_none() {
             self.fenced_at_ms = Some(at_ms);
         }

@@ -49,15 +49,15 @@ impl Explainer<'_> {
         }
         if explanation.steps.is_empty() && !explanation.truncated {
             let text = match broker.state {
-                BrokerState::Starting => "It has been starting since then.",
-                BrokerState::Unknown => "Only the active controller reports it, and none answers.",
-                _ => "Nothing: it has been up since then, and no fault acts on it.",
+                BrokerState::Running => Some("Nothing: it has been up since then."),
+                BrokerState::Starting => Some("It has been starting since then."),
+                BrokerState::Unknown => {
+                    Some("Only the active controller reports it, and none answers.")
+                }
+                _ => None,
             };
-            explanation.steps.push(observed_step(
-                broker.since_ms,
-                TimelineEventKind::BrokerUp,
-                text,
-            ));
+            let step = |text| observed_step(broker.since_ms, TimelineEventKind::BrokerUp, text);
+            explanation.steps.extend(text.map(step));
         }
         Some(explanation)
     }
