@@ -57,7 +57,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 42] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 46] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 47] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -104,6 +104,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 46] = [
     8_200_005, // A leader stops answering between its last log end and a commit.
     8_300_008, // The source of the metadata has not learned that a topic was created again.
     8_400_149, // The request to a share coordinator times out.
+    8_800_141, // A stall begins and ends between two views.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

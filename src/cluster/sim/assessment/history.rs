@@ -169,6 +169,17 @@ impl RunHistory {
         }
     }
 
+    /// Whether an event is the first append that waits for an in-sync replica which cannot fetch.
+    pub(super) fn begins_stall(&self, event: &EventKind) -> bool {
+        let EventKind::Appended { partition, .. } = *event else { return false };
+        let truth = self.now();
+        let Some(leader) = truth.acting_leaders(partition).next() else { return false };
+        let is_cut_off = |id: &BrokerId| {
+            !truth.runs(*id) || leader.isr.iter().any(|other| truth.is_link_blocked(*id, *other))
+        };
+        leader.log_end == leader.high_watermark && leader.isr.iter().any(is_cut_off)
+    }
+
     /// Notes the batches that leaders have appended while a command ran the cluster, when no one
     /// saw their events.
     pub(super) fn add_unseen_batches(&mut self, world: &World) {

@@ -340,10 +340,10 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
 
         // Something can begin and end between two views.
         let has_changed = state_revision(self.timeline.world()) != before
-            || outcome
-                .events
-                .iter()
-                .any(|event| commits_offsets(self.timeline.world(), &event.kind));
+            || outcome.events.iter().any(|event| {
+                commits_offsets(self.timeline.world(), &event.kind)
+                    || self.history.begins_stall(&event.kind)
+            });
         self.observe(
             &outcome,
             has_changed || outcome.events.iter().any(|event| changes_truth(&event.kind)),
