@@ -57,7 +57,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 42] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 47] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 48] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -105,6 +105,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 47] = [
     8_300_008, // The source of the metadata has not learned that a topic was created again.
     8_400_149, // The request to a share coordinator times out.
     8_800_141, // A stall begins and ends between two views.
+    8_900_283, // A replaced leader appends before the console knows of its successor.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

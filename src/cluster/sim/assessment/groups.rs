@@ -7,7 +7,7 @@ use super::history::{LagBounds, Period};
 use super::judge::Judge;
 use super::truth::{GroupTruth, PartitionTruth, Truth};
 use kafkarium_engine::share::SHARE_TOPIC;
-use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
     CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow,
     GroupState, Measured, PartitionName, STUCK_AFTER_MS, StuckGroup,
@@ -479,15 +479,21 @@ impl Judge<'_> {
     pub(super) fn is_true_commit_beyond_log_end(&self, shown: &CommitBeyondLogEnd) -> bool {
         let committed =
             |one: PartitionTruth<'_>| one.committed_by(&shown.group).map(|offset| offset..=offset);
-        let leader_end = |one: PartitionTruth<'_>| {
-            one.replica(one.leader?).map(|leader| leader.log_end..=leader.peak_end)
+        // It is the end of the leader that the console shows. That one may have been replaced
+        // lately, and append without knowing it.
+        let states = self.lately().samples().flat_map(|truth| truth.partition(&shown.partition));
+        let leaders: BTreeSet<_> = states.filter_map(|one| one.leader).collect();
+        let leader_ends = |one: PartitionTruth<'_>| -> Vec<_> {
+            let leads = |id: &&BrokerId| one.leader == Some(**id) || one.acts_as_leader(**id);
+            let logs = leaders.iter().filter(leads).filter_map(|id| one.replica(*id));
+            logs.map(|log| log.log_end..=log.peak_end).collect()
         };
         self.was(&shown.partition, |one| one.has_commit_beyond_end(&shown.group))
             && self.lately().spans(shown.committed, |truth| {
                 truth.partition(&shown.partition).into_iter().filter_map(committed)
             })
             && self.lately().spans(shown.log_end, |truth| {
-                truth.partition(&shown.partition).into_iter().filter_map(leader_end)
+                truth.partition(&shown.partition).into_iter().flat_map(leader_ends)
             })
     }
 
