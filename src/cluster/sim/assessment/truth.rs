@@ -116,6 +116,8 @@ pub(super) struct GroupTruth {
     pub(super) offsets_partition: PartitionName,
     pub(super) members: usize,
     pub(super) is_stable: bool,
+    /// No broker has had it while the metadata named that broker as its coordinator.
+    is_only_on_former_coordinator: bool,
     pub(super) is_share_group: bool,
     /// The committed offsets. A share group has finished some records after its start offset, so
     /// its position is a range.
@@ -684,10 +686,19 @@ impl Truth {
                 let is_former = !self.is_hosted
                     && coordinator_of(image, &group.group)
                         .is_none_or(|present| !self.is_observable(present));
-                if is_coordinator || is_former || !self.groups.contains_key(&group.group) {
-                    let read = self.read_group(world, image, &group);
-                    let has_coordinator = is_coordinator && self.is_observable(id);
-                    self.groups.insert(group.group, GroupTruth { has_coordinator, ..read });
+
+                // A group can also be created on a coordinator that has been replaced.
+                let is_new = self
+                    .groups
+                    .get(&group.group)
+                    .is_none_or(|known| known.is_only_on_former_coordinator);
+                if is_coordinator || is_former || is_new {
+                    let read = GroupTruth {
+                        has_coordinator: is_coordinator && self.is_observable(id),
+                        is_only_on_former_coordinator: is_new && !is_coordinator,
+                        ..self.read_group(world, image, &group)
+                    };
+                    self.groups.insert(group.group, read);
                 }
             }
         }
@@ -756,6 +767,7 @@ impl Truth {
         let owned = group.members.iter().flat_map(|member| &member.owns);
         GroupTruth {
             has_coordinator: true,
+            is_only_on_former_coordinator: false,
             offsets_partition: PartitionName::new(OFFSETS_TOPIC, group.partition),
             members: group.members.len(),
             is_share_group,
