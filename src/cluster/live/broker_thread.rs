@@ -898,6 +898,9 @@ impl BrokerThread {
     fn exit(mut self, loop_exit: BrokerLoopExit) -> BrokerThreadResult {
         self.close_connections(&loop_exit);
         self.mailbox.close();
+        if let Some(broker) = &self.broker {
+            self.status.set_last_image(Arc::clone(broker.metadata_image()));
+        }
 
         let store = self.store.take().expect("open until the end");
         let (reason, ended) = match loop_exit {

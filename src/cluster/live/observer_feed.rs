@@ -60,6 +60,8 @@ struct ReportedLogs {
 struct StoreStates {
     /// What is left of the logs of each broker that is down.
     dead_logs: Vec<(BrokerId, Arc<[StoredLog]>)>,
+    /// The metadata of the brokers that have ended since the last refresh.
+    last_images: Vec<Arc<MetadataImage>>,
     /// The disk of each broker whose store is open.
     disks: Vec<(BrokerId, DiskUsage)>,
 }
@@ -368,11 +370,14 @@ impl Supervisor {
         let own_clients = self.workload.own_clients();
 
         let mut observed = self.host.lock_observer();
-        let images = snapshots.iter().map(|snapshot| &snapshot.image);
+        let images = snapshots.iter().map(|snapshot| &snapshot.image).chain(&stores.last_images);
         let newest_image = images.max_by_key(|image| (image.epoch, image.end_offset));
         observed.observe_new_events(&self.host.clock, &self.host.history, newest_image);
         for snapshot in &snapshots {
             observed.observer.apply_snapshot(snapshot);
+        }
+        for image in &stores.last_images {
+            observed.observer.apply_last_metadata(image);
         }
 
         observed
@@ -417,6 +422,7 @@ impl Supervisor {
             {
                 states.dead_logs.push((*id, Arc::clone(&slot.logs)));
             }
+            states.last_images.extend(slot.status.take_last_image());
             if let Some(store) = slot.status.storage_fault_control() {
                 let usage = DiskUsage {
                     bytes: store.store_size_bytes(),

@@ -6,8 +6,9 @@
 //! Not here: the broker's data, which is in its snapshot.
 
 use crate::history::BrokerExitReason;
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_storage::StoreFaultControl;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The state of a broker's process.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -27,6 +28,8 @@ struct LiveBrokerStatusFields {
     is_controller: bool,
     is_suspended: bool,
     store: Option<StoreFaultControl>,
+    /// The metadata that it had applied when its process ended.
+    last_image: Option<Arc<MetadataImage>>,
 }
 
 /// The state of a broker's process, which other threads read without waiting for the broker.
@@ -50,6 +53,15 @@ impl SharedBrokerStatus {
         inner.is_fenced = is_fenced;
         inner.is_controller = is_controller;
         is_new
+    }
+
+    pub(crate) fn set_last_image(&self, image: Arc<MetadataImage>) {
+        self.lock().last_image = Some(image);
+    }
+
+    /// The metadata that it had applied when its process ended; `None` after the first call.
+    pub(crate) fn take_last_image(&self) -> Option<Arc<MetadataImage>> {
+        self.lock().last_image.take()
     }
 
     /// Sets the state of its process.

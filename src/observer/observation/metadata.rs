@@ -46,6 +46,10 @@ impl ObservedMetadata {
         self.source
     }
 
+    pub(crate) fn is_older_than(&self, image: &MetadataImage) -> bool {
+        (self.image.epoch, self.image.end_offset) < (image.epoch, image.end_offset)
+    }
+
     /// Whether to adopt the metadata of a snapshot: that of the active controller or, while there
     /// is none, the newest of any broker.
     pub(crate) fn should_adopt(
@@ -55,9 +59,7 @@ impl ObservedMetadata {
         controller: Option<BrokerId>,
         now_ms: u64,
     ) -> bool {
-        let is_newer = (snapshot.image.epoch, snapshot.image.end_offset)
-            > (self.image.epoch, self.image.end_offset);
-        if !is_newer {
+        if !self.is_older_than(&snapshot.image) {
             return false;
         }
 

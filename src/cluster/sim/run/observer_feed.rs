@@ -248,6 +248,9 @@ impl SimObserver {
                 }
             }
         }
+        for image in world.nodes.values().filter_map(|node| node.last_image.as_ref()) {
+            self.observer.apply_last_metadata(image);
+        }
         self.observer.set_client_traffic(world.client_traffic());
         self.observer.set_client_errors(world.client_errors().clone());
         self.update_faults(world);

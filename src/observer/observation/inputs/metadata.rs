@@ -21,6 +21,14 @@ fn effective_min_isr(state: &PartitionState, configured: i32, is_unlimited: bool
 }
 
 impl Observer {
+    /// Adopts the metadata that a broker had when its process ended, if no snapshot has brought it.
+    /// After a failure of all brokers, none will.
+    pub fn apply_last_metadata(&mut self, image: &Arc<MetadataImage>) {
+        if self.metadata.is_older_than(image) {
+            self.set_metadata_image(Arc::clone(image));
+        }
+    }
+
     /// Replaces the metadata, and updates what depends on it.
     pub(in crate::observation) fn replace_image(&mut self, newest: &Arc<MetadataImage>) {
         let before = self.metadata.image();
