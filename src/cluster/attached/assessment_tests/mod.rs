@@ -59,7 +59,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 44] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 48] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 49] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -108,6 +108,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 48] = [
     8_400_149, // The request to a share coordinator times out.
     8_800_141, // A stall begins and ends between two views.
     8_900_283, // A replaced leader appends before the console knows of its successor.
+    9_200_373, // A group has two former coordinators and no present one.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

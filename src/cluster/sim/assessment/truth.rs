@@ -675,7 +675,12 @@ impl Truth {
             self.groups
                 .insert(Arc::clone(name), GroupTruth { has_coordinator: false, ..group.clone() });
         }
-        for (id, broker) in running(world) {
+
+        // Of several former coordinators the last one counts. A client finds the one that the
+        // newest metadata within its reach names.
+        let mut brokers: Vec<_> = running(world).collect();
+        brokers.sort_by_key(|(id, one)| (self.is_observable(*id), one.metadata_image().end_offset));
+        for (id, broker) in brokers {
             for group in broker
                 .group_coordinators()
                 .snapshot(broker.metadata_image(), &broker.config().cluster)
