@@ -250,7 +250,7 @@ impl AttachedObserverState {
             .iter()
             .filter_map(|id| Some((*id, remote.leader_without_log_end(*id)?)));
         coverage.outdated_log_ends = remote
-            .refused_log_ends
+            .outdated_log_ends
             .iter()
             .copied()
             .chain(unpolled_leaders)

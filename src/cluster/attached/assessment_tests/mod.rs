@@ -59,7 +59,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 44] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 49] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 50] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -109,6 +109,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 49] = [
     8_800_141, // A stall begins and ends between two views.
     8_900_283, // A replaced leader appends before the console knows of its successor.
     9_200_373, // A group has two former coordinators and no present one.
+    9_300_259, // The leader changes while only the high watermark is polled.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

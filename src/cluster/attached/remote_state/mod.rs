@@ -61,6 +61,8 @@ struct PolledReplicaLog {
     log_end: Option<i64>,
     /// The leader epoch of the partition when `log_end` was returned.
     leader_epoch: i32,
+    /// Whether `log_end` has ever been returned. Otherwise it is a high watermark of this broker.
+    has_polled_end: bool,
     size_bytes: Option<u64>,
 }
 
@@ -119,8 +121,8 @@ pub(super) struct PolledClusterState {
     pub(super) is_without_quotas: bool,
     replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, PolledReplicaLog>>,
     /// The replicas whose known log end is old, because their broker has refused the last request
-    /// for it.
-    pub(super) refused_log_ends: BTreeSet<(PartitionId, BrokerId)>,
+    /// for it, or because it is only their last high watermark as a leader.
+    pub(super) outdated_log_ends: BTreeSet<(PartitionId, BrokerId)>,
     high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
     /// When each broker has last returned a high watermark, in milliseconds.
     pub(super) ends_polled_ms: BTreeMap<BrokerId, u64>,
@@ -256,7 +258,7 @@ impl PolledClusterState {
                     continue;
                 };
                 if self.has_other_topic(broker, topic.name.0.as_str()) {
-                    self.refused_log_ends.insert((id, broker));
+                    self.outdated_log_ends.insert((id, broker));
                     continue;
                 }
 
@@ -298,7 +300,7 @@ impl PolledClusterState {
                             .and_then(|logs| logs.get(&id))
                             .is_some_and(|log| log.log_end.is_some())
                         {
-                            self.refused_log_ends.insert((id, broker));
+                            self.outdated_log_ends.insert((id, broker));
                         }
                     }
                     _ => {}
@@ -342,9 +344,10 @@ impl PolledClusterState {
         let Some(leader_epoch) = self.image.partition(id).map(|state| state.leader_epoch) else {
             return;
         };
-        self.refused_log_ends.remove(&(id, broker));
+        self.outdated_log_ends.remove(&(id, broker));
         let log = self.replica_log_mut(broker, id);
-        *log = PolledReplicaLog { log_end: Some(log_end), leader_epoch, ..*log };
+        *log =
+            PolledReplicaLog { log_end: Some(log_end), leader_epoch, has_polled_end: true, ..*log };
 
         if let Some(mark) = self.high_watermarks.get_mut(&id).filter(|_| leads) {
             // The wait also ends without a commit, if a new leader lacks the records.
@@ -365,6 +368,16 @@ impl PolledClusterState {
         let leader_epoch = state.leader_epoch;
         let isr_size = state.isr.len();
         self.ends_polled_ms.insert(leader, now_ms);
+
+        // Outside the view only leaders are asked, so the end of a former one does not advance.
+        if self.high_watermarks.get(&id).is_some_and(|mark| mark.leader_epoch != leader_epoch) {
+            for broker in state.replicas.iter().filter(|broker| **broker != leader) {
+                let log = self.replica_logs.get(broker).and_then(|logs| logs.get(&id));
+                if log.is_some_and(|log| log.log_end.is_some() && !log.has_polled_end) {
+                    self.outdated_log_ends.insert((id, *broker));
+                }
+            }
+        }
 
         // The leader has at least the records below the high watermark. It may have truncated the
         // log that it had in an earlier epoch.
@@ -763,7 +776,7 @@ impl PolledClusterState {
         for (broker, replica_logs) in &mut self.replica_logs {
             replica_logs.retain(|id, _| is_hosted(*broker, *id));
         }
-        self.refused_log_ends.retain(|(id, broker)| is_hosted(*broker, *id));
+        self.outdated_log_ends.retain(|(id, broker)| is_hosted(*broker, *id));
         self.high_watermarks.retain(|id, _| image.partition(*id).is_some());
         self.settings.retain(|name, _| image.topic_ids.contains_key(name));
     }
