@@ -44,9 +44,6 @@ pub(crate) struct ObservedCoordinators {
     /// When the offsets of groups were reported, in milliseconds; `None` if every snapshot has
     /// them.
     offsets_reported_at: Option<BTreeMap<Arc<str>, u64>>,
-    /// When each broker has last returned high watermarks, in milliseconds; empty if every snapshot
-    /// has new ones.
-    ends_reported_at: BTreeMap<BrokerId, u64>,
 }
 
 impl ObservedCoordinators {
@@ -96,12 +93,7 @@ impl ObservedCoordinators {
     }
 
     pub(crate) fn set_ends_reported_at(&mut self, reported: BTreeMap<BrokerId, u64>) {
-        self.ends_reported_at = reported;
-    }
-
-    /// Whether the offsets of a leader's partitions are from after a time, in milliseconds.
-    pub(crate) fn has_reported_ends_since(&self, leader: BrokerId, since_ms: u64) -> bool {
-        self.ends_reported_at.get(&leader).is_none_or(|reported_ms| *reported_ms > since_ms)
+        self.groups.set_ends_reported_at(reported);
     }
 
     pub(crate) fn record_rebalance_event(&mut self, group: &str, event: CausalEventId) {

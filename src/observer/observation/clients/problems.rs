@@ -28,7 +28,7 @@ impl ClientReader<'_> {
             let leader = partition.counted.leader?;
             let report = partition.replica_report(leader)?;
             let is_current = report.role == ReplicaRole::Leader
-                && self.coordinators.has_reported_ends_since(leader, since_ms);
+                && self.groups.has_reported_ends_since(leader, since_ms);
             is_current.then_some(report.log_end)
         };
         self.groups.commits_beyond_log_end(&self.group_lookups(), self.report_delay_ms(), log_end)

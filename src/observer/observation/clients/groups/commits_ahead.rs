@@ -4,8 +4,10 @@
 //! it has stayed ahead for as long as a new report takes, and the cluster has answered meanwhile.
 
 use super::{ObservedGroup, ObservedGroupLookups, ObservedGroups};
+use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{CommitBeyondLogEnd, GroupState, PartitionName};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The most groups that are reported.
@@ -81,6 +83,15 @@ impl ObservedGroup {
 }
 
 impl ObservedGroups {
+    pub(crate) fn set_ends_reported_at(&mut self, reported: BTreeMap<BrokerId, u64>) {
+        self.ends_reported_at = reported;
+    }
+
+    /// Whether the offsets of a leader's partitions are from after a time, in milliseconds.
+    pub(crate) fn has_reported_ends_since(&self, leader: BrokerId, since_ms: u64) -> bool {
+        self.ends_reported_at.get(&leader).is_none_or(|reported_ms| *reported_ms > since_ms)
+    }
+
     /// The groups that have been beyond a `log_end` for `delay_ms`, the longest time between two
     /// reports of a partition. `log_end` also gets the time after which it has to be reported.
     pub(crate) fn commits_beyond_log_end(

@@ -203,6 +203,10 @@ pub(crate) struct ObservedGroups {
     loaded: BTreeMap<i32, (BrokerId, u64)>,
     /// The events of their last rebalances. An event can arrive before the group is known.
     rebalancing: BTreeMap<Arc<str>, CausalEventId>,
+    /// When each broker has last returned high watermarks, in milliseconds; empty if every snapshot
+    /// has new ones.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    ends_reported_at: BTreeMap<BrokerId, u64>,
 }
 
 /// The state of a group, as its coordinator reports it.
@@ -268,7 +272,8 @@ impl ObservedGroups {
     pub(crate) fn clone_for_recording(&self) -> ObservedGroups {
         let known = self.known.clone();
         let rebalancing = self.rebalancing.clone();
-        ObservedGroups { known, rebalancing, ..ObservedGroups::default() }
+        let ends_reported_at = self.ends_reported_at.clone();
+        ObservedGroups { known, rebalancing, ends_reported_at, ..ObservedGroups::default() }
     }
 
     /// Their size in memory, without the data that they share with others.
@@ -278,7 +283,8 @@ impl ObservedGroups {
         };
         let own: usize =
             self.known.iter().filter(is_own).map(|(_, known)| known.memory_bytes()).sum();
-        own + (self.known.len() + self.rebalancing.len()) * ENTRY_BYTES
+        own + (self.known.len() + self.rebalancing.len() + self.ends_reported_at.len())
+            * ENTRY_BYTES
     }
 
     /// Applies a coordinator's report of its groups: of all, or of those in `requested`.

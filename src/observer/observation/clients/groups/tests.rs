@@ -451,3 +451,14 @@ fn a_rate_below_one_record_a_second_is_not_zero() {
     let trend = &groups.lag_trends("a")[0];
     assert_eq!((trend.written_per_min, trend.lag, trend.behind_ms), (30, 29, Some(58_000)));
 }
+
+#[test]
+fn a_recording_knows_which_leaders_have_stopped_returning_offsets() {
+    let mut groups = ObservedGroups::default();
+    groups.set_ends_reported_at(BTreeMap::from([(BrokerId(1), 2_000), (BrokerId(2), 9_000)]));
+
+    let stored = serde_json::to_string(&groups.clone_for_recording()).expect("it can be stored");
+    let recorded: ObservedGroups = serde_json::from_str(&stored).expect("it can be read");
+    assert!(!recorded.has_reported_ends_since(BrokerId(1), 5_000));
+    assert!(recorded.has_reported_ends_since(BrokerId(2), 5_000));
+}
