@@ -340,11 +340,8 @@ func (c *Cluster) keep(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	folder := os.Getenv("KAFKARIUM_RECORDINGS")
-	if folder == "" {
-		folder = filepath.Join(os.TempDir(), "kafkarium")
-	}
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	folder, err := recordingsFolder()
+	if err != nil {
 		return "", err
 	}
 	prefix := []rune(notOfNames.ReplaceAllString(name, "-"))
@@ -354,6 +351,21 @@ func (c *Cluster) keep(name string) (string, error) {
 	}
 	_, err = file.Write(recording)
 	return file.Name(), errors.Join(err, file.Close())
+}
+
+// recordingsFolder creates the folder for recordings. If another user has the usual one, it is a new folder beside it.
+func recordingsFolder() (string, error) {
+	if named := os.Getenv("KAFKARIUM_RECORDINGS"); named != "" {
+		return named, os.MkdirAll(named, 0o755)
+	}
+
+	usual := filepath.Join(os.TempDir(), "kafkarium")
+	if os.MkdirAll(usual, 0o700) == nil {
+		if found, err := os.Lstat(usual); err == nil && found.IsDir() && isOwn(found) {
+			return usual, nil
+		}
+	}
+	return os.MkdirTemp("", "kafkarium-")
 }
 
 // Facts returns the seeds of Chaos, the last faults, and the last events about the test's topics and clients.

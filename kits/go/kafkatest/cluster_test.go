@@ -187,6 +187,23 @@ func (f *failing) Fatal(words ...any) {
 	runtime.Goexit()
 }
 
+func TestRecordingsAvoidAFolderThatIsNotTheUsers(t *testing.T) {
+	temporary := t.TempDir()
+	t.Setenv("TMPDIR", temporary)
+	t.Setenv("KAFKARIUM_RECORDINGS", "")
+	usual, err := recordingsFolder()
+	if err != nil || usual != temporary+"/kafkarium" {
+		t.Fatal(usual, err)
+	}
+
+	if os.Remove(usual) != nil || os.Symlink(temporary, usual) != nil {
+		t.Fatal("the folder is not replaced by a link")
+	}
+	if other, err := recordingsFolder(); err != nil || !strings.HasPrefix(other, usual+"-") {
+		t.Fatal(other, err)
+	}
+}
+
 func TestAFailedTestTellsWhatTheClusterSaw(t *testing.T) {
 	folder := t.TempDir()
 	t.Setenv("KAFKARIUM_RECORDINGS", folder)

@@ -8,7 +8,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { accessSync, constants } from "node:fs";
-import { mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { lstat, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -297,8 +297,7 @@ export class Cluster {
    */
   async keep(name = "cluster"): Promise<string> {
     const recording = await buffer(await this.#answer("GET", "/recording"));
-    const folder = process.env.KAFKARIUM_RECORDINGS || join(tmpdir(), "kafkarium");
-    await mkdir(folder, { recursive: true });
+    const folder = await recordingsFolder();
     const words = name.replace(/[^\p{L}\p{N}_.-]+/gu, "-").slice(0, NAME_MAX);
     const file = join(await mkdtemp(join(folder, `${words}-`)), "cluster.krec");
     await writeFile(file, recording);
@@ -467,4 +466,19 @@ function told({ at_ms = 0, event, fact, what, id, cause, ...others }: Fact): str
     .filter(([, value]) => value !== null)
     .map(([key, value]) => `${key}=${typeof value === "string" ? value : JSON.stringify(value)}`);
   return `${(Number(at_ms) / 1000).toFixed(3).padStart(8)} s  ${fact ?? event}  ${fields.join(" ")}`;
+}
+
+/** Creates the folder for recordings. If another user has the usual one, it is a new folder beside it. */
+async function recordingsFolder(): Promise<string> {
+  const named = process.env.KAFKARIUM_RECORDINGS;
+  if (named) {
+    await mkdir(named, { recursive: true });
+    return named;
+  }
+
+  const usual = join(tmpdir(), "kafkarium");
+  // If a file has the name, the next line finds it.
+  await mkdir(usual, { recursive: true, mode: 0o700 }).catch(() => {});
+  const found = await lstat(usual);
+  return found.isDirectory() && found.uid === process.geteuid?.() ? usual : mkdtemp(`${usual}-`);
 }

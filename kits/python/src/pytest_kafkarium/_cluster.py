@@ -265,8 +265,7 @@ class Cluster:
         """
         with self._answer("GET", "/recording") as response:
             recording = response.read()
-        folder = Path(os.environ.get("KAFKARIUM_RECORDINGS") or Path(tempfile.gettempdir(), "kafkarium"))
-        folder.mkdir(parents=True, exist_ok=True)
+        folder = _recordings_folder()
         prefix = re.sub(r"[^\w.-]+", "-", name)[:NAME_MAX]
         file, path = tempfile.mkstemp(".krec", f"{prefix}-", folder)
         with open(file, "wb") as kept:
@@ -375,3 +374,17 @@ def _line(fact: dict[str, Any]) -> str:
 
 def _plain(value: object) -> str:
     return value if isinstance(value, str) else json.dumps(value, separators=(",", ":"))
+
+
+def _recordings_folder() -> Path:
+    """Create the folder for recordings. If another user has the usual one, it is a new folder beside it."""
+    if named := os.environ.get("KAFKARIUM_RECORDINGS"):
+        Path(named).mkdir(parents=True, exist_ok=True)
+        return Path(named)
+
+    usual = Path(tempfile.gettempdir(), "kafkarium")
+    with suppress(OSError):
+        usual.mkdir(mode=0o700, exist_ok=True)
+        if not usual.is_symlink() and usual.stat().st_uid == os.geteuid():
+            return usual
+    return Path(tempfile.mkdtemp(prefix="kafkarium-"))

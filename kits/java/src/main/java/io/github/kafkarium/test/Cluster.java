@@ -6,6 +6,7 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -356,16 +357,35 @@ public final class Cluster implements AutoCloseable {
      */
     public Path keep(String name) {
         byte[] recording = server.fetch("/recording", null);
-        String named = System.getenv("KAFKARIUM_RECORDINGS");
-        boolean isNamed = named != null && !named.isEmpty();
         try {
-            Path folder = isNamed ? Path.of(named) : Path.of(System.getProperty("java.io.tmpdir"), "kafkarium");
-            Files.createDirectories(folder);
+            Path folder = recordingsFolder();
             String words = name.replaceAll("[^\\p{L}\\p{N}_.-]+", "-");
             String prefix = words.substring(0, Math.min(words.length(), NAME_MAX));
             return Files.write(Files.createTempFile(folder, prefix + "-", ".krec"), recording);
         } catch (IOException error) {
             throw new KafkariumException("the recording cannot be written: " + error, error);
+        }
+    }
+
+    /** Creates the folder for recordings. If another user has the usual one, it is a new folder beside it. */
+    private static Path recordingsFolder() throws IOException {
+        String named = System.getenv("KAFKARIUM_RECORDINGS");
+        if (named != null && !named.isEmpty()) {
+            return Files.createDirectories(Path.of(named));
+        }
+
+        // A new folder is private, and its owner identifies this user also where that has no name.
+        Path temporary = Files.createDirectories(Path.of(System.getProperty("java.io.tmpdir")));
+        Path fresh = Files.createTempDirectory(temporary, "kafkarium-");
+        Path usual = temporary.resolve("kafkarium");
+        if (Files.isDirectory(usual, LinkOption.NOFOLLOW_LINKS) && Files.getOwner(usual).equals(Files.getOwner(fresh))) {
+            Files.delete(fresh);
+            return usual;
+        }
+        try {
+            return Files.move(fresh, usual);
+        } catch (IOException taken) {
+            return fresh;
         }
     }
 
