@@ -1,4 +1,5 @@
-# Runs .ci/run for every change. Each night, on request, and before a release (publish.yml) it also runs .ci/full.
+# Runs .ci/run, and cargo test on macOS, for every change.
+# Each night, on request, and before a release (publish.yml) it also runs .ci/full.
 # Each night it checks the dependencies for security advisories.
 #
 # This workflow has not run, because the project is not hosted. Only actionlint has checked it (.ci/lint-scripts).
@@ -28,7 +29,18 @@ jobs:
         with:
           go-version-file: tests/clients/go/go.mod
           cache: false
+      - uses: Swatinem/rust-cache@v2
       - run: .ci/run
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo test --locked --no-fail-fast
 
   full:
     # A called workflow has the event of its caller, which is the push of a tag.
@@ -43,6 +55,7 @@ jobs:
         with:
           go-version-file: tests/clients/go/go.mod
           cache: false
+      - uses: Swatinem/rust-cache@v2
       - run: .ci/full
 
   advisories:

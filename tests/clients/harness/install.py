@@ -1,7 +1,7 @@
 """Gets the clients by the ordinary package managers, once, into a folder that is kept.
 
 A part is made again when one of the files it is made from changes. Nothing of the machine is changed but by apt-get, and that
-only for a program that is missing.
+only for a program that is missing, as root or with CI set.
 """
 
 import hashlib
@@ -16,6 +16,9 @@ APT_LOCK = threading.RLock()
 PART_LOCKS = {kind: threading.Lock() for kind in ("jars", "classes", "python", "go", "node")}
 JAVA_CLIENT_VERSION = os.environ.get("CLIENTS_JAVA", "4.4.0")
 KAFKA_TOOLS_VERSION = os.environ.get("CLIENTS_TOOLS", "4.3.1")
+INSTALL_PACKAGE = Path(__file__).resolve().parents[3] / ".ci" / "install-package"
+# Its exit code if the user has to install the package.
+LEFT_TO_USER = 3
 ATTEMPTS = 3
 COMMAND_TIMEOUT_S = 420
 
@@ -51,14 +54,16 @@ class Installer:
             self.package(package)
 
     def package(self, package):
-        """Installs one of the system's packages."""
+        """Installs one of the system's packages, or fails with the command that the user has to run."""
         with APT_LOCK:
-            root = [] if os.geteuid() == 0 else ["sudo", "-n"]
-            self.command([*root, "apt-get", "update", "-q"])
-            # Somebody else may be installing something.
-            wait = ["-o", f"DPkg::Lock::Timeout={COMMAND_TIMEOUT_S // 2}"]
-            words = [*root, "env", "DEBIAN_FRONTEND=noninteractive", "apt-get", *wait, "install", "-y", "-q", "--no-install-recommends"]
-            self.command([*words, package])
+            for _ in range(ATTEMPTS):
+                ended = subprocess.run(
+                    [INSTALL_PACKAGE, package], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=2 * COMMAND_TIMEOUT_S,
+                )
+                if ended.returncode in (0, LEFT_TO_USER):
+                    break
+            if ended.returncode != 0:
+                raise RuntimeError(ended.stderr.strip())
 
     def part(self, name, sources, make, key=""):
         """The folder of a part; `make` fills it, unless that was done for the very same sources."""
