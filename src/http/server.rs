@@ -14,6 +14,7 @@ use super::guard::HttpAccessGuard;
 use super::routes::{self, HttpApiState, ReportRequest};
 use super::schema_registry;
 use axum::Router;
+use futures_util::future::join_all;
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
@@ -55,12 +56,12 @@ pub struct HttpServer {
 
 impl HttpServer {
     /// Serves a cluster. Clients need the `token`; without one only clients on this machine have
-    /// access. With `tls` clients use HTTPS.
+    /// access. With `tls` clients use HTTPS. The URL has the address of the first listener.
     ///
     /// # Errors
     /// If the operating system gives no thread.
     pub fn start(
-        listener: TcpListener,
+        listeners: Vec<TcpListener>,
         tls: Option<Arc<ServerConfig>>,
         token: Option<&Secret>,
         api: Arc<dyn ClusterApi>,
@@ -76,7 +77,7 @@ impl HttpServer {
         let state =
             HttpApiState { api, events, commands, report_requests, watermarks: Default::default() };
         let router = routes::router(state, HttpAccessGuard::new(token));
-        let server = HttpServer::spawn(runtime, listener, tls, router, connections_max)?;
+        let server = HttpServer::spawn(runtime, listeners, tls, router, connections_max)?;
         cluster.set_http_url(&server.url());
         Ok(server)
     }
@@ -86,7 +87,7 @@ impl HttpServer {
     /// # Errors
     /// If the operating system gives no thread.
     pub fn start_registry(
-        listener: TcpListener,
+        listeners: Vec<TcpListener>,
         tls: Option<Arc<ServerConfig>>,
         token: Option<&Secret>,
         registry: Arc<SchemaRegistry>,
@@ -94,7 +95,7 @@ impl HttpServer {
         let router = schema_registry::router(registry, HttpAccessGuard::new(token));
         HttpServer::spawn(
             build_runtime(REGISTRY_THREADS_MAX)?,
-            listener,
+            listeners,
             tls,
             router,
             REGISTRY_CONNECTIONS_MAX,
@@ -103,13 +104,13 @@ impl HttpServer {
 
     fn spawn(
         runtime: Runtime,
-        listener: TcpListener,
+        listeners: Vec<TcpListener>,
         tls: Option<Arc<ServerConfig>>,
         router: Router,
         connections_max: usize,
     ) -> io::Result<HttpServer> {
-        listener.set_nonblocking(true)?;
-        let address = listener.local_addr()?;
+        listeners.iter().try_for_each(|listener| listener.set_nonblocking(true))?;
+        let address = listeners.first().ok_or(io::ErrorKind::InvalidInput)?.local_addr()?;
         let (shutdown, shutdown_receiver) = oneshot::channel::<()>();
         let scheme = if tls.is_some() { "https" } else { "http" };
         let acceptor = HttpAcceptor {
@@ -119,7 +120,7 @@ impl HttpServer {
         };
         let thread = std::thread::Builder::new()
             .name("http".to_owned())
-            .spawn(move || serve(runtime, listener, &acceptor, shutdown_receiver))?;
+            .spawn(move || serve(runtime, listeners, &acceptor, shutdown_receiver))?;
         Ok(HttpServer { scheme, address, shutdown: Some(shutdown), thread: Some(thread) })
     }
 
@@ -165,14 +166,15 @@ struct HttpAcceptor {
 
 fn serve(
     runtime: Runtime,
-    listener: TcpListener,
+    listeners: Vec<TcpListener>,
     acceptor: &HttpAcceptor,
     shutdown_receiver: oneshot::Receiver<()>,
 ) {
     runtime.block_on(async {
-        let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
+        let accepting =
+            listeners.into_iter().map(|listener| accept_connections(listener, acceptor));
         tokio::select! {
-            () = accept_connections(&listener, acceptor) => {}
+            _ = join_all(accepting) => {}
             _ = shutdown_receiver => {}
         }
     });
@@ -180,7 +182,8 @@ fn serve(
     runtime.shutdown_background();
 }
 
-async fn accept_connections(listener: &tokio::net::TcpListener, acceptor: &HttpAcceptor) {
+async fn accept_connections(listener: TcpListener, acceptor: &HttpAcceptor) {
+    let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
     loop {
         let Ok((stream, _)) = listener.accept().await else {
             // One connection failed, or too many files are open: retrying at once would keep a core

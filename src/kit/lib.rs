@@ -34,9 +34,10 @@ use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{Reply, parse_line, quote_word};
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
+use kafkarium_config::runtime_files::recordings_folder;
 use kafkarium_config::server_config;
 use kafkarium_http::HttpServer;
-use kafkarium_live::LiveCluster;
+use kafkarium_live::{BoundPort, LiveCluster};
 use kafkarium_net::config::SchemaRegistryClientConfig;
 use kafkarium_text::escape;
 use kafkarium_view::cluster_api::{
@@ -47,7 +48,7 @@ use std::fmt::{self, Display};
 use std::fs::{self, OpenOptions};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::Ipv4Addr;
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -76,8 +77,6 @@ const EVENTS_SHOWN: usize = 40;
 const RANDOM_SEED_MAX: u64 = 1_000_000;
 /// Longer than any test takes.
 const CHAOS_MAX: &str = "1h";
-/// Names the folder of recordings, for every kit.
-const RECORDINGS_ENV: &str = "KAFKARIUM_RECORDINGS";
 /// So many letters of a recording's name are the test's: a file's name has 255 bytes at most.
 const NAME_MAX: usize = 50;
 
@@ -281,7 +280,7 @@ impl Builder {
         let schema_registry =
             self.has_schema_registry.then(|| start_schema_registry(&live)).transpose()?;
         let schema_registry_url = schema_registry.as_ref().map(HttpServer::url);
-        // The test needs none, and the path of its folder may be too long for one.
+        // Only commands from a shell need the socket, so a test runs without it.
         let control = ControlSocketServer::bind(&socket, live.control_socket_api()).ok();
         let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
         let bootstrap = live.bootstrap_servers();
@@ -520,13 +519,13 @@ impl Cluster {
     /// Saves a recording of the cluster for `kafkarium open`, and returns its path.
     ///
     /// The file's name starts with `name`. Its folder is that of the variable
-    /// `KAFKARIUM_RECORDINGS`, or else `kafkarium` in the temporary folder.
+    /// `KAFKARIUM_RECORDINGS`, or else `kafkarium` in the temporary folder. If another user has
+    /// that one, it is a new folder beside it.
     ///
     /// # Errors
     /// [`Error::Keep`] if the folder or the file cannot be written.
     pub fn keep(&self, name: &str) -> Result<PathBuf, Error> {
-        let named = std::env::var_os(RECORDINGS_ENV).filter(|folder| !folder.is_empty());
-        let folder = named.map_or_else(|| std::env::temp_dir().join("kafkarium"), PathBuf::from);
+        let folder = recordings_folder();
         let failed = |path: &Path, reason| Error::Keep { path: path.to_owned(), reason };
         let recording = on_own_thread(|| self.running_cluster().api.recording_file_bytes())
             .map_err(|message| failed(&folder, io::Error::other(message)))?;
@@ -681,8 +680,8 @@ impl Drop for Chaos<'_> {
 
 /// Serves a schema registry on a free port, and has the cluster decode records with it.
 fn start_schema_registry(live: &LiveCluster) -> io::Result<HttpServer> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-    let server = HttpServer::start_registry(listener, None, None, live.open_schema_registry()?)?;
+    let listeners = BoundPort::listen((Ipv4Addr::LOCALHOST, 0).into(), true)?.into_listeners();
+    let server = HttpServer::start_registry(listeners, None, None, live.open_schema_registry()?)?;
     let config = SchemaRegistryClientConfig::from_url(&server.url());
     config.and_then(|config| live.use_schema_registry(config)).map_err(io::Error::other)?;
     Ok(server)

@@ -40,6 +40,8 @@ pub(crate) struct DiskStoreShared {
     pub flushed_bytes: AtomicU64,
     /// Flushes done since the store was opened.
     pub flushes: AtomicU64,
+    /// How long the journal's last write with a sync took, without an injected delay.
+    pub last_sync_ms: AtomicU64,
     /// Groups given to the journal's thread and not yet completed.
     pub pending_groups: AtomicU64,
     /// Whether the broker waits for capacity.

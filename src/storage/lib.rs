@@ -541,6 +541,16 @@ impl StoreFaultControl {
         self.disks.iter().map(|disk| disk.shared.disk_space.usable_bytes())
     }
 
+    /// How long the last sync of the slowest journal took, without an injected delay. It is 0
+    /// without files.
+    pub fn last_sync_ms(&self) -> u64 {
+        self.disks
+            .iter()
+            .map(|disk| disk.shared.last_sync_ms.load(Ordering::Relaxed))
+            .max()
+            .unwrap_or(0)
+    }
+
     /// Flushes done since the store was opened.
     pub fn flush_count(&self) -> u64 {
         self.disks.iter().map(|disk| disk.shared.flushes.load(Ordering::Relaxed)).sum()

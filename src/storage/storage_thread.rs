@@ -225,11 +225,15 @@ impl JournalThread {
 
         if !self.shared.has_failed() && !self.shared.is_killed() {
             self.shared.sleep_injected_delay();
+            let started = Instant::now();
             let written = self.lock_journal().append(ops, sync, &self.options, &self.shared);
             match written {
                 Ok(()) => {
                     self.shared.pending_groups.fetch_sub(groups, Ordering::AcqRel);
                     if sync != FsyncScope::Nothing {
+                        let elapsed_ms =
+                            started.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
+                        self.shared.last_sync_ms.store(elapsed_ms, Ordering::Relaxed);
                         self.shared.notify_capacity_available(&self.notify);
                     }
                     (self.notify)(StorageThreadEvent::Persisted { seq });

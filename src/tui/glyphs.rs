@@ -1,11 +1,11 @@
 //! Every symbol of the console, each one cell wide, and its ASCII replacement.
 //!
 //! Invariants: no symbol has an emoji form, which some terminals draw two cells wide. Every
-//! non-ASCII character of this file is in [`replace_non_ascii`].
+//! non-ASCII character in the console's texts is in [`replace_non_ascii`].
 //!
 //! Not here: roles. A symbol always stands beside a word or at a place with the same meaning.
 
-use ratatui::buffer::Buffer;
+use ratatui::buffer::{Buffer, Cell};
 
 /// Partition leader.
 pub(crate) const LEADER: &str = "◆";
@@ -115,12 +115,49 @@ fn ascii_replacement(character: char) -> Option<&'static str> {
         '’' | '‘' => "'",
         '“' | '”' => "\"",
         '□' | '▢' => "_",
+        '≤' => "<",
+        '≥' => ">",
+        '±' => "~",
+        '╲' => "\\",
+        '¶' => "$",
+        '§' => "S",
+        '？' => "?",
+        // The other blocks, of bars and large letters.
+        '\u{2580}'..='\u{259F}' => "#",
+        // Braille patterns, of plots.
+        '\u{2800}' => " ",
+        '\u{2801}'..='\u{28FF}' => "*",
         _ => return None,
     })
 }
 
+/// Writes `≤` as `<=` and `≥` as `>=` where a blank beside it has room, because `> 8` excludes 8.
+fn spell_out_bounds(row: &mut [Cell]) {
+    for index in 0..row.len() {
+        let sign = match row[index].symbol() {
+            "≤" => "<",
+            "≥" => ">",
+            _ => continue,
+        };
+        let is_blank = |index: usize| row.get(index).is_some_and(|cell| cell.symbol() == " ");
+        let first = if is_blank(index + 1) {
+            index
+        } else if index > 0 && is_blank(index - 1) {
+            index - 1
+        } else {
+            continue;
+        };
+        row[first].set_symbol(sign);
+        row[first + 1].set_symbol("=");
+    }
+}
+
 /// Replaces everything that is not ASCII in the finished buffer; unknown symbols become `?`.
 pub(crate) fn replace_non_ascii(buffer: &mut Buffer) {
+    for row in buffer.content.chunks_mut(buffer.area.width.max(1).into()) {
+        spell_out_bounds(row);
+    }
+
     for cell in &mut buffer.content {
         let symbol = cell.symbol();
         if symbol.is_ascii() {
@@ -138,6 +175,7 @@ pub(crate) fn replace_non_ascii(buffer: &mut Buffer) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::path::Path;
     use unicode_width::UnicodeWidthStr;
 
     /// A glyph without an entry would show as `?` on every ASCII terminal; one that is two cells
@@ -187,6 +225,48 @@ mod tests {
             let character = glyph.chars().next().unwrap();
             assert!(ascii_replacement(character).is_some(), "{glyph} has no ASCII form");
         }
+    }
+
+    /// Adds the symbols without an ASCII form in the code and the lessons at or below a path.
+    fn find_unknown_symbols(path: &Path, found: &mut Vec<String>) {
+        if path.file_stem().is_some_and(|name| name.to_string_lossy().ends_with("tests")) {
+            return;
+        }
+        if path.is_dir() {
+            for entry in path.read_dir().unwrap() {
+                find_unknown_symbols(&entry.unwrap().path(), found);
+            }
+        } else if path.extension().is_some_and(|ending| ending == "rs" || ending == "md") {
+            let source = std::fs::read_to_string(path).unwrap();
+            let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
+            let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
+            for symbol in lines.flat_map(str::chars) {
+                if !symbol.is_ascii() && ascii_replacement(symbol).is_none() {
+                    found.push(format!("{symbol} in {}", path.display()));
+                }
+            }
+        }
+    }
+
+    /// Texts of other crates reach the screen too.
+    #[test]
+    fn every_symbol_in_a_text_has_an_ascii_form() {
+        let folders = "admin base client cluster command engine faults lessons net observer sql \
+                       tasks tui view workload ../demos";
+        let mut found = Vec::new();
+        for folder in folders.split(' ') {
+            let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(folder);
+            assert!(path.is_dir(), "{folder}");
+            find_unknown_symbols(&path, &mut found);
+        }
+        assert!(found.is_empty(), "{found:#?}");
+    }
+
+    #[test]
+    fn a_bound_keeps_its_meaning_in_ascii() {
+        let mut buffer = Buffer::with_lines(["≤ 2 s  ≥12 ⡠ é"]);
+        replace_non_ascii(&mut buffer);
+        assert_eq!(buffer, Buffer::with_lines(["<=2 s >=12 * ?"]));
     }
 
     #[test]

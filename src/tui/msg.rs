@@ -127,7 +127,7 @@ pub enum Cmd {
     StopReading(TailDirection),
     /// An action of the reader of a lesson.
     Lesson(LessonReaderAction),
-    /// Put a text on the clipboard (OSC 52).
+    /// Put a text on the clipboard.
     Copy(String),
     /// Write the screen to a file, as SVG or as text, by the name of the file.
     Screenshot(PathBuf),

@@ -1,8 +1,7 @@
 //! `kafkarium check` passes a correct service, and leaves no process behind.
 
 use crate::support::checked_service::{check, check_service, run_service_if_started};
-use crate::support::child_process::ChildProcess;
-use crate::support::eventually;
+use crate::support::child_process::{ChildProcess, OutputInTime, join_in_time};
 use rustix::process::Signal;
 use serde_json::Value;
 use std::fs;
@@ -36,24 +35,27 @@ fn no_process_remains_after_an_interrupt_or_a_kill() {
         assert!(
             Command::new("mkfifo")
                 .arg(home.path().join("pipe"))
-                .status()
-                .is_ok_and(|status| status.success())
+                .output_in_time()
+                .is_ok_and(|output| output.status.success())
         );
         let mut command = check(home.path(), "--stuck-after=1h --junit=report.xml");
-        // `timeout` leads a new group. Its child has no variables, like one that starts just after
-        // the search for them.
-        command.env("TMPDIR", home.path()).args([
-            "sh",
-            "-c",
-            "trap '' INT TERM; echo {bootstrap} >brokers; timeout 3600 env -i sh -c 'sleep 3600 >pipe' & wait",
-        ]);
+        // With `set -m` the subshell leads a new group, which a check finds only on Linux. Its
+        // child has no variables, like one that starts just after the search for them.
+        let job_control = if cfg!(target_os = "linux") { "set -m" } else { "set +m" };
+        let service = format!(
+            "trap '' INT TERM; echo {{bootstrap}} >brokers; {job_control}; \
+             (env -i sh -c 'sleep 3600 >pipe'; true) & wait"
+        );
+        command.env("TMPDIR", home.path()).args(["bash", "-c", &service]);
         let mut process = ChildProcess::spawn(command.stdout(Stdio::null()).stderr(Stdio::null()));
-        let mut pipe = fs::File::open(home.path().join("pipe")).expect("the service opens it");
+        let path = home.path().join("pipe");
+        let mut pipe = join_in_time(std::thread::spawn(|| fs::File::open(path)))
+            .expect("the service opens it");
         let brokers = fs::read_to_string(home.path().join("brokers")).expect("written before");
         assert!(TcpStream::connect(brokers.split(',').next().expect("a broker")).is_ok());
         process.signal(signal);
         let reader = std::thread::spawn(move || std::io::copy(&mut pipe, &mut std::io::sink()));
-        eventually("the end of the service", || reader.is_finished().then_some(()));
+        join_in_time(reader).expect("the pipe ends with the service");
         assert_eq!(process.wait_exit().code(), (signal != Signal::KILL).then_some(5));
         let junit = fs::read_to_string(home.path().join("report.xml")).unwrap_or_default();
         assert_eq!(junit.contains("was interrupted"), signal != Signal::KILL, "{junit}");

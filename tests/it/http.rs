@@ -2,6 +2,7 @@
 //!
 //! `tests/clients/run prometheus` has a real Prometheus read the same and evaluate the alert rules.
 
+use crate::support::child_process::OutputInTime;
 use crate::support::http::{Headers, JSON, get_json, http_request, metric, post_command, send};
 use crate::support::{ServerProcess, kafkarium_command};
 use kafkarium_http::OPENAPI_JSON;
@@ -188,7 +189,7 @@ fn an_unusable_address_is_reported_before_anything_starts() {
     let port = taken.local_addr().expect("its address").port().to_string();
     let home = tempfile::tempdir().expect("a temporary folder");
     let refused = |args: &[&str]| {
-        let output = kafkarium_command(home.path()).args(args).output().expect("it starts");
+        let output = kafkarium_command(home.path()).args(args).output_in_time().expect("it starts");
         (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
     };
     for verb in [

@@ -1,6 +1,7 @@
 //! The kit for tests in Rust, as such tests use it: with a real client, on plain threads and in
 //! tokio's runtimes.
 
+use crate::support::child_process::OutputInTime;
 use crate::support::http::http_request;
 use crate::support::{TIMEOUT, isolated_command, kit_builder};
 use kafkarium::Cluster;
@@ -254,8 +255,9 @@ fn lost_counts_the_records_of_other_programs_beside_a_load() -> Result<(), Error
     let leader = kafka.bootstrap().split(',').next().expect("a broker");
     let home = tempfile::tempdir().expect("a folder");
     let mut produce = crate::support::kafkarium_command(home.path());
-    let written =
-        produce.args(["produce", "invoices", "-b", leader, "--acks=1", "--count=10"]).output();
+    let written = produce
+        .args(["produce", "invoices", "-b", leader, "--acks=1", "--count=10"])
+        .output_in_time();
     assert!(written.is_ok_and(|output| output.status.success()));
     kafka.run("kill 1")?;
     kafka.wait("leader invoices-0 = 2", TIMEOUT)?;
@@ -283,7 +285,7 @@ fn random_faults_are_healed_and_report_their_seed() -> Result<(), Error> {
     Ok(())
 }
 
-/// The kit saves recordings in a folder that all users share, so this test runs itself again with a
+/// The kit saves recordings in the temporary folder, so this test runs itself again with a
 /// temporary folder of its own.
 #[test]
 fn a_recording_is_saved_under_any_test_name() -> Result<(), Error> {
@@ -293,8 +295,9 @@ fn a_recording_is_saved_under_any_test_name() -> Result<(), Error> {
         let mut command =
             isolated_command(&std::env::current_exe().expect("this program"), home.path());
         command.env("HAS_OWN_TMPDIR", "1").env("TMPDIR", temporary.path());
-        let output =
-            command.args(["--exact", "kit::a_recording_is_saved_under_any_test_name"]).output();
+        let output = command
+            .args(["--exact", "kit::a_recording_is_saved_under_any_test_name"])
+            .output_in_time();
         assert!(output.as_ref().is_ok_and(|output| output.status.success()), "{output:?}");
         assert_eq!(
             std::fs::read_dir(temporary.path().join("kafkarium")).expect("the recordings").count(),

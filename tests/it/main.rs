@@ -23,6 +23,7 @@ mod kafka_clients;
 mod kept;
 mod kit;
 mod live;
+mod machines;
 mod moving_in;
 mod openapi;
 mod produced_batches;

@@ -1,7 +1,7 @@
 //! Kafka's own settings start a cluster: a `server.properties`, the variables of its images, a
 //! compose file, and `--init`.
 
-use crate::support::child_process::run_with_input;
+use crate::support::child_process::{OutputInTime, run_with_input};
 use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports, kafkarium_command};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
@@ -14,7 +14,7 @@ fn run(home: &Path, variables: &[(&str, &str)], line: &str) -> (i32, String) {
     let output = kafkarium_command(home)
         .envs(variables.iter().copied())
         .args(line.split(' '))
-        .output()
+        .output_in_time()
         .expect("it starts");
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     (output.status.code().expect("it exits"), printed)

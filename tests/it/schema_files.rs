@@ -1,5 +1,6 @@
 //! Records without a registry: the built program with `--schema-file`.
 
+use crate::support::child_process::OutputInTime;
 use crate::support::{ServerProcess, free_ports, kafkarium_command, tolerant_flags};
 use std::path::Path;
 use std::process::Command;
@@ -32,7 +33,7 @@ fn run_with_input(
     std::fs::write(folder.join("input"), input).expect("written");
     let output = command
         .stdin(std::fs::File::open(folder.join("input")).expect("there"))
-        .output()
+        .output_in_time()
         .expect("it starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     if output.status.success() {

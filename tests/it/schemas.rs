@@ -2,6 +2,7 @@
 //! people's serializers use it.
 
 use crate::http::assert_responses;
+use crate::support::child_process::OutputInTime;
 use crate::support::{ServerProcess, free_ports, kafkarium_command};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use kafkarium_schemas::Json;
@@ -201,7 +202,7 @@ fn run_with_registry(server: &ServerProcess, url: &str, args: &[&str]) -> String
         .args(args)
         .arg(registry)
         .args(["-b", &server.bootstrap()])
-        .output();
+        .output_in_time();
     let output = output.expect("it starts");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{args:?}: {stderr}");

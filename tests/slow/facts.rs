@@ -166,7 +166,8 @@ impl ClusterUnderTest {
         backend: Box<dyn ConsoleBackend + Send>,
     ) -> ClusterUnderTest {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let http = HttpServer::start(listener, None, None, Arc::clone(&api)).expect("a thread");
+        let http =
+            HttpServer::start(vec![listener], None, None, Arc::clone(&api)).expect("a thread");
         ClusterUnderTest { name, cluster, api, backend, http }
     }
 

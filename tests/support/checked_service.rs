@@ -1,6 +1,7 @@
 //! A service in librdkafka for `kafkarium check`, which is the test program itself.
 //! `tests/services` has the other clients.
 
+use super::child_process::{EXIT_TIMEOUT, OutputInTime};
 use super::kafkarium_command;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::message::Headers;
@@ -20,6 +21,15 @@ pub fn run_service_if_started() {
     else {
         return;
     };
+
+    // It leaves the check's process group, as wrappers such as `timeout` do, and ends by itself if
+    // the check fails to kill it.
+    rustix::process::setpgid(None, None).expect("a new process group");
+    std::thread::spawn(|| {
+        std::thread::sleep(EXIT_TIMEOUT);
+        std::process::exit(1);
+    });
+
     let config = || ClientConfig::new().set("bootstrap.servers", &bootstrap).clone();
     let mut consuming = config();
     consuming
@@ -66,12 +76,8 @@ pub fn check(home: &Path, options: &str) -> Command {
 pub fn check_service(home: &Path, variant: &str, options: &str) -> (Option<i32>, String) {
     let test = std::thread::current().name().expect("a test's thread has its name").to_owned();
     let mut command = check(home, options);
-    // `timeout` leaves the process group.
-    command
-        .env(VARIANT, variant)
-        .args(["timeout", "600"])
-        .arg(std::env::current_exe().expect("this program"));
-    let output = command.args(["--exact", &test]).output().expect("it runs");
+    command.env(VARIANT, variant).arg(std::env::current_exe().expect("this program"));
+    let output = command.args(["--exact", &test]).output_in_time().expect("it runs");
     (
         output.status.code(),
         String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),

@@ -4,14 +4,14 @@
 //! Invariant: no process outlives its value, also when a test fails.
 
 use rustix::process::{Pid, Signal, kill_process};
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::ops::{Deref, DerefMut};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// How long a process may take to end on a busy machine.
-const EXIT_TIMEOUT: Duration = Duration::from_secs(180);
+/// How long a process may run on a busy machine. A whole `kafkarium check` takes minutes.
+pub(crate) const EXIT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A [`Child`] that is killed when it is dropped.
 pub(crate) struct ChildProcess(Child);
@@ -64,7 +64,7 @@ impl ChildProcess {
         let readers =
             [read_in_background(self.0.stdout.take()), read_in_background(self.0.stderr.take())];
         let status = self.wait_exit();
-        let [stdout, stderr] = readers.map(|reader| reader.join().expect("no panic"));
+        let [stdout, stderr] = readers.map(join_in_time);
         Output { status, stdout, stderr }
     }
 }
@@ -97,6 +97,37 @@ impl Drop for ChildProcess {
     }
 }
 
+/// [`Command::output`] with a limit.
+pub(crate) trait OutputInTime {
+    /// Runs the command to its end, and captures both outputs.
+    ///
+    /// # Panics
+    /// If it still runs after [`EXIT_TIMEOUT`].
+    fn output_in_time(&mut self) -> io::Result<Output>;
+}
+
+impl OutputInTime for Command {
+    #[track_caller]
+    fn output_in_time(&mut self) -> io::Result<Output> {
+        let child = self.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        Ok(ChildProcess(child).wait_output())
+    }
+}
+
+/// Returns the result of a thread, which may be blocked in a call that has no timeout.
+///
+/// # Panics
+/// If it has panicked, or still runs after [`EXIT_TIMEOUT`].
+#[track_caller]
+pub(crate) fn join_in_time<T>(thread: thread::JoinHandle<T>) -> T {
+    let started = Instant::now();
+    while !thread.is_finished() {
+        assert!(started.elapsed() < EXIT_TIMEOUT, "the thread still runs after {EXIT_TIMEOUT:?}");
+        thread::sleep(Duration::from_millis(1));
+    }
+    thread.join().expect("no panic")
+}
+
 /// Runs a command to its end, with `input` in a pipe as its standard input.
 #[track_caller]
 pub(crate) fn run_with_input(command: &mut Command, input: impl Into<Vec<u8>>) -> Output {
@@ -110,6 +141,7 @@ pub(crate) fn run_with_input(command: &mut Command, input: impl Into<Vec<u8>>) -
     child.wait_output()
 }
 
+/// Reads a pipe to its end.
 fn read_in_background(pipe: Option<impl Read + Send + 'static>) -> thread::JoinHandle<Vec<u8>> {
     thread::spawn(move || {
         let mut bytes = Vec::new();

@@ -1,5 +1,6 @@
 //! Runs the program to its end, and returns its exit code and output.
 
+use super::child_process::OutputInTime;
 use super::kafkarium_command;
 use kafkarium::cli::exit::ExitStatus;
 use std::path::Path;
@@ -13,7 +14,8 @@ pub fn kafkarium(home: &Path) -> Command {
 }
 
 pub fn run(home: &Path, args: &[&str]) -> (ExitStatus, String, String) {
-    let Output { status, stdout, stderr } = kafkarium(home).args(args).output().expect("it starts");
+    let Output { status, stdout, stderr } =
+        kafkarium(home).args(args).output_in_time().expect("it starts");
     let code = status.code().unwrap_or_else(|| panic!("{args:?} was ended by a signal"));
     let exit = ExitStatus::from_code(u8::try_from(code).expect("an exit code has 8 bits"));
     let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
@@ -29,7 +31,7 @@ pub fn run_with_stdin(home: &Path, args: &[&str], input: &str) -> (Option<i32>, 
     let file = home.join("input");
     std::fs::write(&file, input).expect("a file");
     let stdin = std::fs::File::open(file).expect("the file");
-    let output = kafkarium_command(home).args(args).stdin(stdin).output().expect("it runs");
+    let output = kafkarium_command(home).args(args).stdin(stdin).output_in_time().expect("it runs");
     (
         output.status.code(),
         String::from_utf8([output.stdout, output.stderr].concat()).expect("text"),

@@ -22,7 +22,7 @@ pub mod secure;
 pub mod sql;
 pub mod terminal;
 
-use child_process::ChildProcess;
+use child_process::{ChildProcess, OutputInTime};
 use kafkarium::kit::{Builder, Cluster};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_config::data_dir::{DataDir, DataDirError};
@@ -278,8 +278,12 @@ impl ServerProcess {
         let args = line.split_whitespace();
         let socket = self.folder.join("control");
         let mut command = kafkarium_command(&self.folder);
-        let output =
-            command.args(["ctl", "--socket"]).arg(socket).args(args).output().expect("it starts");
+        let output = command
+            .args(["ctl", "--socket"])
+            .arg(socket)
+            .args(args)
+            .output_in_time()
+            .expect("it starts");
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
         if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
     }

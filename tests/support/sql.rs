@@ -1,14 +1,17 @@
 //! A cluster with orders, and `kafkarium sql` on it.
 
-use super::child_process::run_with_input;
+use super::child_process::{OutputInTime, run_with_input};
 use super::{ServerProcess, kafkarium_command};
 use serde_json::json;
 
 /// The output and messages of the program for a query.
 pub fn sql_command(server: &ServerProcess, args: &[&str]) -> (String, String) {
     let mut command = kafkarium_command(server.folder());
-    let output =
-        command.args(["sql", "-b", &server.bootstrap()]).args(args).output().expect("it starts");
+    let output = command
+        .args(["sql", "-b", &server.bootstrap()])
+        .args(args)
+        .output_in_time()
+        .expect("it starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (text(&output.stdout), text(&output.stderr))
 }

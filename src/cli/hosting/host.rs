@@ -130,9 +130,9 @@ pub(crate) struct LiveClusterArgs {
     /// The port of the first broker; the others get the next ports. 0 takes free ports
     #[arg(long, value_name = "PORT", default_value_t = 9092, help_heading = "Network")]
     pub port: u16,
-    /// The address that brokers listen on
-    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1", value_parser = parse_listen_ip, help_heading = "Network")]
-    pub listen: IpAddr,
+    /// The address that brokers listen on [default: 127.0.0.1 and ::1]
+    #[arg(long, value_name = "ADDRESS", value_parser = parse_listen_ip, help_heading = "Network")]
+    pub listen: Option<IpAddr>,
     /// The host name in advertised.listeners, for clients in containers
     #[arg(long, value_name = "HOST", value_parser = parse_advertised_host, help_heading = "Network")]
     pub advertise: Option<String>,
@@ -394,7 +394,8 @@ impl LiveClusterArgs {
             racks: self.racks.clone(),
             log_dirs: self.log_dirs,
             first_port: self.port,
-            listen: self.listen,
+            listen: self.listen.unwrap_or(Ipv4Addr::LOCALHOST.into()),
+            adds_ipv6_loopback: self.listen.is_none(),
             advertise: self.advertise.clone(),
             advertised_listener: self.also_advertise.clone(),
             listeners: self

@@ -3,19 +3,22 @@
 //! Not here: the options (`host`), and what the commands do with the cluster.
 
 use super::host::LiveClusterArgs;
+use super::http::HttpListener;
 use super::init_file::{InitFile, InitTarget};
 use super::ports;
 use crate::cli::common::{output, progress};
 use crate::cli::exit::{CliError, ExitStatus};
+use kafkarium_admin::permissions::shell_quote;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_config::data_dir::DataDir;
-use kafkarium_config::options::{ClusterOptions, Durability};
+use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_http::HttpServer;
 use kafkarium_live::{ClusterStartError, LiveCluster};
 use kafkarium_schemas::CompatibilityLevel;
 use kafkarium_schemas::registry::SchemaRegistry;
 use kafkarium_view::cluster_api::ClusterApi;
 use std::io::{self};
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -23,6 +26,9 @@ use std::time::Duration;
 
 /// How long the cluster may make no progress towards being ready.
 pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// What stands before [`LiveClusterWithServers::export_line`].
+pub(crate) const EXPORT_HINT: &str = "Port 9092 is taken. To send commands to this cluster, run:";
 
 /// A running cluster with its control socket and its HTTP servers.
 pub(crate) struct LiveClusterWithServers {
@@ -35,6 +41,9 @@ pub(crate) struct LiveClusterWithServers {
     init: Option<(InitFile, InitTarget)>,
     /// Whether [`LiveClusterWithServers::initialize`] has users, topics or commands.
     pub needs_initialization: bool,
+    /// The shell command that makes later commands reach this cluster, if they would reach another
+    /// program on the default port.
+    pub export_line: Option<String>,
     _control: ControlSocketServer,
 }
 
@@ -127,6 +136,9 @@ pub(crate) fn start_cluster(
     let listener = args.http.bind()?;
     let registry_listener =
         args.registry.bind(&args.http, imported.map(|registry| registry.port))?;
+    options
+        .warnings
+        .extend(listener.iter().chain(&registry_listener).filter_map(HttpListener::warning));
 
     let mut data = DataDir::open(&options.data_location).map_err(CliError::from)?;
     data.register_running();
@@ -134,6 +146,8 @@ pub(crate) fn start_cluster(
     // The lock file is also read from other working directories, so the path is absolute.
     data.record_lock_owner(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
 
+    // Before the brokers start, because one of them may take the default port.
+    let export_line = export_line(args, &options, data.folder(), &std::path::absolute(&socket)?);
     let cluster = start_brokers(options, data)?;
     cluster.set_initializing(needs_initialization);
     let control = bind_control_socket(&socket, cluster.control_socket_api())
@@ -149,6 +163,10 @@ pub(crate) fn start_cluster(
         .start_notices()
         .iter()
         .for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
+    if let Some(line) = &export_line {
+        output::print_notice(&format!("kafkarium: {EXPORT_HINT}\n{line}"));
+    }
+
     let target = InitTarget {
         bootstrap_servers: cluster.internal_bootstrap_servers(),
         socket: std::path::absolute(&socket)?,
@@ -166,8 +184,36 @@ pub(crate) fn start_cluster(
         default_compatibility,
         init,
         needs_initialization,
+        export_line,
         _control: control,
     })
+}
+
+/// See [`LiveClusterWithServers::export_line`]. Both paths are absolute.
+fn export_line(
+    args: &LiveClusterArgs,
+    options: &ClusterOptions,
+    folder: &Path,
+    socket: &Path,
+) -> Option<String> {
+    let default_address = (Ipv4Addr::LOCALHOST, ClusterOptions::default().first_port);
+    if !kafkarium_live::is_port_taken(default_address.into()) {
+        return None;
+    }
+
+    // A data folder stays the same after a restart, and its socket may not.
+    let has_lasting_folder = options.data_location != DataDirLocation::Ephemeral;
+    let (variable, path) = if has_lasting_folder && args.socket.is_none() {
+        ("KAFKARIUM_DATA", folder)
+    } else {
+        ("KAFKARIUM_SOCKET", socket)
+    };
+    Some(format!("export {variable}={}", shell_quote(&path.to_string_lossy())))
+}
+
+/// Prints a warning of a start on standard error.
+pub(crate) fn print_warning(warning: &str) {
+    output::print_notice(&format!("kafkarium: warning: {warning}"));
 }
 
 /// Listens for the commands of other processes.
@@ -178,8 +224,13 @@ pub(crate) fn bind_control_socket(
     socket: &Path,
     executor: Arc<dyn ClusterApi>,
 ) -> Result<ControlSocketServer, CliError> {
-    let failed = |error| CliError::at_path(ExitStatus::Io, socket, error);
-    ControlSocketServer::bind(socket, executor).map_err(failed)
+    ControlSocketServer::bind(socket, executor).map_err(|error| {
+        if error.kind() == io::ErrorKind::Unsupported {
+            let reason = "this folder cannot hold a socket: name another with --socket";
+            return CliError::at_path(ExitStatus::Io, socket, reason);
+        }
+        CliError::at_path(ExitStatus::Io, socket, error)
+    })
 }
 
 /// Starts the brokers.

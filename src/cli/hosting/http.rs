@@ -5,6 +5,7 @@
 //!
 //! Not here: the responses (`http`).
 
+use super::hosted::print_warning;
 use super::ports;
 use crate::cli::common::output;
 use crate::cli::exit::{CliError, ExitStatus};
@@ -12,12 +13,12 @@ use clap::Args;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::secret::Secret;
 use kafkarium_http::HttpServer;
-use kafkarium_live::{HttpsConfig, LiveCluster};
+use kafkarium_live::{BoundPort, HttpsConfig, LiveCluster};
 use kafkarium_net::config::SchemaRegistryClientConfig;
 use kafkarium_schemas::registry::SchemaRegistry;
 use kafkarium_view::cluster_api::ClusterApi;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 /// The port of kafka_exporter, whose metrics are included.
@@ -32,7 +33,7 @@ const REGISTRY_PORT: u16 = 8081;
 #[command(next_help_heading = "HTTP")]
 pub(crate) struct HttpArgs {
     /// Serve the HTTP API: commands, state, events and metrics for Prometheus [default address:
-    /// 127.0.0.1:9308; port 0 takes a free port; https://ADDRESS with --secure]
+    /// localhost:9308; port 0 takes a free port; https://ADDRESS with --secure]
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_http_address)]
     http: Option<ListenAddress>,
     /// The bearer token that HTTP clients have to send; required if the address is not a loopback
@@ -46,7 +47,7 @@ pub(crate) struct HttpArgs {
 #[command(next_help_heading = "HTTP")]
 pub(crate) struct RegistryServerArgs {
     /// Serve a schema registry for Confluent's serializers; --http-token applies to it too [default
-    /// address: 127.0.0.1:8081; port 0 takes a free port; https://ADDRESS with --secure]
+    /// address: localhost:8081; port 0 takes a free port; https://ADDRESS with --secure]
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_registry_address)]
     schema_registry: Option<ListenAddress>,
 }
@@ -55,6 +56,8 @@ pub(crate) struct RegistryServerArgs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct ListenAddress {
     address: SocketAddr,
+    /// Whether the host is `localhost` or left out, which means `::1` too.
+    is_localhost: bool,
     /// Whether the address began with `https://`.
     is_https: bool,
 }
@@ -66,11 +69,24 @@ impl ListenAddress {
             Some(("http", rest)) => (false, rest),
             _ => (false, text),
         };
+        let (host, port) = parse_host_and_port(rest.trim_end_matches('/'), default_port)?;
+        let ip = match host {
+            ListenHost::Localhost => Ipv4Addr::LOCALHOST.into(),
+            ListenHost::Address(ip) => ip,
+        };
         Ok(ListenAddress {
-            address: parse_socket_address(rest.trim_end_matches('/'), default_port)?,
+            address: SocketAddr::new(ip, port),
+            is_localhost: host == ListenHost::Localhost,
             is_https,
         })
     }
+}
+
+/// The host in the value of an option.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ListenHost {
+    Localhost,
+    Address(IpAddr),
 }
 
 fn parse_http_address(text: &str) -> Result<ListenAddress, String> {
@@ -82,19 +98,18 @@ fn parse_registry_address(text: &str) -> Result<ListenAddress, String> {
 }
 
 /// Parses `HOST:PORT`, a port alone, or a host alone, which gets `default_port`.
-fn parse_socket_address(text: &str, default_port: u16) -> Result<SocketAddr, String> {
-    let local = IpAddr::V4(Ipv4Addr::LOCALHOST);
+fn parse_host_and_port(text: &str, default_port: u16) -> Result<(ListenHost, u16), String> {
     if let Ok(port) = text.parse() {
-        return Ok(SocketAddr::new(local, port));
+        return Ok((ListenHost::Localhost, port));
     }
     if let Some(host) = parse_host(text) {
-        return Ok(SocketAddr::new(host, default_port));
+        return Ok((host, default_port));
     }
     if let Some((host, port)) = text.rsplit_once(':')
         && let Some(host) = parse_host(host)
         && let Ok(port) = port.parse()
     {
-        return Ok(SocketAddr::new(host, port));
+        return Ok((host, port));
     }
 
     Err(format!(
@@ -104,12 +119,12 @@ fn parse_socket_address(text: &str, default_port: u16) -> Result<SocketAddr, Str
 }
 
 /// Parses an IP address, with or without brackets. No host means loopback, and `*` every address.
-fn parse_host(text: &str) -> Option<IpAddr> {
+fn parse_host(text: &str) -> Option<ListenHost> {
     let host = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
     match host {
-        "" | "localhost" => Some(Ipv4Addr::LOCALHOST.into()),
-        "*" => Some(Ipv4Addr::UNSPECIFIED.into()),
-        address => address.parse().ok(),
+        "" | "localhost" => Some(ListenHost::Localhost),
+        "*" => Some(ListenHost::Address(Ipv4Addr::UNSPECIFIED.into())),
+        address => address.parse().ok().map(ListenHost::Address),
     }
 }
 
@@ -142,7 +157,7 @@ fn short_token_warning(token: &Secret) -> Option<String> {
 
 /// A bound HTTP socket that does not serve yet.
 pub(crate) struct HttpListener {
-    listener: TcpListener,
+    port: BoundPort,
     token: Option<Secret>,
     is_https: bool,
 }
@@ -172,7 +187,7 @@ impl HttpArgs {
         address: ListenAddress,
         option: &str,
     ) -> Result<HttpListener, CliError> {
-        let ListenAddress { address, is_https } = address;
+        let ListenAddress { address, is_localhost, is_https } = address;
         let token = self.token();
         require_token_unless_loopback(address, token.as_ref())?;
         if !address.ip().is_loopback()
@@ -181,8 +196,8 @@ impl HttpArgs {
             output::print_notice(&warning);
         }
 
-        match kafkarium_live::bind_port(address) {
-            Ok(listener) => Ok(HttpListener { listener, token, is_https }),
+        match BoundPort::listen(address, is_localhost) {
+            Ok(port) => Ok(HttpListener { port, token, is_https }),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
                 let owner = ports::describe_listening_process(address.port())
                     .map(|process| format!(" by {process}"))
@@ -219,6 +234,7 @@ impl RegistryServerArgs {
     ) -> Result<Option<HttpListener>, CliError> {
         let imported = imported_port.map(|port| ListenAddress {
             address: (Ipv4Addr::LOCALHOST, port).into(),
+            is_localhost: true,
             is_https: false,
         });
         self.schema_registry
@@ -229,6 +245,11 @@ impl RegistryServerArgs {
 }
 
 impl HttpListener {
+    /// The warning that another program has its port on `::1`, if one has.
+    pub(crate) fn warning(&self) -> Option<String> {
+        self.port.warning()
+    }
+
     /// Serves a cluster without a CA: a simulated or an attached one.
     ///
     /// # Errors
@@ -238,7 +259,11 @@ impl HttpListener {
         api: Arc<dyn ClusterApi>,
     ) -> Result<HttpServer, CliError> {
         self.resolve_tls_config(None)?;
-        HttpServer::start(self.listener, None, self.token.as_ref(), api).map_err(CliError::from)
+        if let Some(warning) = self.warning() {
+            print_warning(&warning);
+        }
+        HttpServer::start(self.port.into_listeners(), None, self.token.as_ref(), api)
+            .map_err(CliError::from)
     }
 
     /// Serves a live cluster.
@@ -248,8 +273,13 @@ impl HttpListener {
     /// gives no thread.
     pub(crate) fn serve_live_cluster(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
         let tls = self.resolve_tls_config(Some(cluster))?.map(|https| https.config);
-        HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.api_with_recording())
-            .map_err(CliError::from)
+        HttpServer::start(
+            self.port.into_listeners(),
+            tls,
+            self.token.as_ref(),
+            cluster.api_with_recording(),
+        )
+        .map_err(CliError::from)
     }
 
     /// TLS, if the address asks for it.
@@ -277,7 +307,7 @@ impl HttpListener {
         let https = self.resolve_tls_config(Some(cluster))?;
         let (tls, trusted_cas) = https.map(|https| (https.config, vec![https.trusted])).unzip();
         let server = HttpServer::start_registry(
-            self.listener,
+            self.port.into_listeners(),
             tls,
             self.token.as_ref(),
             Arc::clone(&registry),
@@ -300,6 +330,7 @@ mod tests {
             ("0", "127.0.0.1:0"),
             (":8080", "127.0.0.1:8080"),
             ("localhost:8080", "127.0.0.1:8080"),
+            ("127.0.0.1:8080", "127.0.0.1:8080"),
             ("0.0.0.0", "0.0.0.0:9308"),
             ("*:1", "0.0.0.0:1"),
             ("::1", "[::1]:9308"),
@@ -308,7 +339,11 @@ mod tests {
         ] {
             assert_eq!(
                 parse_http_address(text).expect(text),
-                ListenAddress { address: expected.parse().expect(expected), is_https: false }
+                ListenAddress {
+                    address: expected.parse().expect(expected),
+                    is_localhost: ["", "0", ":8080", "localhost:8080"].contains(&text),
+                    is_https: false
+                }
             );
         }
         let read = |text: &str| {
@@ -334,7 +369,7 @@ mod tests {
         assert_eq!(require_token_unless_loopback(everywhere, Some(&token)), Ok(()));
         assert_eq!(require_token_unless_loopback(([127, 0, 0, 1], 9308).into(), None), Ok(()));
         let args = HttpArgs {
-            http: Some(ListenAddress { address: everywhere, is_https: false }),
+            http: Some(ListenAddress { address: everywhere, is_localhost: false, is_https: false }),
             http_token: Some(token),
         };
         assert!(!format!("{args:?}").contains("hunter2"));

@@ -48,7 +48,10 @@ const ENV_VARIABLES: &[(&str, &str)] = &[
 const FILES: &[(&str, &str)] = &[
     ("$XDG_CONFIG_HOME/kafkarium/clusters.toml", "The names of clusters."),
     ("$XDG_DATA_HOME/kafkarium", "The default data folder, with the control socket."),
-    ("$XDG_RUNTIME_DIR/kafkarium", "The temporary folders of --ephemeral."),
+    (
+        "$XDG_RUNTIME_DIR/kafkarium",
+        "The folders of --ephemeral. Without it, kafkarium-UID in $TMPDIR or /tmp.",
+    ),
     ("$XDG_STATE_HOME/kafkarium/lessons", "The lessons that you have read."),
 ];
 

@@ -56,7 +56,7 @@ impl From<DataDirError> for CliError {
             DataDirError::ForeignFiles { .. }
             | DataDirError::NewerFormat { .. }
             | DataDirError::NoHome => ExitStatus::Config,
-            DataDirError::Io { .. } => ExitStatus::Io,
+            DataDirError::Io { .. } | DataDirError::NoRuntimeFolder(_) => ExitStatus::Io,
         };
         CliError::new(exit, error.to_string())
     }

@@ -20,7 +20,7 @@ use kafkarium_player::RunLinkReplay;
 use kafkarium_sim::interactive::{RunLink, SimOrigin};
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_tui::screens::error_pages::{PortInUseChoice, PortInUseErrorPage};
-use kafkarium_tui::terminal::run::{self, ConsoleOptions};
+use kafkarium_tui::terminal::run::{self, ConsoleOptions, StartMessage};
 use kafkarium_view::lesson_model::Lesson;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -131,8 +131,7 @@ impl UpArgs {
         let cluster = &hosted.cluster;
         cluster.use_schema_files(schema_files);
 
-        let print_warning =
-            |warning: &String| output::print_notice(&format!("kafkarium: warning: {warning}"));
+        let print_warning = |warning: &String| hosted::print_warning(warning);
         let mut warnings = cluster.start_warnings();
         warnings.iter().for_each(print_warning);
         if self.console.is_line_mode()
@@ -167,7 +166,8 @@ impl UpArgs {
             warnings.extend(cluster.start_demo_load().inspect(print_warning));
         }
 
-        let console = ConsoleOptions { start_message: summarize_warnings(&warnings), ..console };
+        let start_message = start_message(hosted.export_line.as_deref(), &warnings);
+        let console = ConsoleOptions { start_message, ..console };
         let hosted = &hosted;
         let ended = thread::scope(|scope| {
             // Dropped with the console, however that ends.
@@ -238,6 +238,8 @@ impl UpArgs {
             if self.console.is_line_mode() {
                 self.console.run_line_mode(&mut backend, shutdown, false)
             } else {
+                let start_message = start_message(hosted.export_line.as_deref(), &[]);
+                let console = ConsoleOptions { start_message, ..console };
                 run::run_console(backend, console).map(|_| ()).map_err(CliError::from)
             }
         };
@@ -331,7 +333,22 @@ impl UpArgs {
     }
 }
 
-/// The console hides what the start has printed, so it shows the first warning.
+/// The console hides what the start has printed, so it shows the `export` line and the first
+/// warning.
+fn start_message(export_line: Option<&str>, warnings: &[String]) -> Option<StartMessage> {
+    let summary = summarize_warnings(warnings);
+    let Some(line) = export_line else {
+        return summary.map(|(title, text)| StartMessage { title, text, stays: false });
+    };
+
+    let text = match summary {
+        Some((title, first)) => format!("{line}\n{title}: {first}"),
+        None => line.to_owned(),
+    };
+    Some(StartMessage { title: hosted::EXPORT_HINT.to_owned(), text, stays: true })
+}
+
+/// A title that counts the warnings, and the first of them.
 fn summarize_warnings(warnings: &[String]) -> Option<(String, String)> {
     let title = match warnings.len() {
         1 => "The start has a warning".to_owned(),

@@ -5,10 +5,14 @@
 //! files in it. An ephemeral folder is removed when its [`DataDir`] is dropped; if the process was
 //! killed, the next one removes it.
 //!
-//! Not here: the brokers' data (`store`).
+//! Not here: the brokers' data (`store`), and the choice of the runtime folder
+//! (`runtime_files.rs`).
 
 use crate::options::DataDirLocation;
 use crate::project_folder::{PROJECTS_FOLDER, all_project_folders};
+use crate::runtime_files::{
+    SOCKET_FILE, SocketFolder, probe_socket_in, runtime_folder, unique_name,
+};
 use etcetera::BaseStrategy;
 use kafkarium_storage::durable_file;
 use kafkarium_storage::files::{self, DataFile};
@@ -20,7 +24,6 @@ use std::io::{self, Read};
 use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Marks a folder as ours, and names its layout.
@@ -33,10 +36,6 @@ pub(crate) const ROSTER_FILE: &str = "cluster.json";
 /// Exists while the folder is emptied: the next process completes a reset that a kill has
 /// interrupted.
 const RESET_FILE: &str = "resetting";
-/// The default name of the control socket.
-const SOCKET_FILE: &str = "control.sock";
-/// The longest path of a socket that every system accepts.
-const SOCKET_PATH_BYTES_MAX: usize = 103;
 /// The layout this program writes; it reads every one up to [`ROLES_FORMAT`]
 /// (docs/contributing/storage.md lists them).
 const FORMAT: u32 = 2;
@@ -45,8 +44,6 @@ const FORMAT: u32 = 2;
 const JBOD_FORMAT: u32 = 3;
 /// The layout of a folder with dedicated controllers.
 const ROLES_FORMAT: u32 = 4;
-/// Ephemeral folders that this process has made.
-static EPHEMERAL_COUNT: AtomicU32 = AtomicU32::new(0);
 
 /// Why a folder cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -73,6 +70,9 @@ pub enum DataDirError {
     /// There is no home folder to put it in.
     #[error("no home folder is known: say where with --data DIR")]
     NoHome,
+    /// There is no place for an ephemeral folder.
+    #[error(transparent)]
+    NoRuntimeFolder(io::Error),
     /// The operating system refuses.
     #[error("{}: {source}", path.display())]
     Io {
@@ -135,6 +135,8 @@ pub struct DataDir {
     holder: DataDirLockOwner,
     /// The link by which it is found among the running ones.
     link: Option<PathBuf>,
+    /// The folder of the control socket, if this one cannot hold it.
+    socket_folder: Option<SocketFolder>,
 }
 
 impl DataDir {
@@ -144,14 +146,9 @@ impl DataDir {
             DataDirLocation::Default => DataDir::lock_folder(&default_folder()?, false),
             DataDirLocation::Folder(folder) => DataDir::lock_folder(folder, false),
             DataDirLocation::Ephemeral => {
-                let runtime = runtime_folder();
+                let runtime = runtime_folder().map_err(DataDirError::NoRuntimeFolder)?;
                 remove_stale_folders(&runtime);
-                // A clock before 1970 makes no difference to the name's purpose.
-                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-                // A process may start several in one microsecond.
-                let number = EPHEMERAL_COUNT.fetch_add(1, Ordering::Relaxed);
-                let name = format!("{}-{:x}-{number}", std::process::id(), now.as_micros());
-                DataDir::lock_folder(&runtime.join(name), true)
+                DataDir::lock_folder(&runtime.join(unique_name()), true)
             }
         }
     }
@@ -193,6 +190,7 @@ impl DataDir {
             ephemeral: false,
             holder: DataDirLockOwner::default(),
             link: None,
+            socket_folder: None,
         };
         // The lock holds without the name of its owner.
         let _ = held.record_lock_owner(None);
@@ -215,13 +213,21 @@ impl DataDir {
         folders
     }
 
-    /// The default path of the control socket.
-    pub fn default_socket_path(&self) -> PathBuf {
-        let path = self.folder.join(SOCKET_FILE);
-        match &self.link {
-            // The link is a short way to the same file.
-            Some(link) if path.as_os_str().len() > SOCKET_PATH_BYTES_MAX => link.join(SOCKET_FILE),
-            _ => path,
+    /// Chooses the path of the control socket: in this folder if that works, or else in a
+    /// [`SocketFolder`] that exists as long as this value. Commands find it after
+    /// [`DataDir::record_lock_owner`].
+    pub fn default_socket_path(&mut self) -> PathBuf {
+        // The link is a short way to the same folder.
+        for folder in std::iter::once(&self.folder).chain(&self.link) {
+            if let Ok(path) = probe_socket_in(folder) {
+                return path;
+            }
+        }
+
+        match self.socket_folder.take().map_or_else(SocketFolder::create, Ok) {
+            Ok(folder) => self.socket_folder.insert(folder).socket_path(),
+            // Binding it reports why this folder does not work.
+            Err(_) => self.folder.join(SOCKET_FILE),
         }
     }
 
@@ -256,14 +262,13 @@ impl DataDir {
         if self.ephemeral || is_default.is_ok_and(|folder| folder == self.folder) {
             return;
         }
-        let runtime = runtime_folder();
+        // Without the link, commands have to name the folder.
+        let Ok(runtime) = runtime_folder() else { return };
         remove_stale_folders(&runtime);
         let link = runtime.join(format!("{}-folder", std::process::id()));
         // A dead process may have had the same number.
         let _ = files::remove_file(&link);
-        // Where it cannot be, the folder has to be named.
-        let made = files::create_folder(&runtime);
-        if made.and_then(|()| std::os::unix::fs::symlink(&self.folder, &link)).is_ok() {
+        if std::os::unix::fs::symlink(&self.folder, &link).is_ok() {
             self.link = Some(link);
         }
     }
@@ -399,19 +404,6 @@ pub fn default_folder() -> Result<PathBuf, DataDirError> {
     Ok(strategy.data_dir().join("kafkarium"))
 }
 
-/// The folder for files that exist as long as a process: `$XDG_RUNTIME_DIR/kafkarium`, else a
-/// folder of the user in the folder for temporary files.
-pub(crate) fn runtime_folder() -> PathBuf {
-    let runtime =
-        etcetera::base_strategy::Xdg::new().ok().and_then(|strategy| strategy.runtime_dir());
-    match runtime {
-        Some(folder) => folder.join("kafkarium"),
-        None => {
-            std::env::temp_dir().join(format!("kafkarium-{}", rustix::process::getuid().as_raw()))
-        }
-    }
-}
-
 /// The control sockets of all running kafkariums of this user.
 pub fn running_control_sockets() -> Vec<PathBuf> {
     candidate_folders().iter().filter_map(|folder| control_socket_of(folder)).collect()
@@ -421,8 +413,12 @@ pub fn running_control_sockets() -> Vec<PathBuf> {
 /// `/tmp`), those of other users are skipped.
 fn candidate_folders() -> BTreeSet<PathBuf> {
     let default = default_folder().ok();
-    let ephemeral =
-        fs::read_dir(runtime_folder()).into_iter().flatten().flatten().map(|entry| entry.path());
+    let ephemeral = runtime_folder()
+        .and_then(fs::read_dir)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path());
     // A killed process may have left a link to a folder that is held again.
     let is_own = |folder: &PathBuf| {
         fs::metadata(folder.join(LOCK_FILE))
@@ -538,7 +534,8 @@ mod tests {
         held.register_running();
         let folder = held.folder().to_owned();
         let link = held.link.clone().expect("announced");
-        let other = runtime_folder().join(format!("{}-older", std::process::id()));
+        let runtime = runtime_folder().expect("a runtime folder");
+        let other = runtime.join(format!("{}-older", std::process::id()));
         std::os::unix::fs::symlink(&folder, &other).expect("as an earlier life leaves it");
         assert_eq!(
             running_control_sockets()
@@ -554,14 +551,14 @@ mod tests {
             (Some(folder.join(SOCKET_FILE)), None)
         );
         fs::remove_file(other).expect("made just now");
-        remove_stale_folders(&runtime_folder());
+        remove_stale_folders(&runtime);
         assert!(link.is_symlink(), "it runs");
         drop(held);
         assert!(
             !link.is_symlink() && !running_control_sockets().contains(&folder.join(SOCKET_FILE))
         );
         std::os::unix::fs::symlink(&folder, &link).expect("as a process that was killed leaves it");
-        remove_stale_folders(&runtime_folder());
+        remove_stale_folders(&runtime);
         assert!(!link.is_symlink() && folder.join(MARKER_FILE).is_file());
     }
 

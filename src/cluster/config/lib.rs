@@ -11,5 +11,6 @@ pub mod options;
 pub mod owners;
 pub mod project_folder;
 pub mod retention;
+pub mod runtime_files;
 pub mod security;
 pub mod server_config;

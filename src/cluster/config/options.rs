@@ -183,6 +183,9 @@ pub struct ClusterOptions {
     pub ports: Vec<u16>,
     /// The address to listen on.
     pub listen: IpAddr,
+    /// Whether each listener that serves 127.0.0.1 takes its port on `::1` too, because `localhost`
+    /// may mean either. `--listen` turns it off.
+    pub adds_ipv6_loopback: bool,
     /// Whether the plain listener is only for the cluster's own clients, because the settings have
     /// none that they can use.
     pub is_plain_listener_internal: bool,
@@ -250,6 +253,7 @@ impl Default for ClusterOptions {
             first_port: 9092,
             ports: Vec::new(),
             listen: IpAddr::V4(Ipv4Addr::LOCALHOST),
+            adds_ipv6_loopback: true,
             is_plain_listener_internal: false,
             has_configured_listeners: false,
             describes_listeners: false,

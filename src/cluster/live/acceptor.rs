@@ -9,6 +9,7 @@ use crate::connection::ClientConnection;
 use crate::connection_tasks::serve_connection;
 use crate::extra_listener::ExtraListenerEndpoint;
 use crate::history::HostHistoryEvent;
+use crate::ports::BoundPort;
 use crate::socket_server::SocketServer;
 use kafkarium_protocol::ids::ConnectionId;
 use std::io;
@@ -24,9 +25,17 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// The bound ports of a broker.
 pub(crate) struct BrokerSockets {
     /// The one that the cluster knows.
-    pub first: StdListener,
+    pub first: BoundPort,
     /// Those of its other listeners.
-    pub others: Vec<(StdListener, ExtraListenerEndpoint)>,
+    pub others: Vec<(BoundPort, ExtraListenerEndpoint)>,
+}
+
+impl BrokerSockets {
+    /// A warning for each port that another program has on `::1`.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        let others = self.others.iter().map(|(port, _)| port);
+        std::iter::once(&self.first).chain(others).filter_map(BoundPort::warning)
+    }
 }
 
 /// A port that accepts connections. The order of the fields matters: when `_open` is dropped, the
@@ -123,7 +132,9 @@ mod tests {
 
     #[test]
     fn the_port_of_a_closed_server_can_be_bound_at_once() {
-        let Some(reserved) = reserve_port(SocketAddr::from(([127, 0, 0, 1], 0))) else { return };
+        let Some(reserved) = reserve_port(SocketAddr::from(([127, 0, 0, 1], 0)), false) else {
+            return;
+        };
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
         let _inside = runtime.enter();
         let host = Arc::new(LiveHostState::for_tests());

@@ -4,13 +4,13 @@
 
 use crate::acceptor::BrokerSockets;
 use crate::extra_listener::{ExtraListener, ExtraListenerEndpoint};
-use crate::ports;
+use crate::ports::{self, BoundPort};
 use crate::roster::ClusterMembershipFile;
 use crate::start_error::ClusterStartError;
 use kafkarium_config::options::{ClusterOptions, port_at};
 use kafkarium_protocol::ids::BrokerId;
 use std::io;
-use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// A suggested port is below this many tens, which leaves ports above it for the other brokers.
@@ -28,21 +28,21 @@ pub(crate) fn bind_all_ports(
     for (index, member) in (0..).zip(manifest.brokers()) {
         let takes_any = port_at(options.first_port, &options.ports, index) == 0;
         let mut address = SocketAddr::new(options.listen, member.port);
-        if takes_any && let Some(port) = ports::reserve_port(address) {
+        if takes_any && let Some(port) = ports::reserve_port(address, options.adds_ipv6_loopback) {
             address = port.address;
             reserved_ports.push(port);
         }
 
-        let bound = match ports::bind(address) {
+        let bound = match BoundPort::listen(address, options.adds_ipv6_loopback) {
             // It is the broker's previous port, and no option asks for it.
             Err(error) if error.kind() == io::ErrorKind::AddrInUse && takes_any => {
-                ports::bind(SocketAddr::new(options.listen, 0))
+                BoundPort::listen(SocketAddr::new(options.listen, 0), options.adds_ipv6_loopback)
             }
             bound => bound,
         };
         let first = bound.map_err(|error| bind_error(member.id, address, port_count, error))?;
 
-        let others = bind_extra_listeners(extra_listeners, options.listen, member.id)?;
+        let others = bind_extra_listeners(extra_listeners, options, member.id)?;
         sockets.push(BrokerSockets { first, others });
     }
     Ok((sockets, reserved_ports))
@@ -51,12 +51,12 @@ pub(crate) fn bind_all_ports(
 /// Binds a broker's ports of the listeners beside the plain one.
 pub(crate) fn bind_extra_listeners(
     extra_listeners: &[Arc<ExtraListener>],
-    listen: IpAddr,
+    options: &ClusterOptions,
     broker: BrokerId,
-) -> Result<Vec<(TcpListener, ExtraListenerEndpoint)>, ClusterStartError> {
+) -> Result<Vec<(BoundPort, ExtraListenerEndpoint)>, ClusterStartError> {
     extra_listeners
         .iter()
-        .map(|extra| Ok((extra.bind(listen, broker)?, extra.for_broker(broker))))
+        .map(|extra| Ok((extra.bind(options, broker)?, extra.for_broker(broker))))
         .collect()
 }
 

@@ -15,6 +15,7 @@ use crate::interceptor::{InterceptedRequest, RequestAction};
 use crate::mailbox::{
     BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage,
 };
+use crate::slow_elections::TimedVote;
 use crate::socket_server::SocketServer;
 use crate::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
 use crate::wire_capture::{CapturedRequest, CapturedResponse};
@@ -766,6 +767,16 @@ impl BrokerThread {
         }
         if let EventKind::AuthenticationFailed { error, .. } = kind {
             self.host.jwks.on_login_error(*error);
+        }
+        if let (EventKind::Voted { epoch, .. }, Some(store)) = (kind, &self.store) {
+            let clock = &self.host.clock;
+            let real_ms = store.fault_control().last_sync_ms();
+            self.host.record_vote(TimedVote {
+                epoch: *epoch,
+                at_ms: clock.now().as_millis(),
+                sync_ms: real_ms * u64::from(clock.speed_permille()) / u64::from(NORMAL_SPEED),
+                election_timeout_ms: self.broker().config().cluster.quorum_election_timeout_ms,
+            });
         }
 
         if let Some(broker) = &self.broker {

@@ -5,7 +5,7 @@
 //!
 //! Not here: connections (`connection.rs`), and the changed responses (`advertised.rs`).
 
-use crate::ports;
+use crate::ports::{self, BoundPort};
 use crate::start_error::ClusterStartError;
 use crate::tls::TlsSession;
 use kafkarium_config::options::{
@@ -16,7 +16,7 @@ use kafkarium_config::security::cert_resolver::CertResolver;
 use kafkarium_engine::access::{ListenerAuth, SecuredConnectionInfo};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// An additional listener of all brokers, with its advertised host, its ports and its security.
@@ -182,28 +182,27 @@ impl ExtraListener {
         }
     }
 
-    /// Binds a broker's port. `listen` is the address of the plain listener.
+    /// Binds a broker's port. Without an address of its own, it has that of the cluster.
     ///
     /// # Errors
     /// If it is in use, or cannot be bound for another reason.
     pub(crate) fn bind(
         &self,
-        listen: IpAddr,
+        cluster: &ClusterOptions,
         broker: BrokerId,
-    ) -> Result<TcpListener, ClusterStartError> {
-        let listen = self.options().and_then(|options| options.listen).unwrap_or(listen);
+    ) -> Result<BoundPort, ClusterStartError> {
+        let listen = self.options().and_then(|options| options.listen).unwrap_or(cluster.listen);
         let mut address = SocketAddr::new(listen, self.port_of(broker));
         if address.port() == 0
-            && let Some(reserved) = ports::reserve_port(address)
+            && let Some(reserved) = ports::reserve_port(address, cluster.adds_ipv6_loopback)
         {
             address = reserved.address;
             self.lock_ports().entry(broker).or_default().reserved = Some(reserved);
         }
 
         let refused = |error| ClusterStartError::Listen { address, error };
-        let bound = ports::bind(address).map_err(refused)?;
-        self.lock_ports().entry(broker).or_default().port =
-            bound.local_addr().map_err(refused)?.port();
+        let bound = BoundPort::listen(address, cluster.adds_ipv6_loopback).map_err(refused)?;
+        self.lock_ports().entry(broker).or_default().port = bound.address.port();
         Ok(bound)
     }
 

@@ -15,6 +15,7 @@ use crate::interceptor::RequestInterceptor;
 use crate::jwks::JwksCache;
 use crate::mailbox::{BrokerMailbox, BrokerMailboxItem};
 use crate::observer_feed::LiveObserver;
+use crate::slow_elections::{SlowElectionDetector, TimedVote};
 use crate::startup_gate::StartupGate;
 use crate::wire_capture::{WireRecorder, peer_message_key};
 use kafkarium_base::injectable::ChosenError;
@@ -63,6 +64,7 @@ pub(crate) struct LiveHostState {
     pub cold_read_bytes: Arc<AtomicU64>,
     /// Holds the clients of other programs during the initialization.
     pub startup_gate: StartupGate,
+    slow_elections: Mutex<SlowElectionDetector>,
 }
 
 /// The active faults, the links that they act on, and the random numbers of both.
@@ -114,6 +116,7 @@ impl LiveHostState {
             request_counts: Mutex::default(),
             cold_read_bytes: Arc::default(),
             startup_gate: StartupGate::default(),
+            slow_elections: Mutex::default(),
         }
     }
 
@@ -144,6 +147,16 @@ impl LiveHostState {
         let id = observer.on_host_event(&event, cause);
         self.history.add_host_event(id, self.clock.now(), cause, event);
         id
+    }
+
+    /// Warns if elections keep failing because the disk is slow.
+    pub(crate) fn record_vote(&self, vote: TimedVote) {
+        let must_warn =
+            self.slow_elections.lock().unwrap_or_else(PoisonError::into_inner).record(vote);
+        if must_warn {
+            self.emit(HostHistoryEvent::Warning { text: vote.warning() });
+            self.lock_observer().observer.set_machine_notice(Some(vote.notice()));
+        }
     }
 
     /// The observer and its state, to read or to update.

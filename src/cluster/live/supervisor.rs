@@ -23,6 +23,7 @@ use crate::host::LiveHostState;
 use crate::mailbox::{
     BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage,
 };
+use crate::ports::BoundPort;
 use crate::roster::{self, ClusterMembershipFile, ManifestBroker};
 use crate::socket_server::{SocketServer, login_frame_splitter};
 use crate::start_error::ClusterStartError;
@@ -55,7 +56,7 @@ use kafkarium_view::HostCapabilities;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, channel};
@@ -170,6 +171,7 @@ impl Supervisor {
         let extra_listeners =
             ExtraListener::from_options(&options, &manifest.port_order(), authority);
         let (sockets, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
+        options.warnings.extend(sockets.iter().flat_map(BrokerSockets::warnings));
         // Only now: a start that is refused must not add a broker, or change what the next one
         // deletes.
         manifest.record_start(retention, owners)?;
@@ -307,7 +309,7 @@ impl Supervisor {
         mut member: ManifestBroker,
         ports: Option<BrokerSockets>,
     ) -> io::Result<()> {
-        let address = ports.as_ref().map(|ports| ports.first.local_addr()).transpose()?;
+        let address = ports.as_ref().map(|ports| ports.first.address);
         member.port = address.map_or(0, |address| address.port());
         self.lock_manifest().set_port(member.id, member.port);
 
@@ -669,11 +671,22 @@ impl Supervisor {
             self.spawn_broker(slot, None)?;
             return Ok(true);
         };
-        let first =
-            ports::bind(address).map_err(|error| bind_error(id, address, port_count, error))?;
-        let others = bind_extra_listeners(&self.extra_listeners, self.options.listen, id)?;
-        self.spawn_broker(slot, Some(BrokerSockets { first, others }))?;
+        let first = BoundPort::listen(address, self.options.adds_ipv6_loopback)
+            .map_err(|error| bind_error(id, address, port_count, error))?;
+        self.spawn_broker(slot, Some(self.bind_other_ports(id, first)?))?;
         Ok(true)
+    }
+
+    /// Completes the ports of a broker that starts in a running cluster, and emits their warnings.
+    fn bind_other_ports(
+        &self,
+        id: BrokerId,
+        first: BoundPort,
+    ) -> Result<BrokerSockets, ClusterStartError> {
+        let others = bind_extra_listeners(&self.extra_listeners, &self.options, id)?;
+        let sockets = BrokerSockets { first, others };
+        sockets.warnings().for_each(self.host.warning_sink());
+        Ok(sockets)
     }
 
     fn random_directory_id(&self) -> DirectoryId {
@@ -730,13 +743,12 @@ impl Supervisor {
 
         let directory = self.random_directory_id();
         let first = self.bind_port_after(last_port)?;
-        let others = bind_extra_listeners(&self.extra_listeners, self.options.listen, id)?;
-        let ports = BrokerSockets { first, others };
+        let ports = self.bind_other_ports(id, first)?;
 
         let rack = Racks::least_used(
             self.lock_manifest().brokers().iter().map(|member| member.rack.as_ref()),
         );
-        let member = ManifestBroker { id, port: ports.first.local_addr()?.port(), directory, rack };
+        let member = ManifestBroker { id, port: ports.first.address.port(), directory, rack };
         self.lock_manifest().add(member.clone())?;
 
         self.register_and_spawn_broker(member, Some(ports))?;
@@ -746,18 +758,19 @@ impl Supervisor {
 
     /// Binds the port of a new broker: the next one if the brokers' ports are consecutive and it is
     /// free, or else any.
-    fn bind_port_after(&self, last_port: u16) -> io::Result<TcpListener> {
+    fn bind_port_after(&self, last_port: u16) -> io::Result<BoundPort> {
+        let adds_ipv6 = self.options.adds_ipv6_loopback;
         let any_port = SocketAddr::new(self.options.listen, 0);
         let has_consecutive_ports = self.options.first_port != 0 && self.options.ports.is_empty();
 
         let mut address = any_port;
         if has_consecutive_ports {
             address.set_port(last_port.saturating_add(1));
-        } else if let Some(port) = ports::reserve_port(any_port) {
+        } else if let Some(port) = ports::reserve_port(any_port, adds_ipv6) {
             address = port.address;
             self.reserved_ports.lock().unwrap_or_else(PoisonError::into_inner).push(port);
         }
-        ports::bind(address).or_else(|_| ports::bind(any_port))
+        BoundPort::listen(address, adds_ipv6).or_else(|_| BoundPort::listen(any_port, adds_ipv6))
     }
 
     /// Removes a broker that is down, with its files. False if it is running or not known.
@@ -925,8 +938,10 @@ impl Drop for Supervisor {
 fn accept_on_all_ports(ports: BrokerSockets, service: &Arc<SocketServer>) {
     let others = ports.others.into_iter().map(|(port, endpoint)| (port, Some(endpoint)));
     for (port, endpoint) in std::iter::once((ports.first, None)).chain(others) {
-        if let Err(error) = acceptor::start_accepting(port, service, endpoint) {
-            panic!("cannot accept connections: {error}");
+        for listener in port.into_listeners() {
+            if let Err(error) = acceptor::start_accepting(listener, service, endpoint.clone()) {
+                panic!("cannot accept connections: {error}");
+            }
         }
     }
 }

@@ -34,11 +34,16 @@ pub struct Toast {
     pub broker: Option<BrokerId>,
     /// Its event: the message disappears when that is over.
     pub event: Option<u64>,
-    /// When it appeared.
+    /// When it appeared; [`u64::MAX`] after [`Toast::keep_until_dismissed`].
     pub shown_at_ms: u64,
 }
 
 impl Toast {
+    /// Lets it stay as long as an error does: its six seconds never begin.
+    pub fn keep_until_dismissed(&mut self) {
+        self.shown_at_ms = u64::MAX;
+    }
+
     /// Whether its time is over at `now_ms`. Errors stay.
     pub(crate) fn is_expired(&self, now_ms: u64) -> bool {
         self.level != HeadlineSeverity::Bad
@@ -63,10 +68,13 @@ impl Toast {
 
     /// The keys that act on it, each with its effect.
     fn key_hints(&self) -> &'static [(&'static str, &'static str)] {
-        match self.level {
-            _ if self.has_jump_target() => &[("'", "go there"), ("Esc", "dismiss")],
-            HeadlineSeverity::Bad => &[("Esc", "dismiss")],
-            _ => &[],
+        let never_expires = !self.is_expired(u64::MAX);
+        if self.has_jump_target() {
+            &[("'", "go there"), ("Esc", "dismiss")]
+        } else if never_expires {
+            &[("Esc", "dismiss")]
+        } else {
+            &[]
         }
     }
 

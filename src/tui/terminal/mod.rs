@@ -10,6 +10,7 @@
 
 pub mod animation;
 mod asciicast;
+mod clipboard;
 mod decoder;
 mod events;
 pub mod formats;
@@ -19,7 +20,6 @@ pub mod saving;
 pub mod scores;
 pub mod session;
 
-use base64::prelude::{BASE64_STANDARD, Engine};
 use crossterm::cursor::{Hide, Show};
 use crossterm::event::{
     DisableBracketedPaste, DisableMouseCapture, EnableBracketedPaste, EnableMouseCapture,
@@ -33,7 +33,6 @@ use decoder::TerminalEvent;
 use kafkarium_base::panics::is_expected;
 use kafkarium_text::escape;
 use std::io::{self, Write};
-use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Mutex, Once, PoisonError};
@@ -111,66 +110,6 @@ fn begin_frame() -> io::Result<()> {
 
 fn end_frame() -> io::Result<()> {
     execute!(io::stdout(), EndSynchronizedUpdate)
-}
-
-/// The clipboard that got a copied text.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ClipboardCopyDestination {
-    /// The terminal got a request for the system's clipboard (OSC 52). It does not reply.
-    Terminal,
-    /// tmux has it, and passes it to its terminal.
-    Tmux,
-    /// There is no clipboard.
-    None,
-}
-
-/// The clipboard by the environment; each argument is the value of the variable with its name.
-fn detect_clipboard(tmux: &str, sty: &str, term: &str) -> ClipboardCopyDestination {
-    if !tmux.is_empty() {
-        return ClipboardCopyDestination::Tmux;
-    }
-    // Screen and the consoles of operating systems do not support the sequence.
-    let is_unsupported =
-        !sty.is_empty() || matches!(term, "linux" | "dumb" | "") || term.starts_with("screen");
-    if is_unsupported { ClipboardCopyDestination::None } else { ClipboardCopyDestination::Terminal }
-}
-
-/// Copies a text, also over SSH and without a library. Returns the clipboard.
-///
-/// # Errors
-/// If writing to the terminal fails.
-fn copy_to_clipboard(text: &str) -> io::Result<ClipboardCopyDestination> {
-    let variable = |name| std::env::var(name).unwrap_or_default();
-    let clipboard = match detect_clipboard(&variable("TMUX"), &variable("STY"), &variable("TERM")) {
-        // By default tmux ignores the sequence from a program (`set-clipboard external`).
-        ClipboardCopyDestination::Tmux if !copy_to_tmux_buffer(text) => {
-            ClipboardCopyDestination::None
-        }
-        clipboard => clipboard,
-    };
-    if clipboard == ClipboardCopyDestination::Terminal {
-        let mut out = io::stdout();
-        write!(out, "\x1b]52;c;{}\x07", BASE64_STANDARD.encode(text))?;
-        out.flush()?;
-    }
-    Ok(clipboard)
-}
-
-/// Passes a text to tmux: to its newest buffer, and with `-w` (since 3.2) to its terminal's
-/// clipboard. Returns whether that worked.
-fn copy_to_tmux_buffer(text: &str) -> bool {
-    let load = |flags: &[&str]| -> io::Result<bool> {
-        let mut command = Command::new("tmux");
-        command.arg("load-buffer").args(flags).arg("-");
-        let mut tmux =
-            command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
-        if let Some(mut input) = tmux.stdin.take() {
-            // A version without the flag has ended already, with an error status.
-            let _ = input.write_all(text.as_bytes());
-        }
-        tmux.wait().map(|status| status.success())
-    };
-    matches!(load(&["-w"]), Ok(true)) || matches!(load(&[]), Ok(true))
 }
 
 /// Restores the terminal before the message of an unexpected panic of the console's thread is
@@ -296,25 +235,4 @@ fn suspend_process() {
     restore();
     println!("The cluster is paused with the console. fg resumes both.");
     let _ = rustix::process::kill_current_process_group(rustix::process::Signal::TSTP);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_where_there_is_a_clipboard_something_is_copied() {
-        assert_eq!(detect_clipboard("", "", "xterm-256color"), ClipboardCopyDestination::Terminal);
-        assert_eq!(
-            detect_clipboard("/tmp/tmux-0/default,1,0", "", "tmux-256color"),
-            ClipboardCopyDestination::Tmux
-        );
-        for (sty, term) in [("", "linux"), ("", ""), ("1.pts", "xterm"), ("", "screen.xterm")] {
-            assert_eq!(
-                detect_clipboard("", sty, term),
-                ClipboardCopyDestination::None,
-                "{sty} {term}"
-            );
-        }
-    }
 }

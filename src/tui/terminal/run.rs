@@ -22,7 +22,7 @@ use crate::pen::Pen;
 use crate::saved_lesson::LessonReplayFn;
 use crate::screens::error_pages::{self, PortInUseChoice, PortInUseErrorPage};
 use crate::screens::learn::LessonScores;
-use crate::terminal::{self, ClipboardCopyDestination, TerminalFeatures, UnixSignal};
+use crate::terminal::{self, TerminalFeatures, UnixSignal, clipboard};
 use crate::theme::{self, Theme, ThemeName};
 use crate::update::actions::show_toast;
 use crate::update::update;
@@ -91,8 +91,16 @@ pub struct ConsoleOptions {
     pub next_title: Option<String>,
     /// The topics of `--schema-file` and `--key-schema-file`.
     pub schema_file_topics: SchemaFileTopics,
-    /// The title and the text of a message to show at the start.
-    pub start_message: Option<(String, String)>,
+    pub start_message: Option<StartMessage>,
+}
+
+/// A message that the console shows when it opens.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StartMessage {
+    pub title: String,
+    pub text: String,
+    /// Whether it stays until `Esc` or the next message, because the user has to copy from it.
+    pub stays: bool,
 }
 
 impl ConsoleOptions {
@@ -341,8 +349,11 @@ impl ConsoleApp {
         model.learn.next_title.clone_from(&options.next_title);
         model.schema_file_topics = options.schema_file_topics.clone();
 
-        if let Some((title, text)) = options.start_message {
+        if let Some(StartMessage { title, text, stays }) = options.start_message {
             show_toast(model, HeadlineSeverity::Notice, title, text);
+            if stays && let Some(toast) = model.toasts.last_mut() {
+                toast.keep_until_dismissed();
+            }
         }
         if let Some(at_ms) = options.starts_at_ms {
             model.view = backend.view(&model.view_request());
@@ -663,15 +674,7 @@ fn copy_with_notice(text: &str) -> io::Result<Msg> {
         return Ok(notice_from_result(Err("There is nothing to copy".to_owned())));
     }
     let line = truncate_first_line(text);
-    Ok(notice_from_result(match terminal::copy_to_clipboard(text)? {
-        ClipboardCopyDestination::Terminal => Ok(format!("Copied {line}")),
-        ClipboardCopyDestination::Tmux => {
-            Ok(format!("Copied {line} to tmux: its prefix and ] pastes it"))
-        }
-        ClipboardCopyDestination::None => {
-            Err(format!("This terminal has no clipboard. To copy by hand: {line}"))
-        }
-    }))
+    Ok(notice_from_result(clipboard::copy(text)?.describe(&line)))
 }
 
 fn truncate_first_line(text: &str) -> String {

@@ -1,7 +1,7 @@
 //! The environment of the program: closed pipes and terminals, addresses of the other IP version,
 //! secrets of other users.
 
-use crate::support::child_process::ChildProcess;
+use crate::support::child_process::{ChildProcess, OutputInTime};
 use crate::support::cli::{home, kafkarium, run};
 use crate::support::{
     ServerProcess, eventually, free_ports, isolated_command, program_path, tolerant_flags,
@@ -98,7 +98,7 @@ fn a_cluster_on_ipv6_is_found_with_brackets_and_without() {
 
     // Many containers have no IPv6. There the start has to fail, and name the address.
     if TcpListener::bind("[::1]:0").is_err() {
-        let output = command.output().expect("it starts");
+        let output = command.output_in_time().expect("it starts");
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success() && stderr.contains(&format!("[::1]:{first}")), "{stderr}");
         return;

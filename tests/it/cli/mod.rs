@@ -5,7 +5,7 @@ mod target_cluster;
 mod teaching;
 mod text;
 
-use crate::support::child_process::{ChildProcess, run_with_input};
+use crate::support::child_process::{ChildProcess, OutputInTime, join_in_time, run_with_input};
 use crate::support::cli::{home, kafkarium, run};
 use kafkarium::cli::exit::ExitStatus;
 use kafkarium_cluster::control_socket::ControlSocketServer;
@@ -99,7 +99,7 @@ fn the_command_reference_is_up_to_date() {
 fn the_manual_is_dated_by_source_date_epoch() {
     let home = home();
     let dated = |args: &[&str]| {
-        kafkarium(home.path()).args(args).env("SOURCE_DATE_EPOCH", "1604188800").output()
+        kafkarium(home.path()).args(args).env("SOURCE_DATE_EPOCH", "1604188800").output_in_time()
     };
     let page = dated(&["man"]).expect("it starts").stdout;
     assert!(String::from_utf8_lossy(&page).contains(".TH kafkarium 1 2020-11-01 \"kafkarium "));
@@ -224,8 +224,9 @@ fn a_closed_pipe_is_no_error() {
         let err = Stdio::piped();
         let mut child =
             ChildProcess::spawn(kafkarium(home.path()).args(args).stdout(out).stderr(err));
-        let mut first = [0_u8; 16];
-        child.stdout.take().expect("piped").read_exact(&mut first).expect("some output");
+        let mut stdout = child.stdout.take().expect("piped");
+        join_in_time(std::thread::spawn(move || stdout.read_exact(&mut [0; 16])))
+            .expect("some output");
         let ended = child.wait_output();
         assert!(ended.status.success() && ended.stderr.is_empty(), "{args:?}: {ended:?}");
     }

@@ -1,11 +1,12 @@
 //! With two clusters, a command changes only the one that was meant.
 
+use crate::support::child_process::OutputInTime;
 use crate::support::{ServerProcess, free_ports, kafkarium_command};
 use std::process::Command;
 
 /// Whether the command succeeds, and its standard error.
 fn run(command: &mut Command, line: &str) -> (bool, String) {
-    let output = command.args(line.split(' ')).output().expect("it starts");
+    let output = command.args(line.split(' ')).output_in_time().expect("it starts");
     (output.status.success(), String::from_utf8(output.stderr).expect("UTF-8"))
 }
 

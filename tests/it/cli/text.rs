@@ -1,6 +1,6 @@
 //! Text of clients stays text: on a terminal, and in CSV for a spreadsheet.
 
-use crate::support::child_process::ChildProcess;
+use crate::support::child_process::{ChildProcess, OutputInTime, join_in_time};
 use crate::support::{ServerProcess, kafkarium_command};
 use std::io::Read;
 use std::process::{Command, Output};
@@ -17,7 +17,8 @@ fn command(server: &ServerProcess, words: &[&str]) -> Command {
 
 /// Standard output and standard error, as pipes.
 fn piped(server: &ServerProcess, words: &[&str]) -> (String, String) {
-    let Output { status, stdout, stderr } = command(server, words).output().expect("it starts");
+    let Output { status, stdout, stderr } =
+        command(server, words).output_in_time().expect("it starts");
     let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8(bytes).expect("UTF-8"));
     assert!(status.success(), "{words:?}: {stderr}");
     (stdout, stderr)
@@ -30,11 +31,14 @@ fn on_terminal(server: &ServerProcess, words: &[&str]) -> String {
         || std::os::fd::AsFd::as_fd(&inside).try_clone_to_owned().expect("a second descriptor");
     let mut child = ChildProcess::spawn(command(server, words).stdout(stream()).stderr(stream()));
     drop(inside);
-    let mut output = Vec::new();
-    // Linux reports the end of a terminal as an error.
-    let _ = pty.read_to_end(&mut output);
+    let reader = std::thread::spawn(move || {
+        let mut output = Vec::new();
+        // Linux reports the end of a terminal as an error.
+        let _ = pty.read_to_end(&mut output);
+        output
+    });
     child.wait_exit();
-    String::from_utf8(output).expect("UTF-8")
+    String::from_utf8(join_in_time(reader)).expect("UTF-8")
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Groups, transactions and `kafkarium copy`, once each on a healthy cluster. The slow tests have
 //! them under faults.
 
+use crate::support::child_process::OutputInTime;
 use crate::support::kafka_clients::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
@@ -80,7 +81,7 @@ fn a_topic_is_copied_to_another_cluster() {
 
     let mut copy = client_command();
     copy.args(["copy", &source.bootstrap(), &target.bootstrap(), "--topics", "orders"]);
-    let output = copy.output().expect("it starts");
+    let output = copy.output_in_time().expect("it starts");
     assert!(output.status.success(), "{output:?}");
 
     let member = join_group(client_config(&target));

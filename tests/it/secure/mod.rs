@@ -4,6 +4,7 @@
 mod hosted;
 mod logins;
 
+use crate::support::child_process::join_in_time;
 use crate::support::eventually;
 use crate::support::secure::certificates::{TestCa, server_tls_config};
 use crate::support::secure::proxy::{ProxyConfig, SaslConfig};
@@ -158,7 +159,7 @@ fn an_oauth_token_is_fetched_from_an_endpoint_or_a_command() {
     let (code, output) =
         fixture.run_for_output(&["topics", "list", "--command-config", "oidc.conf"]);
     assert_eq!(code, Some(0), "{output}");
-    let request = endpoint_thread.join().expect("it was asked").to_ascii_lowercase();
+    let request = join_in_time(endpoint_thread).to_ascii_lowercase();
     assert!(
         request.starts_with("post /token ")
             && request.contains("authorization: basic bwu6ahvudgvymg=="),

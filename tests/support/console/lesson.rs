@@ -78,7 +78,9 @@ impl LessonConsole {
 
     /// Real time passes until the lesson waits again.
     pub fn wait_for_step(&mut self) {
+        let started = std::time::Instant::now();
         while matches!(self.state(), LessonState::Running(_)) {
+            assert!(started.elapsed() < crate::support::TIMEOUT, "the step does not end");
             self.stage.advance(Duration::from_millis(50));
             self.refresh();
         }

@@ -22,6 +22,7 @@ use kafkarium_check::{
 use kafkarium_command::values::{KeyValueArg, parse_duration};
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
+use kafkarium_config::runtime_files::{SocketFolder, recordings_folder};
 use kafkarium_http::HttpServer;
 use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_net::config::SchemaRegistryClientConfig;
@@ -181,8 +182,7 @@ impl From<CheckError> for CliError {
 
 /// Creates a file where the test kits write their recordings, and returns its path.
 fn save_file(extension: &str, mut content: impl Read) -> Result<PathBuf, String> {
-    let named = std::env::var_os("KAFKARIUM_RECORDINGS").filter(|folder| !folder.is_empty());
-    let folder = named.map_or_else(|| std::env::temp_dir().join("kafkarium"), PathBuf::from);
+    let folder = recordings_folder();
     let path = folder.join(format!(
         "check-{}-{}.{extension}",
         kafkarium_net::wall_ms() / 1_000,
@@ -291,9 +291,10 @@ impl CheckArgs {
         let file = InitFile::read(path)?;
 
         let folder = tempfile::tempdir()?;
+        let socket_folder = SocketFolder::create()?;
         let target = InitTarget {
             bootstrap_servers: cluster.bootstrap_servers(),
-            socket: folder.path().join("socket"),
+            socket: socket_folder.socket_path(),
             registry_url: Some(registry_url),
             registry_token: None,
             data_folder: folder.path().to_owned(),
@@ -331,12 +332,16 @@ impl CheckArgs {
         cancel: &AtomicBool,
     ) -> Result<CheckReport, CliError> {
         let port = self.registry_port;
-        let listener = kafkarium_live::bind_port((Ipv4Addr::LOCALHOST, port).into());
+        let listener = kafkarium_live::BoundPort::listen((Ipv4Addr::LOCALHOST, port).into(), true);
         let listener = listener.map_err(|error| {
             CliError::new(ExitStatus::PortInUse, format!("--registry-port {port}: {error}"))
         })?;
+        for warning in cluster.start_warnings().into_iter().chain(listener.warning()) {
+            hosted::print_warning(&warning);
+        }
+        let listeners = listener.into_listeners();
         let server =
-            HttpServer::start_registry(listener, None, None, cluster.open_schema_registry()?)?;
+            HttpServer::start_registry(listeners, None, None, cluster.open_schema_registry()?)?;
 
         let dir = tempfile::Builder::new().prefix("kafkarium-check-").tempdir()?;
         self.initialize(cluster, api, server.url(), cancel)?;

@@ -1,0 +1,127 @@
+//! The machines of users: `localhost` with two addresses, long and unusable folders, and a terminal
+//! that ignores requests for the clipboard.
+
+use crate::support::child_process::{ChildProcess, OutputInTime};
+use crate::support::cli::home;
+use crate::support::terminal::PtyTerminal;
+use crate::support::{
+    ServerProcess, TIMEOUT, assert_contains, eventually, free_ports, isolated_command,
+    kafkarium_command,
+};
+use rustix::process::Signal;
+use std::fs;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::PermissionsExt;
+use std::process::Stdio;
+
+/// An ApiVersions request of version 0.
+const API_VERSIONS: &[u8] = &[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0xFF, 0xFF];
+
+/// Many containers have no IPv6.
+fn has_ipv6() -> bool {
+    TcpListener::bind("[::1]:0").is_ok()
+}
+
+/// Whether a request gets a response on 127.0.0.1, and on `::1`.
+fn answers(port: u16, request: &[u8]) -> [bool; 2] {
+    ["127.0.0.1", "::1"].map(|host| {
+        let Ok(mut stream) = TcpStream::connect((host, port)) else { return false };
+        stream.set_read_timeout(Some(TIMEOUT)).expect("a limit");
+        stream.write_all(request).and_then(|()| stream.read_exact(&mut [0])).is_ok()
+    })
+}
+
+#[test]
+fn every_listener_has_both_loopback_addresses_while_its_broker_runs() {
+    let both = [true, has_ipv6()];
+    let [second, http, registry] = [3, 1, 1].map(free_ports);
+    let server = ServerProcess::start(&[
+        &format!("--also-advertise=localhost:{second}"),
+        &format!("--http={http}"),
+        &format!("--schema-registry=localhost:{registry}"),
+    ]);
+    for port in [http, registry] {
+        assert_eq!(answers(port, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"), both);
+    }
+
+    for (line, broker, expected) in [
+        ("heal", 2, both),
+        ("kill 2", 2, [false; 2]),
+        ("start 2", 2, both),
+        ("broker add", 4, both),
+    ] {
+        server.ctl(line);
+        for port in [server.port(broker), second + broker - 1] {
+            assert_eq!(answers(port, API_VERSIONS), expected, "after `{line}`");
+        }
+    }
+    assert!(!server.stderr().contains("::1"), "{}", server.stderr());
+}
+
+#[test]
+fn an_explicit_address_is_the_only_one() {
+    let server = ServerProcess::start_on(1, &["--listen=127.0.0.1"], |_| ());
+    assert_eq!(answers(server.port(1), API_VERSIONS), [true, false]);
+}
+
+#[test]
+fn another_program_on_the_ipv6_port_causes_a_warning() {
+    let ports = [1, 1].map(free_ports);
+    let others = ports.map(|port| TcpListener::bind(("::1", port)));
+    let server = ServerProcess::start_with(ports[0], 1, &[&format!("--http={}", ports[1])], |_| ());
+    for (port, other) in ports.iter().zip(&others) {
+        let has_warning = server.stderr().contains(&format!("localhost:{port} may reach it"));
+        assert_eq!(has_warning, other.is_ok(), "{}", server.stderr());
+    }
+}
+
+#[test]
+fn commands_find_a_cluster_with_long_paths_and_no_runtime_folder() {
+    let home = home();
+    let long = home.path().join("t".repeat(100));
+    fs::create_dir(&long).expect("created");
+    fs::write(home.path().join("file"), "").expect("written");
+    let command = |line: &str| {
+        let mut command = kafkarium_command(&long);
+        command.env("TMPDIR", &long).env("XDG_RUNTIME_DIR", home.path().join("file/1000"));
+        command.args(line.split_whitespace());
+        command
+    };
+
+    for storage in ["--ephemeral", "--data=shop", ""] {
+        let line =
+            format!("serve --brokers=1 --port=0 --timing=tolerant --ready-file=ready {storage}");
+        let mut server = ChildProcess::spawn(command(&line).stdout(Stdio::null()));
+        eventually("the ready file", || {
+            assert_eq!(server.exit_status(), None, "{line}");
+            long.join("ready").exists().then_some(())
+        });
+        let output = command("ctl expect alive = 1").output_in_time().expect("it starts");
+        assert!(output.status.success(), "{line}: {output:?}");
+        assert!(server.stop(Signal::TERM).success());
+    }
+}
+
+#[test]
+fn the_console_claims_a_copy_only_if_a_program_has_taken_the_text() {
+    let home = home();
+    let port = free_ports(1);
+    let mut command = kafkarium_command(home.path());
+    command.env("TERM_PROGRAM", "Apple_Terminal").env("PATH", home.path());
+    command.args(["up", "--ephemeral", "--empty", "--brokers=1", &format!("--port={port}")]);
+    let mut terminal = PtyTerminal::start(command, 120, 36);
+    terminal.wait_for_text(&format!(":{port}"));
+    terminal.keys("y");
+    terminal.wait_for_text("This terminal has no clipboard");
+
+    // A child process of another test can hold a new file open, which prevents its execution.
+    let pbcopy = home.path().join("pbcopy");
+    fs::write(&pbcopy, "#!/bin/sh\n/bin/cat >clipboard\n").expect("written");
+    fs::set_permissions(&pbcopy, fs::Permissions::from_mode(0o755)).expect("changed");
+    eventually("a program", || isolated_command(&pbcopy, home.path()).output_in_time().ok());
+    terminal.keys("y");
+    terminal.wait_for_text("Copied");
+    let copied = fs::read_to_string(home.path().join("clipboard")).expect("written");
+    assert_contains(&copied, &format!("127.0.0.1:{port}"));
+}
