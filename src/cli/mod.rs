@@ -1,7 +1,7 @@
 //! The command line: parses the arguments, runs a command and returns its exit code.
 //!
-//! Invariants: results go to standard output, messages to standard error. The commands of `ctl` are
-//! those of the command language.
+//! Invariants: results go to standard output, messages to standard error. Each command of the
+//! language is a subcommand, of the program and of `ctl`.
 //!
 //! The commands are in one folder for each heading of `--help`, and `manual` has those of “This
 //! program”. `remote`, `hosting` and `common` have what they share. A folder imports only those
@@ -26,20 +26,16 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use common::output;
 use exit::{CliResult, ExitStatus};
 use hosting::host;
-use inspect::{attach, clusters, open, status};
-use kafkarium_command::{
-    Command, ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, ReassignCommand,
-    TopicCommand, TransactionCommand,
-};
+use inspect::{attach, clusters, open};
+use kafkarium_command::{Entrance, habits};
 use kafkarium_text::escape;
 use learn::{handout, lessons, play, replay, sim};
-use operate::admin_args::AdminCommandArgs;
-use operate::{acls, group, reassign, users};
+use operate::language::{LanguageArgs, hide_if_console_only};
 use records::{consume, copy, produce, resend, schemas, sql};
 use run::{check, ctl, data, serve, up};
 use std::ffi::OsString;
 use std::process::ExitCode;
-use syntax::{grouped_help, habits, short_help, tips, version};
+use syntax::{grouped_help, short_help, tips, version};
 
 const ABOUT: &str = "A Kafka cluster that you can break: real brokers, shown live in the terminal";
 
@@ -64,41 +60,11 @@ enum CliCommand {
     Attach(Box<attach::AttachArgs>),
     /// Open a recording, a lesson, a fault plan or a link in the console
     Open(Box<open::OpenArgs>),
-    /// Check a cluster's health (exit code 0 healthy, 1 degraded, 68 unreachable)
-    Status(status::StatusArgs),
     /// Run a command on a running kafkarium cluster: faults, loads, conditions
-    Ctl(ctl::CtlArgs),
-    /// List, describe, create, alter and delete topics
-    #[command(visible_alias = "topic")]
-    Topics(AdminCommandArgs<TopicCommand>),
-    /// Spread partitions evenly over the brokers and racks
-    Spread(reassign::ReassignSpreadArgs),
-    /// Move all leaders and replicas off a running broker
-    Drain(reassign::DrainArgs),
-    /// Move partitions, show the moves in progress, cancel moves
-    Reassign(AdminCommandArgs<ReassignCommand>),
-    /// List, describe, reset, export and delete consumer groups
-    #[command(visible_alias = "groups", alias = "consumer-groups")]
-    Group(group::GroupArgs),
-    /// Show and change settings of topics, brokers and groups
-    #[command(alias = "configs")]
-    Config(AdminCommandArgs<ConfigCommand>),
-    /// Elect partition leaders: preferred or unclean
-    Elect(AdminCommandArgs<ElectCommand>),
-    /// Show the metadata quorum
-    Quorum(AdminCommandArgs<QuorumCommand>),
-    /// List, explain, add and remove ACLs
-    #[command(visible_alias = "acl")]
-    Acls(acls::AclsArgs),
-    /// List, add and remove SCRAM users
-    #[command(alias = "user")]
-    Users(users::UsersArgs),
-    /// List, set and remove quotas of users and clients
-    #[command(alias = "quota")]
-    Quotas(AdminCommandArgs<QuotaCommand>),
-    /// List, describe and abort transactions
-    #[command(visible_alias = "transactions")]
-    Transaction(AdminCommandArgs<TransactionCommand>),
+    Ctl(Box<ctl::CtlArgs>),
+    /// The commands of the language.
+    #[command(flatten)]
+    Language(Box<LanguageArgs>),
     /// Write records from a file, standard input or generated
     Produce(Box<produce::ProduceArgs>),
     /// Read records
@@ -134,28 +100,23 @@ enum CliCommand {
 }
 
 impl CliCommand {
+    /// Whether the command goes to the control socket of a kafkarium cluster.
+    fn runs_on_host(&self) -> bool {
+        match self {
+            CliCommand::Ctl(_) => true,
+            CliCommand::Language(command) => command.entrance() != Entrance::Shell,
+            _ => false,
+        }
+    }
+
     fn run(&self) -> CliResult {
         match self {
             CliCommand::Up(up) => up.run(),
             CliCommand::Serve(serve) => serve.run(),
             CliCommand::Check(check) => check.run(),
             CliCommand::Attach(attach) => attach.run(),
-            CliCommand::Status(status) => status.run(),
             CliCommand::Ctl(ctl) => ctl.run(),
-            CliCommand::Topics(topics) => topics.run_as_command(Command::Topic),
-            CliCommand::Spread(spread) => spread.run(),
-            CliCommand::Drain(drain) => drain.run(),
-            CliCommand::Reassign(reassign) => reassign.run_as_command(Command::Reassign),
-            CliCommand::Group(group) => group.run(),
-            CliCommand::Config(config) => config.run_as_command(Command::Config),
-            CliCommand::Elect(elect) => elect.run_as_command(Command::Elect),
-            CliCommand::Quorum(quorum) => quorum.run_as_command(Command::Quorum),
-            CliCommand::Acls(acls) => acls.run(),
-            CliCommand::Users(users) => users.run(),
-            CliCommand::Quotas(quotas) => quotas.run_as_command(Command::Quota),
-            CliCommand::Transaction(transaction) => {
-                transaction.run_as_command(Command::Transaction)
-            }
+            CliCommand::Language(command) => command.run(),
             CliCommand::Produce(produce) => produce.run(),
             CliCommand::Consume(consume) => consume.run(),
             CliCommand::Sql(sql) => sql.run(),
@@ -197,16 +158,8 @@ pub(crate) fn build_clap_command() -> clap::Command {
     )
 }
 
-/// Hides a command of `ctl` that only a console has.
-fn hide_if_console_only(verb: clap::Command) -> clap::Command {
-    let name = verb.get_name();
-    let is_local = kafkarium_command::Command::is_console_verb(name)
-        && !kafkarium_command::Command::is_shared_with_ctl(name);
-    verb.hide(is_local)
-}
-
 /// Parses a command line, which starts with the program's name. Without a command it is `up`. A
-/// line that is not valid is tried in the forms of other tools, and then as a command of `ctl`.
+/// line that is not valid is translated from the forms of other tools.
 ///
 /// # Errors
 /// Clap's own: what is wrong with it, or the help that it asks for.
@@ -219,40 +172,33 @@ pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     // Arguments that are no UTF-8 are not translated.
     let words: Option<Vec<String>> =
         args.iter().skip(1).map(|arg| arg.to_str().map(str::to_owned)).collect();
-    let (Some(program), Some(words)) = (args.first(), words.map(habits::with_command_first)) else {
-        return Err(error);
-    };
-    let Some(verb) = words.first().filter(|verb| !verb.starts_with('-')) else { return Err(error) };
+    let (Some(program), Some(words)) = (args.first(), words) else { return Err(error) };
 
     let mut grammar = grammar_for(args);
-    if verb != "ctl" {
-        grammar = grammar.mut_subcommand("ctl", ctl::with_bootstrap_variable);
-    }
     grammar.build();
-
-    let is_only_of_ctl = grammar.find_subcommand(verb).is_none()
-        && grammar.find_subcommand("ctl").is_some_and(|ctl| ctl.find_subcommand(verb).is_some());
-    let command = grammar.find_subcommand(verb).cloned();
-    let mut attempt = |words: Vec<String>| {
-        let words = habits::translate(&grammar, words);
-        let args = [program.clone()].into_iter().chain(words.iter().map(OsString::from)).collect();
-        parse_with(&mut grammar, args).map_err(|error| tips::with_tip(error, &words))
-    };
-    match attempt(words.clone()) {
-        // Both forms have failed: report the error of the form that the user has more likely meant.
-        Err(own) if own.use_stderr() => {
-            attempt([vec!["ctl".to_owned()], words].concat()).map_err(|of_ctl| {
-                if is_only_of_ctl || !of_ctl.use_stderr() {
-                    of_ctl
-                } else {
-                    command
-                        .and_then(|command| tips::conflict_of_forms(&own, &of_ctl, &command))
-                        .unwrap_or(own)
-                }
-            })
-        }
-        parsed => parsed,
+    let words = habits::translate(&grammar, words);
+    if words.first().is_none_or(|verb| verb.starts_with('-')) {
+        return Err(error);
     }
+
+    let args: Vec<_> = [program.clone()].into_iter().chain(words.iter().map(Into::into)).collect();
+    parse_with(&mut grammar, args.clone())
+        .map_err(|error| tips::with_tip(error, &words))
+        .or_else(|error| parse_as_ctl(args, error))
+}
+
+/// The forms of `produce` and `consume` that only `ctl` has.
+fn parse_as_ctl(mut args: Vec<OsString>, own: clap::Error) -> Result<Cli, clap::Error> {
+    if !own.use_stderr() || (args[1] != "produce" && args[1] != "consume") {
+        return Err(own);
+    }
+    let mut grammar = grammar_for(&args).mut_subcommand("ctl", |ctl| {
+        ctl.mut_arg("servers", |servers| servers.env("KAFKARIUM_BOOTSTRAP"))
+    });
+    let command = grammar.find_subcommand(&args[1]).cloned().unwrap_or_default();
+    args.insert(1, "ctl".into());
+    parse_with(&mut grammar, args)
+        .map_err(|of_ctl| tips::conflict_of_forms(&own, &of_ctl, &command).unwrap_or(own))
 }
 
 /// The grammar for one command line. It has the short help if the line may ask for that.
@@ -262,15 +208,7 @@ fn grammar_for(args: &[OsString]) -> clap::Command {
 }
 
 fn parse_with(grammar: &mut clap::Command, args: Vec<OsString>) -> Result<Cli, clap::Error> {
-    let mut cli =
-        Cli::from_arg_matches(&grammar.try_get_matches_from_mut(with_default_command(args))?)?;
-    match &mut cli.verb {
-        CliCommand::Ctl(ctl) => ctl.command.split_setting_lists(),
-        CliCommand::Topics(topics) => topics.verb.split_setting_lists(),
-        CliCommand::Config(config) => config.verb.split_setting_lists(),
-        _ => {}
-    }
-    Ok(cli)
+    Cli::from_arg_matches(&grammar.try_get_matches_from_mut(with_default_command(args))?)
 }
 
 /// Runs the command line of this process.

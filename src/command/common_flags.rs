@@ -3,7 +3,7 @@
 //! Invariant: an alias never replaces an option that a command has under that name, such as
 //! `serve --config FILE`.
 //!
-//! Not here: forms of other tools that need more than an alias (`cli`).
+//! Not here: forms of other tools that need more than an alias (`habits`).
 
 use clap::{Arg, Command};
 

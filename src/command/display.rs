@@ -201,7 +201,9 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Wait { predicate, within } => CommandLine::new("wait")
             .with_words(predicate)
             .flag("--within", format_duration_arg(*within)),
-        Command::Status { why } => CommandLine::new("status").flag_if("--why", *why),
+        Command::Status(options) => CommandLine::new("status")
+            .flag_if("--why", options.why)
+            .optional_flag("--for", options.observe_for.map(format_duration_arg)),
         Command::Pipelines { name, tapping } => tapping.append_args(
             name.iter().fold(CommandLine::new("pipelines"), |line, name| line.arg(name)),
         ),
@@ -374,13 +376,14 @@ fn reassign_command_line(command: &ReassignCommand) -> CommandLine {
 
 fn group_command_line(command: &GroupCommand) -> CommandLine {
     match command {
-        GroupCommand::List => CommandLine::new("group list"),
+        GroupCommand::List { lag } => CommandLine::new("group list").flag_if("--lag", *lag),
         GroupCommand::Describe { name } => CommandLine::new("group describe").arg(name),
         GroupCommand::Reset { name, topic, partition, to, execute } => {
-            let line = CommandLine::new("group reset")
-                .arg(name)
-                .arg(topic)
-                .optional_flag("--partition", *partition);
+            let line = CommandLine::new("group reset").arg(name);
+            let line = match topic {
+                Some(topic) => line.arg(topic).optional_flag("--partition", *partition),
+                None => line.flag_if("--all-topics", true),
+            };
             line.flag("--to", to).flag_if("--execute", *execute)
         }
         GroupCommand::Delete { name } => CommandLine::new("group delete").arg(name),

@@ -159,7 +159,10 @@ fn build_command_doc(name: &str, verb: &clap::Command) -> CommandDoc {
 /// `topic create TOPIC [--partitions N]`, shorter than clap's.
 fn format_usage(name: &str, verb: &clap::Command) -> String {
     let mut usage = name.to_owned();
-    let arguments = || verb.get_arguments().filter(|argument| argument.get_id() != "help");
+    let arguments = || {
+        verb.get_arguments()
+            .filter(|argument| !argument.is_hide_set() && argument.get_id() != "help")
+    };
     for argument in arguments().filter(|argument| argument.is_positional()) {
         let value = argument_placeholder(argument);
         usage.push_str(&if argument.is_required_set() {

@@ -527,6 +527,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
             "group reset billing orders --to earliest",
             "group reset billing orders --to -100 --execute",
             "group reset billing orders-2 --to +1 --execute",
+            "group reset billing --all-topics --to latest",
         ],
         &["group describe"],
     ),

@@ -25,6 +25,8 @@ mod consume;
 pub mod decimal;
 mod display;
 mod documentation;
+mod entrance;
+pub mod habits;
 mod help;
 mod help_texts;
 mod json_reply;
@@ -62,12 +64,13 @@ pub use console::{ClientLibrary, ConsoleCommand, PartitionSortArg};
 pub use consume::{AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand};
 pub use display::quote_word;
 pub use documentation::{ArgumentDoc, CommandDoc};
+pub use entrance::{Entrance, EntranceDefaults};
 pub use help::{add_help_texts, build_grammar, command_docs};
 pub use json_reply::{CommandReplyJson, execute_line};
 pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
 pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
-pub use properties::CommandRole;
+pub use properties::{CommandRole, CommandRoute};
 pub use records::{
     Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, RecordTransaction,
     decode_byte_escapes,
@@ -80,7 +83,8 @@ pub use subcommands::{
     DroppedMessageDirection, ElectCommand, GroupCommand, GroupMembershipArgs, GroupProtocolArg,
     InFlightMessageCommand, LinkFaultCommand, LoadControlAction, OnOff, ProduceOrStopCommand,
     ProduceRecordOptions, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
-    ReassignOptions, RunCommandDuration, TopicCommand, TransactionCommand, parse_acks,
+    ReassignOptions, RunCommandDuration, StatusOptions, TopicCommand, TransactionCommand,
+    parse_acks,
 };
 pub use values::PartitionArg;
 
@@ -299,7 +303,7 @@ pub enum Command {
     #[command(subcommand)]
     Quorum(QuorumCommand),
     /// List, describe, reset and delete consumer groups
-    #[command(subcommand, visible_alias = "groups")]
+    #[command(subcommand, visible_alias = "groups", alias = "consumer-groups")]
     Group(GroupCommand),
     /// List, describe and abort transactions
     #[command(subcommand, visible_alias = "transactions")]
@@ -317,11 +321,7 @@ pub enum Command {
     /// Start the demo workload: producers, and a group of two consumers
     Demo,
     /// Check the cluster's health
-    Status {
-        /// Diagnose each problem, and each group that falls behind
-        #[arg(long)]
-        why: bool,
-    },
+    Status(StatusOptions),
     /// Show which applications write and read which topics, and where records wait
     Pipelines {
         /// Show this application in detail

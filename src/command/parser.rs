@@ -6,8 +6,8 @@
 //!
 //! Not here: the commands.
 
-use super::Command;
 use super::help::{COMMAND_TREE, build_grammar, command_names};
+use super::{Command, habits};
 use clap::FromArgMatches;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use kafkarium_base::secrets;
@@ -55,7 +55,7 @@ pub fn parse_line(line: &str) -> Result<Command, CommandParseError> {
     parse_words(&split_words(line)?)
 }
 
-/// Parses the words of one command.
+/// Parses the words of one command, which may have the form of another tool.
 pub fn parse_words(words: &[String]) -> Result<Command, CommandParseError> {
     if words.is_empty() {
         return Err(CommandParseError::Empty);
@@ -63,11 +63,25 @@ pub fn parse_words(words: &[String]) -> Result<Command, CommandParseError> {
     // Built once: that takes a hundred times as long as to parse a line.
     static GRAMMAR: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| Mutex::new(build_grammar()));
     let grammar = &mut *GRAMMAR.lock().unwrap_or_else(PoisonError::into_inner);
-    let matches = grammar
-        .try_get_matches_from_mut(words)
-        .map_err(|error| from_clap_error(error, words, grammar))?;
-    let mut command = Command::from_arg_matches(&matches)
-        .map_err(|error| from_clap_error(error.format(grammar), words, grammar))?;
+    let error = match match_command(grammar, words) {
+        Ok(command) => return Ok(command),
+        Err(error) => error,
+    };
+
+    // A single word, such as `topics`, asks for help or opens a screen of the console.
+    if !error.use_stderr() || words.len() == 1 {
+        return Err(from_clap_error(error, words, grammar));
+    }
+    let translated = habits::translate(grammar, words.to_vec());
+    match_command(grammar, &translated).map_err(|of_translation| match error.kind() {
+        ErrorKind::UnknownArgument => from_clap_error(of_translation, &translated, grammar),
+        _ => from_clap_error(error, words, grammar),
+    })
+}
+
+fn match_command(grammar: &mut clap::Command, words: &[String]) -> Result<Command, clap::Error> {
+    let matches = grammar.try_get_matches_from_mut(words)?;
+    let mut command = Command::from_arg_matches(&matches).map_err(|error| error.format(grammar))?;
     command.split_setting_lists();
     Ok(command)
 }

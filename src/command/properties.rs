@@ -1,5 +1,5 @@
 //! The properties of each command: what it changes, what it is for, whether it needs a running
-//! clock, which brokers it names, and which command reverts it.
+//! clock, how it reaches a cluster, which brokers it names, and which command reverts it.
 //!
 //! Invariant: no `match` here has a wildcard arm, so a new command does not compile until it is
 //! described.
@@ -29,6 +29,18 @@ pub enum CommandRole {
     /// It only reads, changes the console, or changes what a lesson cannot recreate: the groups,
     /// transactions and rights of other clients, or one message in flight.
     Other,
+}
+
+/// What a command needs of a cluster, and so how a shell sends it there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CommandRoute {
+    /// Kafka's admin requests, which every cluster answers.
+    Requests,
+    /// What a console can read: the host of a kafkarium cluster answers, and any other cluster is
+    /// attached first.
+    Observation,
+    /// The process that hosts the brokers, for faults, time and the clients that run in it.
+    Host,
 }
 
 /// What a command changes.
@@ -113,7 +125,7 @@ impl Command {
             | Command::Break { .. } => Properties::PLAYBACK,
             Command::Url { .. } => Properties::PLAYBACK.read_only(),
             Command::Message(_) => Properties::OTHER,
-            Command::Status { .. }
+            Command::Status(_)
             | Command::Pipelines { .. }
             | Command::Expect { .. }
             | Command::Quorum(QuorumCommand::Describe) => Properties::QUERY,
@@ -164,7 +176,7 @@ impl Command {
                 ElectCommand::Unclean { .. } => Properties::SETUP.destructive().with_clock(),
             },
             Command::Group(command) => match command {
-                GroupCommand::List
+                GroupCommand::List { .. }
                 | GroupCommand::Describe { .. }
                 | GroupCommand::Reset { execute: false, .. } => Properties::QUERY,
                 GroupCommand::Reset { execute: true, .. } | GroupCommand::Delete { .. } => {
@@ -235,6 +247,65 @@ impl Command {
                 | ConsoleCommand::Save { .. }
                 | ConsoleCommand::Quit => Properties::OTHER,
             },
+        }
+    }
+
+    /// What the command needs of a cluster.
+    pub fn route(&self) -> CommandRoute {
+        match self {
+            Command::Topic(_)
+            | Command::Config(_)
+            | Command::Reassign(_)
+            | Command::Drain { .. }
+            | Command::Spread { .. }
+            | Command::Elect(_)
+            | Command::Quorum(_)
+            | Command::Group(_)
+            | Command::Transaction(_)
+            | Command::Acl(_)
+            | Command::Quota(_)
+            | Command::User(UserLoginFaultCommand::Scram(_)) => CommandRoute::Requests,
+            Command::Status(_)
+            | Command::Pipelines { .. }
+            | Command::Wait { .. }
+            | Command::Expect { .. }
+            | Command::Broker(
+                BrokerCommand::List | BrokerCommand::Describe { .. } | BrokerCommand::Metrics,
+            ) => CommandRoute::Observation,
+            Command::Consume(_) if self.is_read_only() => CommandRoute::Observation,
+            Command::Stop { .. }
+            | Command::Kill { .. }
+            | Command::Powerloss { .. }
+            | Command::Wipe { .. }
+            | Command::Suspend { .. }
+            | Command::Resume { .. }
+            | Command::Start { .. }
+            | Command::Restart { .. }
+            | Command::Broker(_)
+            | Command::Pause
+            | Command::Run { .. }
+            | Command::Step { .. }
+            | Command::Rewind { .. }
+            | Command::Branch
+            | Command::Url { .. }
+            | Command::Speed { .. }
+            | Command::Link(_)
+            | Command::Drop(_)
+            | Command::Message(_)
+            | Command::Break { .. }
+            | Command::ClientFault(_)
+            | Command::Disk(_)
+            | Command::Clock(_)
+            | Command::Cert(_)
+            | Command::User(_)
+            | Command::Plant { .. }
+            | Command::Chaos { .. }
+            | Command::Heal
+            | Command::Undo { .. }
+            | Command::Produce(_)
+            | Command::Consume(_)
+            | Command::Demo
+            | Command::Console(_) => CommandRoute::Host,
         }
     }
 
@@ -323,7 +394,7 @@ impl Command {
             | Command::Produce(_)
             | Command::Consume(_)
             | Command::Demo
-            | Command::Status { .. }
+            | Command::Status(_)
             | Command::Pipelines { .. }
             | Command::Wait { .. }
             | Command::Expect { .. }
@@ -450,7 +521,7 @@ impl Command {
             | Command::Acl(_)
             | Command::Quota(_)
             | Command::Produce(_)
-            | Command::Status { .. }
+            | Command::Status(_)
             | Command::Pipelines { .. }
             | Command::Wait { .. }
             | Command::Expect { .. }

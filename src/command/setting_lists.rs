@@ -100,31 +100,15 @@ fn find_definition(key: &str) -> Option<&'static ConfigDef> {
     SCOPES.into_iter().find_map(|scope| find_config_def(scope, key))
 }
 
-impl TopicCommand {
+impl Command {
     /// Splits the lists in `--set`, which clap cannot do. Every parser calls this once.
     pub fn split_setting_lists(&mut self) {
-        if let TopicCommand::Create { config, .. } | TopicCommand::Alter { config, .. } = self {
+        if let Command::Topic(
+            TopicCommand::Create { config, .. } | TopicCommand::Alter { config, .. },
+        )
+        | Command::Config(ConfigCommand::Alter { set: config, .. }) = self
+        {
             *config = split_setting_lists(config);
-        }
-    }
-}
-
-impl ConfigCommand {
-    /// See [`TopicCommand::split_setting_lists`].
-    pub fn split_setting_lists(&mut self) {
-        if let ConfigCommand::Alter { set, .. } = self {
-            *set = split_setting_lists(set);
-        }
-    }
-}
-
-impl Command {
-    /// See [`TopicCommand::split_setting_lists`].
-    pub fn split_setting_lists(&mut self) {
-        match self {
-            Command::Topic(command) => command.split_setting_lists(),
-            Command::Config(command) => command.split_setting_lists(),
-            _ => {}
         }
     }
 }

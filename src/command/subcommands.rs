@@ -15,7 +15,7 @@ use super::values::{
 use crate::record_filter::{self, RecordFilter};
 use crate::records::{NULL_ESCAPE, RawRecordFields, encode_byte_escapes};
 use crate::{Acks, ProduceFormInput, limits};
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Arg, ArgAction, Args, Subcommand, ValueEnum};
 use std::time::Duration;
 
 /// The subcommands of `broker`.
@@ -40,6 +40,18 @@ pub enum BrokerCommand {
     /// List the brokers and their state
     #[command(visible_alias = "ls")]
     List,
+}
+
+/// The options of `status`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Args)]
+pub struct StatusOptions {
+    /// Diagnose each problem, and each group that falls behind
+    #[arg(long)]
+    pub why: bool,
+    /// How long --why observes the cluster [default: up to 3s, and 18s if a group has a lag]
+    #[arg(long = "for", value_name = "DURATION", requires = "why")]
+    #[arg(value_parser = limits::DURATION.duration_parser())]
+    pub observe_for: Option<Duration>,
 }
 
 /// How long `run` lets the cluster's clock run.
@@ -254,7 +266,11 @@ pub struct ClockSkewArgs {
 pub enum GroupCommand {
     /// List the consumer groups
     #[command(visible_alias = "ls")]
-    List,
+    List {
+        /// Add the columns MEMBERS and LAG
+        #[arg(long)]
+        lag: bool,
+    },
     /// Show a group's state, members, committed offsets and lag
     Describe {
         /// The group
@@ -262,13 +278,14 @@ pub enum GroupCommand {
         name: String,
     },
     /// Show the offsets to which a group would be reset, and reset it with --execute
+    #[command(args = reset_flags())]
     Reset {
         /// The group
         #[arg(value_name = "GROUP")]
         name: String,
         /// The topic, or one of its partitions: orders-2
-        #[arg(value_name = "TOPIC")]
-        topic: String,
+        #[arg(value_name = "TOPIC", required_unless_present = "all_topics")]
+        topic: Option<String>,
         /// Reset only this partition of the topic
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
         partition: Option<i32>,
@@ -289,11 +306,22 @@ pub enum GroupCommand {
     },
 }
 
+/// The flags of `group reset` that need no field: `--all-topics` stands for a missing topic, and
+/// `--dry-run` for a missing `--execute`.
+fn reset_flags() -> [Arg; 2] {
+    let all_topics = Arg::new("all_topics")
+        .long("all-topics")
+        .conflicts_with_all(["topic", "partition"])
+        .help("Reset the group in every topic for which it has committed offsets");
+    let dry_run = Arg::new("dry_run").long("dry-run").conflicts_with("execute").hide(true);
+    [all_topics, dry_run].map(|flag| flag.action(ArgAction::SetTrue))
+}
+
 impl GroupCommand {
     /// Whether it changes the group, and does not only show it.
     pub fn is_mutating(&self) -> bool {
         match self {
-            GroupCommand::List | GroupCommand::Describe { .. } => false,
+            GroupCommand::List { .. } | GroupCommand::Describe { .. } => false,
             GroupCommand::Reset { execute, .. } => *execute,
             GroupCommand::Delete { .. } => true,
         }
@@ -303,10 +331,12 @@ impl GroupCommand {
     /// like that of a partition comes first.
     pub fn partition_to_reset(&self, is_topic: impl Fn(&str) -> bool) -> Option<PartitionArg> {
         match self {
-            GroupCommand::Reset { topic, partition: Some(partition), .. } => {
+            GroupCommand::Reset { topic: Some(topic), partition: Some(partition), .. } => {
                 Some(PartitionArg { topic: topic.clone(), partition: *partition })
             }
-            GroupCommand::Reset { topic, .. } if !is_topic(topic) => topic.parse().ok(),
+            GroupCommand::Reset { topic: Some(topic), .. } if !is_topic(topic) => {
+                topic.parse().ok()
+            }
             _ => None,
         }
     }

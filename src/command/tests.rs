@@ -994,12 +994,13 @@ fn any_command() -> impl Strategy<Value = Command> {
         }),
         (
             ".{1,12}",
-            any_name(),
+            proptest::option::of(any_name()),
             proptest::option::of(0..99_i32),
             any_reset_position(),
             any::<bool>()
         )
             .prop_map(|(name, topic, partition, to, execute)| {
+                let partition = topic.as_ref().and(partition);
                 Command::Group(GroupCommand::Reset { name, topic, partition, to, execute })
             }),
         ".{1,12}".prop_map(|name| Command::Group(GroupCommand::Delete { name })),

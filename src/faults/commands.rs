@@ -114,7 +114,7 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
         | Command::Produce(_)
         | Command::Consume(_)
         | Command::Demo
-        | Command::Status { .. }
+        | Command::Status(_)
         | Command::Pipelines { .. }
         | Command::Wait { .. }
         | Command::Expect { .. }

@@ -20,7 +20,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router};
-use kafkarium_command::{Command, CommandReplyJson, Reply, ShowPipelineRecordsArgs};
+use kafkarium_command::{Command, CommandReplyJson, Reply, ShowPipelineRecordsArgs, StatusOptions};
 use kafkarium_view::cluster_api::{
     BrokerReport, ClusterApi, ClusterReport, ClusterReportScope, GroupReport, PartitionReport,
     ReportItemSelection, TopicLedger, TopicReport,
@@ -102,7 +102,9 @@ async fn post_command(
 #[utoipa::path(get, path = "/status", operation_id = "status",
     responses((status = 200, description = "The state", body = StatusSchema)))]
 async fn get_status(State(service): SharedApiState) -> HandlerResult<Json<Value>> {
-    reply_to_json(service.call_api(|api| api.execute(Command::Status { why: false })).await?)
+    reply_to_json(
+        service.call_api(|api| api.execute(Command::Status(StatusOptions::default()))).await?,
+    )
 }
 
 fn reply_to_json(reply: Reply) -> HandlerResult<Json<Value>> {

@@ -160,7 +160,10 @@ fn fetch_group_rows(
 ) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
     for name in matching_names(
-        field_values(&admin_command_rows(&Command::Group(GroupCommand::List), transport)?, "group"),
+        field_values(
+            &admin_command_rows(&Command::Group(GroupCommand::List { lag: false }), transport)?,
+            "group",
+        ),
         filter,
     ) {
         let group = run_admin_command(

@@ -151,7 +151,7 @@ fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
     let healthy = wait_until_equal(&mut live, &mut attached);
     assert!(healthy.iter().any(|line| line.starts_with("group billing")), "{healthy:#?}");
     assert!(healthy.iter().any(|line| line.contains("shop Stable")), "{healthy:#?}");
-    assert_eq!(watched.status().0, ClusterHealth::Healthy);
+    assert_eq!(watched.status().health(), ClusterHealth::Healthy);
     // A partition without producers differs from a leader that has not answered.
     for (topic, has_producers) in [("audit", false), ("orders", true)] {
         let partition = PartitionName { topic: topic.into(), partition: 0 };
@@ -187,7 +187,7 @@ fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
             && kinds.contains(&TimelineEventKind::LeaderElected),
         "{kinds:?}"
     );
-    assert_eq!(watched.status().0, ClusterHealth::Degraded);
+    assert_eq!(watched.status().health(), ClusterHealth::Degraded);
     execute_ok(&cluster, "start 2");
     execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     wait_until_equal(&mut live, &mut attached);

@@ -58,7 +58,7 @@ fn a_throttled_move_of_one_process_is_shown_and_cleaned_up_by_another() {
             .map(|resource| execute_ok(&cluster, &format!("config describe {resource}")));
         output.iter().all(|output| !output.contains("throttled")).then_some(())
     });
-    assert_eq!(second.status().0, ClusterHealth::Healthy);
+    assert_eq!(second.status().health(), ClusterHealth::Healthy);
     cluster.shut_down();
 }
 

@@ -1,10 +1,13 @@
-//! The members and the lag of every group, for `kafkarium groups`.
+//! The members and the lag of every group, for `group list --lag`.
 //!
 //! Invariants: groups share their requests, so the cost grows only slowly with their number. A
 //! value that cannot be found is unknown, and never 0.
 
 use super::super::{Transport, fetch_metadata, send_request, topics};
-use super::{OffsetsByPartition, PLACEHOLDER, describe, fetch_committed, to_group_id};
+use super::list::ListedGroup;
+use super::{
+    OffsetsByPartition, PLACEHOLDER, describe, fetch_committed, share_groups, to_group_id,
+};
 use crate::AdminError;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -12,14 +15,11 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, ConsumerGroupDescribeRequest, DescribeGroupsRequest,
     ListOffsetsRequest, OffsetFetchRequest,
 };
-use kafkarium_base::format::format_table;
-use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, lag};
+use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, lag};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_command::Reply;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
-use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most groups in one request.
@@ -29,11 +29,11 @@ const CONSUMER_GROUP_TYPE: &str = "consumer";
 
 /// The sum of a group's lags.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct TotalLag {
+pub(super) struct TotalLag {
     /// `None` if no partition has a known lag.
-    records: Option<u64>,
+    pub(super) records: Option<u64>,
     /// The committed offsets, or the end of a partition, are unknown.
-    is_incomplete: bool,
+    pub(super) is_incomplete: bool,
 }
 
 impl TotalLag {
@@ -46,7 +46,7 @@ impl TotalLag {
         TotalLag { records, is_incomplete }
     }
 
-    fn to_text(self) -> String {
+    pub(super) fn to_text(self) -> String {
         match (self.records, self.is_incomplete) {
             (None, true) => "unknown".to_owned(),
             (None, false) => PLACEHOLDER.to_owned(),
@@ -54,6 +54,14 @@ impl TotalLag {
             (Some(lag), false) => lag.to_string(),
         }
     }
+}
+
+/// The members and the lag of a group.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct GroupActivity {
+    /// `None` if the coordinator has not described the group.
+    pub(super) members: Option<usize>,
+    pub(super) lag: TotalLag,
 }
 
 /// What was found of the groups, by their names.
@@ -64,53 +72,19 @@ struct Measurements {
     lags: BTreeMap<String, TotalLag>,
 }
 
-/// Adds the members and the lag to the table and to the data of `group list`.
-pub fn with_members_and_lag(list: Reply, transport: &mut dyn Transport) -> Reply {
-    let (text, mut groups) = match list {
-        Reply::Done { text, data: Value::Array(groups) } if !groups.is_empty() => (text, groups),
-        other => return other,
-    };
-    let found = measure(&groups, transport);
-
-    let mut lines = text.lines();
-    let heading = lines.next().unwrap_or_default();
-    let mut rows = Vec::new();
-    for (group, line) in groups.iter_mut().zip(&mut lines) {
-        let name = group["group"].as_str().unwrap_or_default();
-        let members = found.members.get(name);
-        let lag = found.lags.get(name).copied().unwrap_or(TotalLag::UNKNOWN);
-
-        rows.push(vec![
-            line.to_owned(),
-            members.map_or_else(|| PLACEHOLDER.to_owned(), usize::to_string),
-            lag.to_text(),
-        ]);
-        group["members"] = json!(members);
-        group["lag"] = json!(lag.records);
-        group["lag_is_incomplete"] = json!(lag.is_incomplete);
-    }
-
-    let table = format_table(&[heading, "MEMBERS", "LAG"], &rows);
-    let text = Vec::from_iter([table.as_str()].into_iter().chain(lines)).join("\n");
-    Reply::success_with_data(text, Value::Array(groups))
-}
-
-fn measure(groups: &[Value], transport: &mut dyn Transport) -> Measurements {
+/// Sets the activity of each group.
+pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport) {
     let mut found = Measurements::default();
     let mut batches: BTreeMap<(BrokerId, bool), Vec<&str>> = BTreeMap::new();
-    for group in groups {
-        let name = group["group"].as_str().unwrap_or_default();
-        let kind = group["type"].as_str().unwrap_or_default().to_lowercase();
-        let coordinator =
-            group["coordinator"].as_i64().and_then(|id| i32::try_from(id).ok()).unwrap_or(-1);
-
+    for group in groups.iter() {
+        let kind = group.group_type.to_lowercase();
         if NON_CONSUMER_GROUP_TYPES.contains(&kind.as_str()) {
-            found.describe_alone(name, transport);
+            found.describe_alone(group, transport);
         } else {
             batches
-                .entry((BrokerId(coordinator), kind == CONSUMER_GROUP_TYPE))
+                .entry((group.coordinator, kind == CONSUMER_GROUP_TYPE))
                 .or_default()
-                .push(name);
+                .push(&group.name);
         }
     }
 
@@ -131,20 +105,34 @@ fn measure(groups: &[Value], transport: &mut dyn Transport) -> Measurements {
             offsets.iter().map(|(partition, offset)| Some(lag(*offset, *ends.get(partition)?)));
         found.lags.insert(name.clone(), TotalLag::of(lags));
     }
-    found
+
+    for group in groups {
+        group.activity = Some(GroupActivity {
+            members: found.members.get(&group.name).copied(),
+            lag: found.lags.get(&group.name).copied().unwrap_or(TotalLag::UNKNOWN),
+        });
+    }
 }
 
 impl Measurements {
     /// Share groups and Streams groups are few, and have requests of their own.
-    fn describe_alone(&mut self, name: &str, transport: &mut dyn Transport) {
-        let Ok(Reply::Done { data, .. }) = describe::describe(name, transport) else { return };
-        self.members
-            .extend(data["members"].as_array().map(|members| (name.to_owned(), members.len())));
+    fn describe_alone(&mut self, group: &ListedGroup, transport: &mut dyn Transport) {
+        let ListedGroup { name, coordinator, .. } = group;
+        let description = match describe::describe_group(name, *coordinator, transport) {
+            Ok(description) if description.epochs.is_some() => description,
+            // The cluster only lists this kind of group.
+            _ => return,
+        };
+        self.members.insert(name.clone(), description.members.len());
 
-        let Some(partitions) = data["partitions"].as_array() else { return };
-        let started =
-            partitions.iter().filter(|part| !part["committed"].is_null() || !part["lag"].is_null());
-        self.lags.insert(name.to_owned(), TotalLag::of(started.map(|part| part["lag"].as_u64())));
+        if description.protocol_type != SHARE_GROUP_TYPE {
+            self.offsets.extend(fetch_offsets(&[name], *coordinator, transport));
+        } else if let Ok(offsets) = share_groups::fetch_share_offsets(name, *coordinator, transport)
+        {
+            let ends = fetch_ends(&offsets.starts.keys().collect(), transport);
+            let lags = offsets.starts.keys().map(|partition| offsets.lag(partition, &ends));
+            self.lags.insert(name.clone(), TotalLag::of(lags.map(|lag| lag?.try_into().ok())));
+        }
     }
 }
 

@@ -1,36 +1,32 @@
-//! `group list` and `delete`, and the requests that the other commands about groups share.
+//! `group delete`, and the requests that the other commands about groups share.
 //!
 //! Not here: membership in a group.
 
 mod describe;
 mod description;
 mod lags;
+mod list;
 pub mod offsets;
 mod reset;
 mod share_groups;
 pub mod topic_lock;
 
-pub use lags::with_members_and_lag;
-
 use super::{
-    AdminError, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request,
-    str_bytes, with_retries,
+    AdminError, Transport, check_error, from_wire_broker_id, send_request, str_bytes, with_retries,
 };
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
-    DeleteGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest,
-    OffsetFetchRequest,
+    DeleteGroupsRequest, FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetFetchRequest,
 };
-use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{GroupCommand, Reply};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 use topic_lock::MemberIdAndGeneration;
 
@@ -43,11 +39,14 @@ type OffsetsByPartition = BTreeMap<(String, i32), i64>;
 /// Runs a command about groups.
 pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = match command {
-        GroupCommand::List => with_retries(transport, list),
+        GroupCommand::List { lag } => list::list_groups(*lag, transport).map(Reply::from),
         GroupCommand::Describe { name } => {
             with_retries(transport, |transport| describe::describe(name, transport))
         }
-        GroupCommand::Reset { name, topic, partition, to, execute } => {
+        GroupCommand::Reset { name, topic: None, to, execute, .. } => {
+            reset::reset_all_topics(name, *to, *execute, transport)
+        }
+        GroupCommand::Reset { name, topic: Some(topic), partition, to, execute } => {
             reset::reset_topic(name, topic, *partition, *to, *execute, transport)
         }
         GroupCommand::Delete { name } => {
@@ -55,68 +54,6 @@ pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
         }
     };
     outcome.unwrap_or_else(|error| error.into_reply(transport))
-}
-
-fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let metadata = fetch_metadata(None, transport)?;
-    let mut found = Vec::new();
-    for broker in &metadata.brokers {
-        let to = DestinationBroker::Broker(from_wire_broker_id(broker.node_id));
-        let response = send_request!(transport, to, ListGroups, ListGroupsRequest::default())?;
-        check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
-        found.extend(response.groups.into_iter().map(|group| (group, broker.node_id.0)));
-    }
-    found.sort_by(|(a, _), (b, _)| a.group_id.cmp(&b.group_id));
-
-    let rows: Vec<Vec<String>> = found
-        .iter()
-        .map(|(group, coordinator)| {
-            let kind = if group.protocol_type.is_empty() {
-                PLACEHOLDER
-            } else {
-                group.protocol_type.as_str()
-            };
-            let protocol =
-                if group.group_type.is_empty() { PLACEHOLDER } else { group.group_type.as_str() };
-            [
-                group.group_id.as_str(),
-                group.group_state.as_str(),
-                kind,
-                protocol,
-                &coordinator.to_string(),
-            ]
-            .map(str::to_owned)
-            .to_vec()
-        })
-        .collect();
-
-    let data = found.iter().map(|(group, coordinator)| {
-        json!({
-            "group": group.group_id.as_str(), "state": group.group_state.as_str(), "type": group.group_type.as_str(),
-            "protocol_type": group.protocol_type.as_str(), "coordinator": coordinator,
-        })
-    });
-    let data = Value::Array(data.collect());
-    let mut text = if rows.is_empty() {
-        "no groups".to_owned()
-    } else {
-        format_table(&["GROUP", "STATE", "KIND", "PROTOCOL", "COORDINATOR"], &rows)
-    };
-
-    let offsets_topic = metadata.topics.iter().filter(|topic| {
-        topic.name.as_ref().is_some_and(|name| name.as_str() == "__consumer_offsets")
-    });
-    let leaderless = offsets_topic
-        .flat_map(|topic| &topic.partitions)
-        .filter(|partition| partition.leader_id.0 < 0)
-        .count();
-    if leaderless > 0 {
-        text.push_str(&format!(
-            "\ngroups may be missing: __consumer_offsets has {} without a leader",
-            format_counted_noun(leaderless, "partition")
-        ));
-    }
-    Ok(Reply::success_with_data(text, data))
 }
 
 pub(crate) fn find_coordinator(

@@ -2,7 +2,7 @@
 //!
 //! Not here: the source of the new offsets (a file, a copy of the cluster).
 
-pub use super::reset::{reset_all_topics, reset_to_offsets};
+pub use super::reset::reset_to_offsets;
 
 use super::super::{AdminError, Transport, check_error, send_request, with_retries};
 use super::topic_lock::MemberIdAndGeneration;
@@ -15,7 +15,6 @@ use kafka_protocol::messages::offset_fetch_request::{
 };
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
-use kafkarium_command::Reply;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 
@@ -31,12 +30,8 @@ fn key_by_topic_partition(offsets: OffsetsByPartition) -> BTreeMap<TopicPartitio
 /// # Errors
 /// Why they are unknown.
 pub fn list_groups(transport: &mut dyn Transport) -> Result<Vec<String>, String> {
-    match with_retries(transport, super::list) {
-        Ok(Reply::Done { data, .. }) => {
-            let rows = data.as_array().cloned().unwrap_or_default();
-            Ok(rows.iter().filter_map(|row| row["group"].as_str().map(str::to_owned)).collect())
-        }
-        Ok(Reply::Failed { reason, .. }) => Err(reason),
+    match super::list::list_groups(false, transport) {
+        Ok(list) => Ok(list.groups.into_iter().map(|group| group.name).collect()),
         Err(error) => Err(error.into_message(transport)),
     }
 }

@@ -60,14 +60,14 @@ pub(super) fn reset_topic(
 
 /// Shows the new offsets of a group without members in every topic with committed offsets, and
 /// commits them if `execute` is set.
-pub fn reset_all_topics(
+pub(super) fn reset_all_topics(
     group: &str,
     to: ResetPosition,
     execute: bool,
     transport: &mut dyn Transport,
-) -> Reply {
+) -> Result<Reply, AdminError> {
     let notice = assumed_zone_notice(to, transport);
-    let reply = reset(group, execute, notice, transport, |before, transport| {
+    reset(group, execute, notice, transport, |before, transport| {
         let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
         if names.is_empty() {
             return Err(AdminError::new(format!("{group} has committed no offsets: name a topic")));
@@ -79,8 +79,7 @@ pub fn reset_all_topics(
             after.extend(resolve_position(&topic, to, before, transport)?);
         }
         Ok(after)
-    });
-    reply.unwrap_or_else(|error| error.into_reply(transport))
+    })
 }
 
 /// Shows the new offsets of a group without members, and commits them if `execute` is set. An

@@ -75,15 +75,32 @@ pub(super) fn fetch_start_offsets(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<OffsetsByPartition, AdminError> {
-    fetch_offsets_and_lags(group, coordinator, transport).map(|(starts, _)| starts)
+    fetch_share_offsets(group, coordinator, transport).map(|offsets| offsets.starts)
 }
 
-/// The start offsets, and the lags that the coordinator knows (KIP-1226).
-fn fetch_offsets_and_lags(
+/// The progress of a share group in each partition that it has read.
+pub(super) struct ShareOffsets {
+    pub(super) starts: OffsetsByPartition,
+    /// The lags that the coordinator knows (KIP-1226).
+    lags: OffsetsByPartition,
+}
+
+impl ShareOffsets {
+    /// The lag of a partition. Without the coordinator's, acknowledged records beyond the start
+    /// offset count too.
+    pub(super) fn lag(&self, partition: &(String, i32), ends: &OffsetsByPartition) -> Option<i64> {
+        match self.lags.get(partition) {
+            Some(lag) => Some(*lag),
+            None => Some((ends.get(partition)? - self.starts.get(partition)?).max(0)),
+        }
+    }
+}
+
+pub(super) fn fetch_share_offsets(
     group: &str,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
-) -> Result<(OffsetsByPartition, OffsetsByPartition), AdminError> {
+) -> Result<ShareOffsets, AdminError> {
     let request_group = DescribeShareGroupOffsetsRequestGroup::default()
         .with_group_id(to_group_id(group))
         .with_topics(None);
@@ -111,7 +128,7 @@ fn fetch_offsets_and_lags(
             }
         }
     }
-    Ok((offsets, lags))
+    Ok(ShareOffsets { starts: offsets, lags })
 }
 
 /// Changes start offsets.
@@ -160,7 +177,7 @@ pub(super) fn describe(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let (starts, lags) = fetch_offsets_and_lags(name, coordinator, transport)?;
+    let offsets = fetch_share_offsets(name, coordinator, transport)?;
     let names = member_display_names(&group.members);
     let mut readers: BTreeMap<(String, i32), Vec<&MemberDescription>> = BTreeMap::new();
     for member in &group.members {
@@ -169,7 +186,7 @@ pub(super) fn describe(
         }
     }
 
-    let keys: BTreeSet<&(String, i32)> = starts.keys().chain(readers.keys()).collect();
+    let keys: BTreeSet<&(String, i32)> = offsets.starts.keys().chain(readers.keys()).collect();
     let mut ends = OffsetsByPartition::new();
     for topic in keys.iter().map(|(topic, _)| topic).collect::<BTreeSet<&String>>() {
         // The end of a deleted topic is unknown.
@@ -181,10 +198,9 @@ pub(super) fn describe(
     let mut rows = Vec::new();
     let mut data = Vec::new();
     for partition in keys {
-        let start = starts.get(partition).copied();
+        let start = offsets.starts.get(partition).copied();
         let end = ends.get(partition).copied();
-        // Without the coordinator's lag, acknowledged records beyond the start offset count too.
-        let lag = lags.get(partition).copied().or_else(|| Some((end? - start?).max(0)));
+        let lag = offsets.lag(partition, &ends);
         let members: Vec<&MemberDescription> = readers.get(partition).cloned().unwrap_or_default();
         let shown: Vec<&str> =
             members.iter().map(|member| names[member.id.as_str()].as_str()).collect();

@@ -6,9 +6,8 @@
 //!
 //! Not here: the texts.
 
-use crate::cli::exit::{CliError, CliResult, ExitStatus};
+use crate::cli::exit::CliError;
 use indicatif::{ProgressBar, ProgressStyle};
-use kafkarium_command::Reply;
 use kafkarium_text::escape;
 use serde::Serialize;
 use std::io::{self, IsTerminal, Write};
@@ -47,17 +46,6 @@ pub(crate) fn print_text(text: &str) -> Result<(), CliError> {
 /// Writes one line of JSON.
 pub(crate) fn print_json(value: &impl Serialize) -> Result<(), CliError> {
     print_text(&serde_json::to_string(value).expect("plain data is always JSON"))
-}
-
-/// Prints a command's reply, or returns its error.
-pub(crate) fn print_reply(reply: Reply, format: OutputFormat) -> CliResult {
-    match (reply, format) {
-        (Reply::Done { text: message, .. }, OutputFormat::Text) => print_text(&message),
-        (Reply::Done { data, .. }, OutputFormat::Json) => print_json(&data),
-        (Reply::Failed { reason, exit_code, .. }, _) => {
-            Err(CliError::new(ExitStatus::from_code(exit_code), reason))
-        }
-    }
 }
 
 /// Prints a message to standard error, in place of the progress line.

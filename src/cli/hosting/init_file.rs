@@ -12,10 +12,9 @@ use crate::cli::common::progress::{WAIT_NOTICE, with_wait_notice};
 use crate::cli::common::{input, output};
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::remote::own_clusters::CLUSTER_NOTICE;
-use crate::cli::syntax::habits;
 use crate::cli::{Cli, CliCommand};
 use kafkarium_client::secret::Secret;
-use kafkarium_command::TopicCommand;
+use kafkarium_command::{TopicCommand, habits};
 use kafkarium_config::security::client_files::CA_FILE;
 use kafkarium_live::LiveCluster;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -76,7 +75,10 @@ struct InitCommand {
 impl InitCommand {
     fn checksums(&self) -> CommandChecksums {
         // The checksum of a password would help to guess it.
-        let input = if matches!(self.parsed, CliCommand::Users(_)) { "" } else { &self.input };
+        let input = match &self.parsed {
+            CliCommand::Language(command) if command.reads_password() => "",
+            _ => &self.input,
+        };
         CommandChecksums {
             args: crc32c::crc32c(self.args.join("\0").as_bytes()),
             input: crc32c::crc32c(input.as_bytes()),
@@ -223,7 +225,7 @@ impl InitFile {
             .current_dir(std::path::absolute(&self.path)?.parent().unwrap_or(Path::new("/")));
         process.stdin(stdin).stdout(Stdio::from(printed.try_clone()?)).stderr(printed.try_clone()?);
         target.export(&mut process);
-        if matches!(command.parsed, CliCommand::Ctl(_)) {
+        if command.parsed.runs_on_host() {
             // The socket names the cluster. The servers may be those of an internal listener, which
             // `ctl` does not know.
             process.env_remove("KAFKARIUM_BOOTSTRAP");
@@ -262,8 +264,10 @@ impl InitTarget {
     /// The exit status and the output of a `topics create` whose topic exists. `None`: the command
     /// has to run.
     fn check_existing_topic(&self, command: &CliCommand) -> Option<(ExitStatus, String)> {
-        let CliCommand::Topics(topics) = command else { return None };
-        let create = (!topics.cluster.is_named()).then_some(&topics.verb)?;
+        let CliCommand::Language(command) = command else { return None };
+        let kafkarium_command::Command::Topic(create) = command.plain_command()? else {
+            return None;
+        };
         let TopicCommand::Create { name, .. } = create else { return None };
         let mut transport = TcpTransport::new(&self.bootstrap_servers, "kafkarium").ok()?;
         Some(match kafkarium_admin::find_topic_difference(create, &mut transport).ok()? {
@@ -351,10 +355,8 @@ fn take_input_marker(args: &mut Vec<String>) -> Option<String> {
 
 fn parse_command(args: &[String]) -> Result<Cli, String> {
     let grammar = crate::cli::build_clap_command();
-    let verb = habits::with_command_first(args.to_vec()).remove(0);
-    let command = grammar
-        .find_subcommand(&verb)
-        .or_else(|| grammar.find_subcommand("ctl")?.find_subcommand(&verb));
+    let verb = habits::with_command_first(&grammar, args.to_vec()).remove(0);
+    let command = grammar.find_subcommand(&verb);
     if command.is_none_or(|command| REFUSED_COMMANDS.contains(&command.get_name())) {
         // The line may be a password below a command without `<<`.
         let reason =

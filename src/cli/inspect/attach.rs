@@ -10,13 +10,12 @@ use crate::cli::common::schema_files::SchemaFileArgs;
 use crate::cli::common::signals::ShutdownSignal;
 use crate::cli::exit::{CliError, CliResult};
 use crate::cli::hosting::http::HttpArgs;
-use crate::cli::remote::attached::{AttachRateLimitArgs, attach_with_config, reply_text};
+use crate::cli::remote::attached::{AttachRateLimitArgs, attach_with_config};
 use crate::cli::remote::connection::ConnectionArgs;
 use crate::cli::remote::node_faults::{self, HealPolicy};
 use crate::cli::remote::registry_url::RegistryUrlArgs;
 use clap::Args;
 use kafkarium_attached::{AttachedBackend, AttachedCluster, ChangePermission, NodeCommand};
-use kafkarium_command::Reply;
 use kafkarium_http::HttpServer;
 use kafkarium_net::client_config::clusters::ClustersFile;
 use kafkarium_player::{ClassIncident, LessonBackend};
@@ -24,7 +23,7 @@ use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_text::escape;
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use kafkarium_view::cluster_api::ClusterApi;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::io::{Write, stdin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -97,6 +96,11 @@ impl AttachArgs {
         if let Some(other) = self.cluster.explicit_servers().or(self.cluster.cluster_name()) {
             return Err(CliError::usage(format!("{which} or {other}: which cluster is it?")));
         }
+        if self.cluster.names_host() {
+            return Err(CliError::usage(format!(
+                "{which} names the cluster: leave out --socket and --data"
+            )));
+        }
         ConnectionArgs::from_name_or_address(
             which,
             self.cluster.command_config_path(),
@@ -157,8 +161,7 @@ impl AttachArgs {
             return exit.map(drop).map_err(CliError::from);
         }
         if !has_responded {
-            let (_, status) = cluster.status();
-            return Err(which.no_answer_error(reply_text(&status)));
+            return Err(which.no_answer_error(cluster.status().to_text()));
         }
         if let Some(url) = url {
             output::print_notice(&format!("kafkarium: HTTP at {url}"));
@@ -198,8 +201,7 @@ fn follow_events(
     let mut stdout =
         BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(shutdown))?;
 
-    let (_, reply) = cluster.status();
-    let status = if let Reply::Done { data, .. } = reply { data } else { Value::Null };
+    let status = cluster.status().to_json();
     let mut first = json!({ "event": "attached", "status": status });
     if let Some(url) = http {
         first["http"] = json!(url);

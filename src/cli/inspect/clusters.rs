@@ -137,6 +137,11 @@ impl ClustersArgs {
 
     fn test_connection(&self, test: &ConnectionTestArgs) -> CliResult {
         let config = match &test.name {
+            Some(name) if test.cluster.names_host() => {
+                return Err(CliError::usage(format!(
+                    "{name} names the cluster: leave out --socket and --data"
+                )));
+            }
             Some(name) => test.cluster.with_cluster_name(name).connection_config()?,
             None => test.cluster.connection_config()?,
         };
@@ -196,11 +201,9 @@ impl AddSavedClusterArgs {
             pairs.push(("config".to_owned(), path.display().to_string()));
         }
 
-        pairs.extend(
-            self.cluster
-                .explicit_servers()
-                .map(|servers| ("bootstrap.servers".to_owned(), servers.to_owned())),
-        );
+        if self.cluster.explicit_servers().is_some() || self.cluster.names_host() {
+            pairs.push(("bootstrap.servers".to_owned(), self.cluster.servers()?));
+        }
         if self.cluster.skips_certificate_check() {
             pairs.push(("enable.ssl.certificate.verification".to_owned(), "false".to_owned()));
         }

@@ -4,4 +4,3 @@ pub(crate) mod attach;
 pub(crate) mod cluster_prompt;
 pub(crate) mod clusters;
 pub(crate) mod open;
-pub(crate) mod status;

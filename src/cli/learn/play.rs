@@ -305,6 +305,10 @@ impl PlayLessonArgs {
                 "a lesson that repeats a run of `kafkarium sim` takes no other seed",
             ),
             (
+                self.cluster.names_host() && !self.attached,
+                "--socket and --data need --attached: without it, a lesson has a cluster of its own",
+            ),
+            (
                 self.cluster.explicit_servers().is_some() && !self.attached,
                 "--bootstrap-server needs --attached: without it, a lesson has a cluster of its \
                  own",

@@ -54,6 +54,7 @@ impl<'a> AttachedLessonCluster<'a> {
         node_command: Option<&NodeCommand>,
         may_operate: bool,
     ) -> Result<AttachedLessonCluster<'a>, CliError> {
+        connection.choose_for_change()?;
         Ok(AttachedLessonCluster {
             connection,
             node_command: node_faults::choose_node_command(node_command, connection)?,
@@ -77,10 +78,7 @@ impl<'a> AttachedLessonCluster<'a> {
         let has_responded = cluster.wait_for_brokers(ATTACH_TIMEOUT);
         self.exit_if_signalled();
         if !has_responded {
-            return Err(CliError::new(
-                ExitStatus::Unreachable,
-                attached::reply_text(&cluster.status().1),
-            ));
+            return Err(CliError::new(ExitStatus::Unreachable, cluster.status().to_text()));
         }
 
         if let Some(node_command) = self.node_command.clone() {

@@ -8,7 +8,7 @@
 use crate::cli::common::output;
 use kafkarium_command::limits::{LIMITS, RECORD_OVERHEAD_BYTES};
 use kafkarium_command::manual::{CONDITIONS, ManualSection, SECTIONS};
-use kafkarium_command::{CommandDoc, command_docs};
+use kafkarium_command::{CommandDoc, Entrance, command_docs};
 use std::fmt::Write as _;
 
 /// The top of the page.
@@ -16,13 +16,32 @@ const HEAD: &str = "# The command language
 
 These commands control a cluster. They work in a shell (`kafkarium kill 2`), at the console's `:`
 prompt, in [lessons](lesson-files.md), over [HTTP](http.md) and in the [test kits](kits.md).
-`kafkarium ctl COMMAND --help` explains the options of one of them.
-
-In a shell, write `ctl` first if the program has a command of the same name. `kafkarium ctl produce
-stop` stops the loads, whereas `kafkarium produce stop` writes to a topic with the name `stop`.
+`kafkarium COMMAND --help` explains the options of one of them.
 
 For the program's own commands, exit codes and variables, see `kafkarium --help` and `kafkarium man`.
-Many options of Kafka's scripts and of kcat work too, as in `kafkarium -C -t orders -o beginning`.
+Many options of Kafka's scripts and of kcat work too, as in `-C -t orders -o beginning`.
+";
+
+/// The text above the table of the entrances' defaults, and its heading.
+const DEFAULTS_HEAD: &str = "
+## Defaults of the shell and of ctl
+
+A command has the same options everywhere, and a shell adds those for [connections](clusters.md),
+files and output. Only these defaults depend on where you type it:
+
+| | shell | shell with `--socket` or `--data` | `ctl`, prompt, lessons, HTTP, kits |
+|---|---|---|---|
+";
+
+/// The text below that table.
+const DEFAULTS_NOTES: &str = "
+The middle column also applies, however you name the cluster, to faults, background clients such as
+`produce --name`, `broker`, `pipelines`, `wait` and `expect`. The envelope has the fields `ok`,
+`text`, `data` and `exit_code`. A degraded cluster is a result of `status`, so `ok` is true.
+
+Through the control socket, commands that move partitions return at once, and the cluster finishes
+the moves. `kafkarium ctl produce stop` stops all loads, whereas `kafkarium produce stop` writes to a
+topic with the name `stop`.
 ";
 
 /// The ways to name brokers.
@@ -94,10 +113,50 @@ pub(crate) fn render_page() -> String {
         ),
     );
 
+    write_defaults(&mut text);
     text.push_str(BROKER_FORMS);
     write_conditions(&mut text);
     write_limits(&mut text);
     text
+}
+
+fn write_defaults(text: &mut String) {
+    let [shell, to_host, language] =
+        [Entrance::Shell, Entrance::ShellToHost, Entrance::Language].map(describe_defaults);
+
+    text.push_str(DEFAULTS_HEAD);
+    for (((subject, shell), (_, to_host)), (_, language)) in shell.iter().zip(to_host).zip(language)
+    {
+        append_fmt(text, format_args!("| {subject} | {shell} | {to_host} | {language} |\n"));
+    }
+    text.push_str(DEFAULTS_NOTES);
+}
+
+/// The subject of each default, and its value at an entrance.
+fn describe_defaults(entrance: Entrance) -> Vec<(&'static str, String)> {
+    let defaults = entrance.defaults();
+    let either = |is_set: bool, set: &str, unset: &str| if is_set { set } else { unset }.to_owned();
+    vec![
+        (
+            "`consume` prints",
+            either(defaults.prints_values_only, "the value", "position, key and value"),
+        ),
+        ("JSON is", either(defaults.wraps_json, "in an envelope", "the result alone")),
+        ("`%n` starts at", defaults.first_record_number.to_string()),
+        (
+            "`produce --rate` runs in the",
+            either(defaults.runs_rate_in_background, "background", "foreground"),
+        ),
+        ("`status` of a degraded cluster exits with", either(defaults.fails_if_degraded, "1", "0")),
+        (
+            "`group list` has lags",
+            either(defaults.lists_lag, "on a terminal, in JSON, or with `--lag`", "with `--lag`"),
+        ),
+        (
+            "`acl remove` asks in a shell",
+            either(defaults.confirms_acl_removal, "on a terminal", "never"),
+        ),
+    ]
 }
 
 fn is_in_section(doc: &CommandDoc, section: &ManualSection) -> bool {

@@ -1,47 +1,38 @@
-//! `kafkarium users …`: the users with a SCRAM password.
+//! `kafkarium users add`: sets the SCRAM password of a user.
 //!
 //! Invariant: a password comes from standard input or a file, never from the command line, which
 //! other users of the machine can read.
 //!
 //! Not here: the requests (`kafkarium_net::scram_users`).
 
-use super::admin_args::AdminCommandArgs;
-use crate::cli::common::{input, output};
+use crate::cli::common::input;
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
-use clap::{Subcommand, ValueEnum};
+use crate::cli::remote::connection::ConnectionArgs;
+use crate::cli::remote::reply::ReplyPrinter;
+use clap::{Args, ValueEnum};
 use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
-use kafkarium_command::{Command, ScramUserCommand, UserLoginFaultCommand};
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_text::{FileSizeLimit, read_utf8_file, read_whole_utf8};
 use std::io::{ErrorKind, IsTerminal};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
-/// Arguments of `users`.
-pub(crate) type UsersArgs = AdminCommandArgs<UsersSubcommand>;
-
-/// The subcommands of `users`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum UsersSubcommand {
-    /// A subcommand of the command language.
-    #[command(flatten)]
-    Language(ScramUserCommand),
-    /// Add a user or change a password, which is read from standard input
-    Add {
-        /// The user
-        name: String,
-        /// Read the password from a file
-        #[arg(long, value_name = "FILE")]
-        password_file: Option<PathBuf>,
-        /// The SASL mechanism
-        #[arg(long, value_enum, default_value_t = ScramMechanismArg::Sha512)]
-        mechanism: ScramMechanismArg,
-        /// The number of SCRAM iterations
-        #[arg(long, value_name = "N", default_value_t = DEFAULT_ITERATIONS)]
-        iterations: NonZeroU32,
-    },
+/// Add a user or change a password, which is read from standard input
+#[derive(Debug, Args)]
+pub(super) struct AddUserArgs {
+    /// The user
+    name: String,
+    /// Read the password from a file
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// The SASL mechanism
+    #[arg(long, value_enum, default_value_t = ScramMechanismArg::Sha512)]
+    mechanism: ScramMechanismArg,
+    /// The number of SCRAM iterations
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_ITERATIONS)]
+    iterations: NonZeroU32,
 }
 
 /// The SCRAM mechanisms.
@@ -87,28 +78,15 @@ fn read_password(file: Option<&PathBuf>) -> Result<Secret, CliError> {
     }
 }
 
-impl UsersArgs {
-    /// Runs the subcommand.
-    pub(crate) fn run(&self) -> CliResult {
-        let (name, password_file, mechanism, iterations) = match &self.verb {
-            UsersSubcommand::Language(verb) => {
-                return self.cluster.execute_command(
-                    &Command::User(UserLoginFaultCommand::Scram(verb.clone())),
-                    self.output,
-                );
-            }
-            UsersSubcommand::Add { name, password_file, mechanism, iterations } => {
-                (name, password_file, mechanism, iterations)
-            }
+impl AddUserArgs {
+    /// Reads the password, and sets it.
+    pub(super) fn run(&self, cluster: &ConnectionArgs, printer: ReplyPrinter) -> CliResult {
+        cluster.check_writable()?;
+        let new = NewScramCredential {
+            user: self.name.clone(),
+            mechanism: self.mechanism.mechanism(),
+            password: read_password(self.password_file.as_ref())?,
         };
-
-        self.cluster.check_writable()?;
-        let password = read_password(password_file.as_ref())?;
-        let new =
-            NewScramCredential { user: name.clone(), mechanism: mechanism.mechanism(), password };
-        output::print_reply(
-            self.cluster.connect()?.set_scram_password(&new, *iterations),
-            self.output,
-        )
+        printer.print(cluster.connect()?.set_scram_password(&new, self.iterations))
     }
 }

@@ -1,11 +1,15 @@
 //! The common part of the commands for any Kafka-compatible cluster: which cluster, how to connect,
 //! and whether the cluster and the topic exist.
 //!
+//! Invariant: the cluster is chosen once, before the first request, and a command never falls back
+//! to another cluster than the one that is named.
+//!
 //! Not here: the commands (`topics`, `produce`, `consume`, `clusters`), and the meaning of a client
 //! configuration (`kafkarium_net::client_config`).
 
+use super::choice::{self, ChosenCluster, DefaultCluster};
 use super::name_hints::{self, UsedName};
-use super::own_clusters;
+use super::own_clusters::{self, OwnCluster};
 use crate::cli::common::{output, progress};
 use crate::cli::exit::{CliError, ExitStatus};
 use clap::parser::ValueSource;
@@ -14,7 +18,7 @@ use kafkarium_admin::Transport;
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
-use kafkarium_command::Reply;
+use kafkarium_command::{Entrance, Reply};
 use kafkarium_net::client_config::clusters::ClustersFile;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties};
 use kafkarium_net::config::ConnectionConfig;
@@ -29,22 +33,29 @@ use std::time::Duration;
 /// The `client.id` of the commands.
 const CLIENT_ID: &str = "kafkarium";
 
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Default, Args)]
 #[group(skip)]
 struct UnresolvedConnectionArgs {
-    /// Bootstrap servers, separated by commas
+    /// Bootstrap servers, separated by commas [default: your running cluster or localhost:9092]
     #[arg(
         long = "bootstrap-server",
         short = 'b',
         value_name = "HOST:PORT",
         env = "KAFKARIUM_BOOTSTRAP"
     )]
-    #[arg(default_value = "localhost:9092", global = true, help_heading = "Connection")]
+    #[arg(default_value = "localhost:9092", hide_default_value = true)]
+    #[arg(global = true, help_heading = "Connection")]
     servers: String,
     /// A cluster that `kafkarium clusters add` has named
-    #[arg(long, short = 'c', value_name = "NAME", conflicts_with = "command_config")]
+    #[arg(long, short = 'c', value_name = "NAME", conflicts_with_all = ["command_config", "socket", "data"])]
     #[arg(global = true, help_heading = "Connection")]
     cluster: Option<String>,
+    /// The control socket of a kafkarium cluster [default: that of KAFKARIUM_SOCKET]
+    #[arg(long, value_name = "PATH", global = true, help_heading = "Connection")]
+    socket: Option<PathBuf>,
+    /// The data folder of a running kafkarium cluster [default: that of KAFKARIUM_DATA]
+    #[arg(long, value_name = "DIR", global = true, help_heading = "Connection")]
+    data: Option<PathBuf>,
     /// A client configuration with TLS and login settings: of Kafka's tools (client.properties),
     /// librdkafka or kcat
     #[arg(long, value_name = "FILE", global = true, help_heading = "Connection")]
@@ -55,7 +66,7 @@ struct UnresolvedConnectionArgs {
 }
 
 /// The options that select a cluster, and how to connect to it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct ConnectionArgs {
     options: UnresolvedConnectionArgs,
     /// The address was typed: it overrides a configuration, which overrides a variable and the
@@ -63,17 +74,11 @@ pub(crate) struct ConnectionArgs {
     is_explicit: bool,
     /// The address was typed, or is from a variable.
     has_servers: bool,
+    /// Read only once, because the file may be a pipe.
+    settings: OnceLock<ClientProperties>,
+    chosen: OnceLock<ChosenCluster>,
     /// Resolved only once, because a password may come from a command that prompts the user.
-    resolved: OnceLock<ResolvedConnectionOptions>,
-}
-
-/// The result of the options and of their files.
-#[derive(Debug, Clone)]
-struct ResolvedConnectionOptions {
-    config: ConnectionConfig,
-    /// Its entry in clusters.toml allows changes.
-    allows_changes: bool,
-    node_command: Option<String>,
+    config: OnceLock<ConnectionConfig>,
 }
 
 impl FromArgMatches for ConnectionArgs {
@@ -82,7 +87,7 @@ impl FromArgMatches for ConnectionArgs {
         let options = UnresolvedConnectionArgs::from_arg_matches(matches)?;
         let has_servers = source != Some(ValueSource::DefaultValue);
         let is_explicit = source == Some(ValueSource::CommandLine);
-        Ok(ConnectionArgs { options, is_explicit, has_servers, resolved: OnceLock::new() })
+        Ok(ConnectionArgs { options, is_explicit, has_servers, ..ConnectionArgs::default() })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -104,7 +109,106 @@ impl Args for ConnectionArgs {
 impl ConnectionArgs {
     /// Whether an option names the cluster, so that the variable does not.
     pub(crate) fn is_named(&self) -> bool {
-        self.is_explicit || self.options.cluster.is_some() || self.options.command_config.is_some()
+        self.is_explicit
+            || self.options.cluster.is_some()
+            || self.options.command_config.is_some()
+            || self.names_host()
+    }
+
+    /// Whether `--socket` or `--data` names the cluster.
+    pub(crate) fn names_host(&self) -> bool {
+        self.options.socket.is_some() || self.options.data.is_some()
+    }
+
+    /// The entrance of a command that is made for any cluster.
+    pub(crate) fn entrance(&self) -> Entrance {
+        if self.names_host() { Entrance::ShellToHost } else { Entrance::Shell }
+    }
+
+    /// The cluster of this command. The first call chooses it, and `is_change` says whether the
+    /// command changes it.
+    pub(super) fn choose(
+        &self,
+        default: DefaultCluster,
+        is_change: bool,
+    ) -> Result<&ChosenCluster, CliError> {
+        if let Some(chosen) = self.chosen.get() {
+            return Ok(chosen);
+        }
+        let chosen = match self.named_cluster()? {
+            Some(named) => named,
+            None => choice::choose_unnamed(default, is_change)?,
+        };
+        Ok(self.chosen.get_or_init(|| chosen))
+    }
+
+    /// The cluster that an option names, or else a variable.
+    fn named_cluster(&self) -> Result<Option<ChosenCluster>, CliError> {
+        let own = match (&self.options.socket, &self.options.data) {
+            (Some(socket), _) => OwnCluster::at(socket.clone()),
+            (None, Some(folder)) => OwnCluster::in_folder(folder, "")?,
+            (None, None) => {
+                let configured = self.settings()?.bootstrap_servers();
+                let of_variable = self.has_servers.then_some(self.options.servers.as_str());
+                return Ok(match self.explicit_servers().or(configured).or(of_variable) {
+                    Some(servers) => Some(ChosenCluster::Servers(servers.to_owned())),
+                    None => OwnCluster::of_variables()?.map(ChosenCluster::Named),
+                });
+            }
+        };
+
+        if let Some(servers) = self.explicit_servers()
+            && !own.has_any(servers)
+        {
+            let socket = own.socket.display();
+            let reason =
+                format!("{servers} is not a broker of the kafkarium at {socket}: name one cluster");
+            return Err(CliError::new(ExitStatus::Unreachable, reason));
+        }
+        Ok(Some(ChosenCluster::Named(own)))
+    }
+
+    /// The kafkarium of this user that hosts a cluster, if one does.
+    pub(super) fn host_of(&self, chosen: &ChosenCluster) -> Option<OwnCluster> {
+        let servers = match chosen {
+            ChosenCluster::Named(own) | ChosenCluster::Found(own) => return Some(own.clone()),
+            ChosenCluster::Servers(servers) => servers,
+            ChosenCluster::DefaultAddress => return None,
+        };
+        // An option overrides the variables, but two variables have to agree.
+        let candidates = match OwnCluster::of_variables() {
+            Ok(Some(named)) if self.is_named() => [vec![named], OwnCluster::running()].concat(),
+            Ok(Some(named)) => vec![named],
+            Err(_) if !self.is_named() => Vec::new(),
+            Ok(None) | Err(_) => OwnCluster::running(),
+        };
+        candidates.into_iter().find(|own| own.has_any(servers))
+    }
+
+    /// Whether [`ConnectionArgs::execute_on_host`] would find a control socket. It chooses nothing.
+    pub(crate) fn has_host(&self) -> bool {
+        match self.named_cluster() {
+            Ok(Some(named)) => self.host_of(&named).is_some(),
+            Ok(None) => !OwnCluster::running().is_empty(),
+            Err(_) => false,
+        }
+    }
+
+    /// Whether the cluster that is named has no ports. It chooses nothing.
+    pub(crate) fn is_simulated(&self) -> Result<bool, CliError> {
+        Ok(matches!(self.named_cluster()?, Some(ChosenCluster::Named(own)) if own.is_simulated()))
+    }
+
+    /// The bootstrap servers of the chosen cluster.
+    pub(crate) fn servers(&self) -> Result<String, CliError> {
+        match self.choose(DefaultCluster::PortFirst, false)? {
+            ChosenCluster::Named(own) if !self.is_explicit => own.client_ports()?.live_servers(),
+            ChosenCluster::Found(own) => Ok(own.client_ports()?.servers()),
+            ChosenCluster::Servers(servers) => Ok(servers.clone()),
+            ChosenCluster::Named(_) | ChosenCluster::DefaultAddress => {
+                Ok(self.options.servers.clone())
+            }
+        }
     }
 
     /// The cluster that an argument names, with a configuration if there is one: `HOST:PORT`,
@@ -133,8 +237,9 @@ impl ConnectionArgs {
             cluster,
             command_config: command_config.cloned(),
             insecure,
+            ..UnresolvedConnectionArgs::default()
         };
-        Ok(ConnectionArgs { options, is_explicit, has_servers: true, resolved: OnceLock::new() })
+        Ok(ConnectionArgs { options, is_explicit, has_servers: true, ..ConnectionArgs::default() })
     }
 
     /// The default address, if no cluster is named.
@@ -162,9 +267,15 @@ impl ConnectionArgs {
         self.options.insecure
     }
 
-    /// Fails if the cluster's entry forbids changes.
+    /// Chooses the cluster for a command that may change it. Call it before any other use.
+    pub(crate) fn choose_for_change(&self) -> Result<(), CliError> {
+        self.choose(DefaultCluster::PortFirst, true).map(drop)
+    }
+
+    /// Chooses the cluster for a change, and fails if its entry forbids changes.
     pub(crate) fn check_writable(&self) -> Result<(), CliError> {
-        match self.connection_config()?.is_read_only {
+        self.choose_for_change()?;
+        match self.settings()?.is_read_only == Some(true) {
             true => Err(CliError::new(
                 ExitStatus::Unavailable,
                 "the cluster is read-only: its entry in clusters.toml has read-only = true",
@@ -181,34 +292,29 @@ impl ConnectionArgs {
             options,
             is_explicit: self.is_explicit,
             has_servers: self.has_servers,
-            resolved: OnceLock::new(),
+            ..ConnectionArgs::default()
         }
     }
 
     /// Whether its entry allows changes, so that `--operate` is unnecessary.
     pub(crate) fn allows_changes(&self) -> Result<bool, CliError> {
-        Ok(self.resolved_options()?.allows_changes)
+        Ok(self.settings()?.is_read_only == Some(false))
     }
 
     /// The node command of the cluster's entry in `clusters.toml`. It belongs to the servers of
     /// that entry, and to no others.
     pub(crate) fn node_command(&self) -> Result<Option<&str>, CliError> {
-        let node_command = self.resolved_options()?.node_command.as_deref();
+        let node_command = self.settings()?.node_command.as_deref();
         Ok(if self.explicit_servers().is_some() { None } else { node_command })
     }
 
-    /// How to connect. Warnings are printed to standard error, once.
-    pub(crate) fn connection_config(&self) -> Result<ConnectionConfig, CliError> {
-        Ok(self.resolved_options()?.config.clone())
-    }
-
-    fn resolved_options(&self) -> Result<&ResolvedConnectionOptions, CliError> {
-        if let Some(resolved) = self.resolved.get() {
-            return Ok(resolved);
+    /// The settings of `--cluster` or `--command-config`.
+    fn settings(&self) -> Result<&ClientProperties, CliError> {
+        if let Some(settings) = self.settings.get() {
+            return Ok(settings);
         }
 
-        let UnresolvedConnectionArgs { servers, cluster, command_config, insecure } = &self.options;
-        let (settings, wrong_exit) = match (cluster, command_config) {
+        let settings = match (&self.options.cluster, &self.options.command_config) {
             (Some(name), _) => {
                 let settings = ClustersFile::load_default()
                     .map_err(CliError::config)?
@@ -218,32 +324,37 @@ impl ConnectionArgs {
                     .parse::<u64>()
                     .map(|count| format!("\nfor a number of records, write -n {count}"));
                 let hint = hint.unwrap_or_default();
-                (
-                    settings.map_err(|reason| CliError::usage(format!("{reason}{hint}")))?,
-                    ExitStatus::Config,
-                )
+                settings.map_err(|reason| CliError::usage(format!("{reason}{hint}")))?
             }
             (None, Some(path)) if !path.exists() => {
-                return Err(CliError::new(
-                    ExitStatus::NoInput,
-                    format!("{}: there is no such file", path.display()),
-                ));
+                return Err(CliError::at_path(ExitStatus::NoInput, path, "there is no such file"));
             }
-            (None, Some(path)) => {
-                (ClientProperties::from_file(path).map_err(CliError::config)?, ExitStatus::Config)
-            }
-            (None, None) => (ClientProperties::empty(), ExitStatus::Usage),
+            (None, Some(path)) => ClientProperties::from_file(path).map_err(CliError::config)?,
+            (None, None) => ClientProperties::empty(),
         };
+        Ok(self.settings.get_or_init(|| settings))
+    }
 
-        let own_servers = match self.has_servers || settings.bootstrap_servers().is_some() {
-            true => None,
-            false => own_clusters::find_servers()?,
-        };
+    /// Whether the options have client settings, which may include a login.
+    pub(super) fn has_client_settings(&self) -> bool {
+        self.options.cluster.is_some() || self.options.command_config.is_some()
+    }
+
+    /// How to connect. Warnings are printed to standard error, once.
+    pub(crate) fn connection_config(&self) -> Result<ConnectionConfig, CliError> {
+        if let Some(config) = self.config.get() {
+            return Ok(config.clone());
+        }
+
+        let settings = self.settings()?;
+        let servers = self.servers()?;
+        let wrong_exit =
+            if self.has_client_settings() { ExitStatus::Config } else { ExitStatus::Usage };
         let overrides = ClientConfigOverrides {
-            servers: self.explicit_servers(),
-            fallback_servers: Some(own_servers.as_ref().unwrap_or(servers)),
+            servers: (self.is_explicit || self.names_host()).then_some(&servers),
+            fallback_servers: Some(&servers),
             client_id: CLIENT_ID,
-            is_insecure: *insecure,
+            is_insecure: self.options.insecure,
         };
         let config = settings
             .connection_config(overrides)
@@ -258,11 +369,7 @@ impl ConnectionArgs {
             );
         }
 
-        Ok(self.resolved.get_or_init(|| ResolvedConnectionOptions {
-            config,
-            allows_changes: settings.is_read_only == Some(false),
-            node_command: settings.node_command.clone(),
-        }))
+        Ok(self.config.get_or_init(|| config).clone())
     }
 
     /// A transport to the cluster. Nothing is sent yet.
@@ -313,7 +420,7 @@ impl ConnectionArgs {
     }
 
     fn resolved_servers(&self) -> String {
-        self.resolved.get().map(|resolved| resolved.config.bootstrap_servers()).unwrap_or_default()
+        self.config.get().map(ConnectionConfig::bootstrap_servers).unwrap_or_default()
     }
 
     /// Adds the missing ACL to an authorization error of a client.

@@ -1,28 +1,95 @@
-//! Executes a command of the language on any Kafka-compatible cluster, and waits for the moves
-//! that it starts.
+//! Executes a command of the language from a shell: through the control socket, on an attached
+//! cluster, or with admin requests.
+//!
+//! Invariant: only [`Command::route`], the entrance and the chosen cluster decide between these.
 //!
 //! Not here: the requests (`kafkarium_admin`).
 
+use super::choice::{ChosenCluster, DefaultCluster};
 use super::connection::ConnectionArgs;
-use super::{attached, name_hints};
+use super::own_clusters::{self, OwnCluster};
+use super::reply::ReplyPrinter;
+use super::status::StatusConnectionArgs;
+use super::{attached, control, name_hints};
 use crate::cli::common::output::{self, OutputFormat};
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use kafkarium_admin::Transport;
 use kafkarium_admin::reassignment::{self, ReassignmentOutcome, ReassignmentStateMachine};
-use kafkarium_command::{Command, Reply};
+use kafkarium_command::{Command, CommandRoute, ConsoleCommand, Entrance};
 use std::time::Duration;
 
 /// The pause between two checks of the moves.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl ConnectionArgs {
-    /// Executes a command of the language on the cluster, and waits for the moves that it has
-    /// started.
-    pub(crate) fn execute_command(&self, command: &Command, format: OutputFormat) -> CliResult {
-        if !command.is_query() {
+    /// Executes a command on the chosen cluster, and prints its reply.
+    pub(crate) fn execute(&self, command: &Command, printer: ReplyPrinter) -> CliResult {
+        match command {
+            Command::Status(options) => {
+                return StatusConnectionArgs::default().run(self, *options, printer);
+            }
+            Command::Console(ConsoleCommand::Keep { .. }) => {}
+            _ if command.is_console_local() => {
+                return Err(CliError::new(ExitStatus::Unavailable, command.console_only_error()));
+            }
+            _ => {}
+        }
+
+        let names = name_hints::names_in(command);
+        match (self.route(command, printer.entrance)?, command.route()) {
+            (Some(host), _) => {
+                let query = |query: &Command| own_clusters::query(&host.socket, &query.to_string());
+                let reply = control::send(&host, command)?;
+                printer.print(reply).map_err(|failure| name_hints::explain(failure, &names, query))
+            }
+            (None, CommandRoute::Requests) => self.send_requests(command, printer),
+            (None, CommandRoute::Observation) => {
+                let reply = attached::execute_observation(self, command)?;
+                printer.print(reply).map_err(|failure| self.explain_names(failure, &names))
+            }
+            (None, CommandRoute::Host) => Err(no_host_error(command, &self.servers()?)),
+        }
+    }
+
+    /// Executes a command that is made for a kafkarium cluster.
+    pub(crate) fn execute_on_host(&self, command: &Command, format: OutputFormat) -> CliResult {
+        self.execute(command, ReplyPrinter { entrance: Entrance::ShellToHost, format })
+    }
+
+    /// Chooses the cluster of a command. Returns its host if the command goes to the control
+    /// socket, and `None` if it goes to the brokers.
+    pub(super) fn route(
+        &self,
+        command: &Command,
+        entrance: Entrance,
+    ) -> Result<Option<OwnCluster>, CliError> {
+        let needs_host = command.route() == CommandRoute::Host;
+        let default = match entrance {
+            Entrance::Shell => DefaultCluster::PortFirst,
+            Entrance::ShellToHost if !needs_host => DefaultCluster::OwnFirst,
+            Entrance::ShellToHost | Entrance::Language => DefaultCluster::OwnOnly,
+        };
+
+        // `keep` changes only a file.
+        let is_change = !command.is_read_only() && !command.is_console_local();
+        let chosen = self.choose(default, is_change)?;
+        if is_change {
             self.check_writable()?;
         }
 
+        // The control socket has every right, so it would ignore a login.
+        let has_login = command.route() == CommandRoute::Requests && self.has_client_settings();
+        Ok(match chosen {
+            _ if entrance != Entrance::Shell && !has_login => self.host_of(chosen),
+            ChosenCluster::Named(own) | ChosenCluster::Found(own) if own.is_simulated() => {
+                Some(own.clone())
+            }
+            _ => None,
+        })
+    }
+
+    /// Sends the admin requests of a command, and waits for the moves that it has started.
+    fn send_requests(&self, command: &Command, printer: ReplyPrinter) -> CliResult {
         let mut transport = self.connect()?;
         let command = &attached::resolve_roles(self, command)?;
         if command.deletes_data() {
@@ -36,12 +103,12 @@ impl ConnectionArgs {
                 None,
             ),
         };
-        let failure = match reply {
-            Reply::Done { .. } => output::print_reply(reply, format).map(|()| None)?,
-            Reply::Failed { reason, exit_code, .. } => {
-                let failure = CliError::new(ExitStatus::from_code(exit_code), reason);
-                Some(self.explain_names(failure, &name_hints::names_in(command)))
-            }
+        let is_success = reply.is_success();
+        let failure = match printer.print(reply) {
+            // A closed pipe must not leave moves unfinished.
+            Err(closed) if is_success && closed.status == ExitStatus::Done => None,
+            Err(failure) => Some(self.explain_names(failure, &name_hints::names_in(command))),
+            Ok(()) => None,
         };
 
         let Some(reassigner) = rest else {
@@ -60,6 +127,17 @@ impl ConnectionArgs {
         await_reassignment(reassigner, &mut transport)?;
         failure.map_or(Ok(()), |failure| Err(CliError::new(failure.status, "")))
     }
+}
+
+/// The error for a command that needs the process of the brokers, on another program's cluster.
+fn no_host_error(command: &Command, servers: &str) -> CliError {
+    let line = command.clone().redacted();
+    let reason = format!(
+        "{servers} is not a broker of your kafkarium, and `{line}` needs the process that runs the \
+         brokers: `kafkarium attach {servers}` opens that cluster, and `kafkarium ctl {line}` runs \
+         the command on yours"
+    );
+    CliError::new(ExitStatus::Unreachable, reason)
 }
 
 /// Waits until all moves have ended, and prints the progress to standard error.

@@ -57,10 +57,14 @@ pub(crate) fn names_in(command: &Command) -> Vec<UsedName<'_>> {
         | Command::Reassign(ReassignCommand::Start { partitions, .. }) => {
             partitions.iter().map(|partition| UsedName::Topic(&partition.topic)).collect()
         }
-        Command::Group(GroupCommand::Describe { name } | GroupCommand::Delete { name }) => {
+        Command::Group(
+            GroupCommand::Describe { name }
+            | GroupCommand::Delete { name }
+            | GroupCommand::Reset { name, topic: None, .. },
+        ) => {
             vec![UsedName::Group(name)]
         }
-        Command::Group(GroupCommand::Reset { name, topic, partition, .. }) => {
+        Command::Group(GroupCommand::Reset { name, topic: Some(topic), partition, .. }) => {
             // The argument may name a partition.
             let of_partition = topic
                 .rsplit_once('-')
@@ -101,7 +105,7 @@ fn hint_for_name(
             (name, Command::Topic(TopicCommand::List { internal: true }), "name")
         }
         UsedName::Group(name) | UsedName::ConsumerGroup(name) => {
-            (name, Command::Group(GroupCommand::List), "group")
+            (name, Command::Group(GroupCommand::List { lag: false }), "group")
         }
     };
     // A message without the name has another cause.

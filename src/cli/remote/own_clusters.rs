@@ -1,8 +1,6 @@
-//! Chooses the cluster of a command among those that this user runs, and finds its brokers through
-//! its control socket.
+//! The clusters that this user runs, and their brokers as their control sockets report them.
 //!
-//! Invariants: a command never falls back to another cluster than the one that is named. Another
-//! program that listens on the default port stays the default.
+//! Not here: which of them a command goes to (`choice`).
 
 use crate::cli::common::{output, progress};
 use crate::cli::exit::{CliError, ExitStatus};
@@ -13,12 +11,11 @@ use kafkarium_net::address::format_host_port;
 use kafkarium_view::BrokerState;
 use serde::Deserialize;
 use serde_json::Value;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
+use std::sync::{OnceLock, mpsc};
 use std::time::Duration;
 
-const DEFAULT_PORT: u16 = 9092;
 const ALL_DOWN: &str = "no broker of your cluster runs: `kafkarium heal` starts them";
 /// A process that a shell has suspended accepts a connection and never answers.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,37 +28,90 @@ pub(crate) fn print_cluster(cluster: &str) {
     output::print_notice(&format!("{CLUSTER_NOTICE}{cluster}"));
 }
 
-/// The control socket of the cluster that `--socket`, `--data` or their variables name, in this
-/// order. `None`: none is named.
-///
-/// # Errors
-/// If no cluster runs in the named folder.
-pub(crate) fn named_cluster(
-    socket: Option<&Path>,
-    data: Option<&Path>,
-) -> Result<Option<PathBuf>, CliError> {
-    let variable =
-        |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let socket_of = |folder: &Path, hint: &str| {
-        let reason = format!("no kafkarium runs on {}{hint}", folder.display());
-        data_dir::control_socket_of(folder)
-            .map(Some)
-            .ok_or(CliError::new(ExitStatus::Unreachable, reason))
-    };
+/// A kafkarium cluster with a control socket.
+#[derive(Debug, Clone)]
+pub(super) struct OwnCluster {
+    pub(super) socket: PathBuf,
+    /// Requested only if a command needs them.
+    ports: OnceLock<Option<BrokerPorts>>,
+}
 
-    match (socket, data, variable("KAFKARIUM_SOCKET"), variable("KAFKARIUM_DATA")) {
-        (Some(socket), ..) => Ok(Some(socket.to_owned())),
-        (_, Some(folder), ..) => socket_of(folder, ""),
-        (_, _, None, Some(folder)) => {
-            socket_of(&folder, ", which KAFKARIUM_DATA names: start one, or unset the variable")
+impl OwnCluster {
+    pub(super) fn at(socket: PathBuf) -> OwnCluster {
+        OwnCluster { socket, ports: OnceLock::new() }
+    }
+
+    /// All that this user runs.
+    pub(super) fn running() -> Vec<OwnCluster> {
+        data_dir::running_control_sockets().into_iter().map(OwnCluster::at).collect()
+    }
+
+    /// The cluster that runs on a data folder. The error ends with `hint` if there is none.
+    pub(super) fn in_folder(folder: &Path, hint: &str) -> Result<OwnCluster, CliError> {
+        let reason = format!("no kafkarium runs on {}{hint}", folder.display());
+        let socket = data_dir::control_socket_of(folder);
+        socket.map(OwnCluster::at).ok_or(CliError::new(ExitStatus::Unreachable, reason))
+    }
+
+    /// The cluster that `KAFKARIUM_SOCKET` names, or else `KAFKARIUM_DATA`.
+    ///
+    /// # Errors
+    /// If no cluster runs in the named folder.
+    pub(super) fn of_variables() -> Result<Option<OwnCluster>, CliError> {
+        let variable =
+            |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+        if let Some(socket) = variable("KAFKARIUM_SOCKET") {
+            return Ok(Some(OwnCluster::at(socket)));
         }
-        (_, _, socket, _) => Ok(socket),
+
+        let hint = ", which KAFKARIUM_DATA names: start one, or unset the variable";
+        variable("KAFKARIUM_DATA").map(|folder| OwnCluster::in_folder(&folder, hint)).transpose()
+    }
+
+    /// `None` if no cluster answers at the socket.
+    pub(super) fn ports(&self) -> Option<&BrokerPorts> {
+        self.ports.get_or_init(|| BrokerPorts::fetch(&self.socket)).as_ref()
+    }
+
+    /// Whether no broker has a port.
+    pub(super) fn is_simulated(&self) -> bool {
+        self.ports().is_some_and(|ports| ports.all().next().is_none())
+    }
+
+    /// Whether one of the bootstrap servers is a broker of this cluster.
+    pub(super) fn has_any(&self, servers: &str) -> bool {
+        self.ports().is_some_and(|ports| ports.has_any(servers))
+    }
+
+    /// Where the cluster is, for messages.
+    pub(super) fn describe(&self) -> String {
+        match self.ports() {
+            Some(_) if self.is_simulated() => format!("simulated, at {}", self.socket.display()),
+            Some(ports) => ports.servers(),
+            None => self.socket.display().to_string(),
+        }
+    }
+
+    /// The ports for Kafka's clients.
+    ///
+    /// # Errors
+    /// If the cluster does not answer, or is simulated.
+    pub(super) fn client_ports(&self) -> Result<&BrokerPorts, CliError> {
+        let socket = self.socket.display();
+        let reason = match self.ports() {
+            Some(ports) if !self.is_simulated() => return Ok(ports),
+            Some(_) => format!(
+                "the cluster at {socket} is simulated, and has no ports: use `kafkarium ctl`"
+            ),
+            None => format!("no kafkarium answers at {socket}"),
+        };
+        Err(CliError::new(ExitStatus::Unreachable, reason))
     }
 }
 
 /// The ports of a cluster's brokers.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct BrokerPorts {
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct BrokerPorts {
     /// Their address, unless `localhost` reaches them.
     host: Option<IpAddr>,
     running: Vec<u16>,
@@ -72,7 +122,7 @@ pub(crate) struct BrokerPorts {
 
 impl BrokerPorts {
     /// `None` if no cluster answers at the socket.
-    pub(crate) fn fetch(socket: &Path) -> Option<BrokerPorts> {
+    fn fetch(socket: &Path) -> Option<BrokerPorts> {
         let host = data_dir::listen_address_of(socket)
             .filter(|ip| !ip.is_unspecified() && *ip != Ipv4Addr::LOCALHOST);
         let mut ports = BrokerPorts { host, ..BrokerPorts::default() };
@@ -96,9 +146,26 @@ impl BrokerPorts {
         Some(ports)
     }
 
-    /// Whether no broker has a port.
-    pub(crate) fn is_simulated(&self) -> bool {
-        self.all().next().is_none()
+    /// The bootstrap servers without the dead brokers, whose ports another cluster may have taken.
+    ///
+    /// # Errors
+    /// If all are dead.
+    pub(super) fn live_servers(&self) -> Result<String, CliError> {
+        let servers = BrokerPorts { down: Vec::new(), ..self.clone() }.servers();
+        if servers.is_empty() {
+            Err(CliError::new(ExitStatus::Unreachable, ALL_DOWN))
+        } else {
+            Ok(servers)
+        }
+    }
+
+    /// Whether a broker listens on this port of `localhost`.
+    pub(super) fn listens_on(&self, port: u16) -> bool {
+        self.has_any(&format!("localhost:{port}")) && !self.has_dead_broker_on(port)
+    }
+
+    pub(super) fn has_dead_broker_on(&self, port: u16) -> bool {
+        self.down.contains(&port)
     }
 
     /// The ports of running brokers come first.
@@ -116,10 +183,10 @@ impl BrokerPorts {
     }
 
     /// Whether one of the bootstrap servers is a broker of this cluster.
-    pub(crate) fn has_any(&self, servers: &str) -> bool {
+    fn has_any(&self, servers: &str) -> bool {
         self.all().any(|port| match self.host {
             Some(ip) if ip != Ipv6Addr::LOCALHOST => {
-                servers.split(',').any(|server| server.trim() == self.address(*port))
+                addresses_of(servers).any(|server| server == self.address(*port))
             }
             _ => names_port(servers, *port),
         })
@@ -153,68 +220,21 @@ pub(crate) fn query_within(
     receiver.recv_timeout(timeout).ok()?.ok()
 }
 
+/// `HOST:PORT` of each bootstrap server, without a protocol such as `SSL://`.
+fn addresses_of(servers: &str) -> impl Iterator<Item = &str> {
+    servers.split(',').filter_map(|server| server.trim().rsplit("://").next())
+}
+
 fn names_port(servers: &str, port: u16) -> bool {
-    let mut addresses = servers.split(',').filter_map(|server| server.trim().rsplit_once(':'));
+    let mut addresses = addresses_of(servers).filter_map(|server| server.rsplit_once(':'));
     addresses.any(|(host, number)| {
         ["localhost", "127.0.0.1", "[::1]"].contains(&host) && number.parse() == Ok(port)
     })
 }
 
-fn fetch_all() -> Vec<BrokerPorts> {
-    data_dir::running_control_sockets()
-        .iter()
-        .filter_map(|socket| BrokerPorts::fetch(socket))
-        .collect()
-}
-
-/// The bootstrap servers of a command that has none. `None`: the default address.
-///
-/// # Errors
-/// If a variable names a cluster without a running broker.
-pub(crate) fn find_servers() -> Result<Option<String>, CliError> {
-    let Some(socket) = named_cluster(None, None)? else {
-        let is_default_taken = || TcpStream::connect(("localhost", DEFAULT_PORT)).is_ok();
-        return Ok(choose(&fetch_all(), is_default_taken).map(BrokerPorts::servers));
-    };
-    let unreachable = |reason| CliError::new(ExitStatus::Unreachable, reason);
-    let ports = BrokerPorts::fetch(&socket)
-        .ok_or_else(|| unreachable(format!("no kafkarium answers at {}", socket.display())))?;
-    if ports.is_simulated() {
-        let reason = format!(
-            "the cluster at {} is simulated, and has no ports: use `kafkarium ctl`",
-            socket.display()
-        );
-        return Err(unreachable(reason));
-    }
-
-    // Another cluster may have taken the ports of dead brokers.
-    let servers = BrokerPorts { down: Vec::new(), ..ports }.servers();
-    if servers.is_empty() { Err(unreachable(ALL_DOWN.to_owned())) } else { Ok(Some(servers)) }
-}
-
-/// The cluster with the default port, or else the only one.
-fn choose(
-    clusters: &[BrokerPorts],
-    is_default_taken: impl FnOnce() -> bool,
-) -> Option<&BrokerPorts> {
-    let has_default_port = |ports: &&BrokerPorts| {
-        ports.has_any(&format!("localhost:{DEFAULT_PORT}")) && !ports.down.contains(&DEFAULT_PORT)
-    };
-    if let Some(cluster) = clusters.iter().find(has_default_port) {
-        return Some(cluster);
-    }
-
-    let cluster = match clusters {
-        [only] => only,
-        _ => clusters.iter().find(|ports| ports.down.contains(&DEFAULT_PORT))?,
-    };
-    // Another program on the default port stays the default.
-    if is_default_taken() { None } else { Some(cluster) }
-}
-
 /// Adds a line for each of the user's clusters that the unreachable `servers` may mean.
 pub(crate) fn with_running_brokers(reason: String, servers: &str, is_default: bool) -> String {
-    let hint = |ports: BrokerPorts| {
+    let hint = |ports: &BrokerPorts| {
         if ports.running.is_empty() {
             return Some(ALL_DOWN.to_owned());
         }
@@ -229,40 +249,29 @@ pub(crate) fn with_running_brokers(reason: String, servers: &str, is_default: bo
         ))
     };
 
-    let meant = fetch_all().into_iter().filter(|ports| is_default || ports.has_any(servers));
+    let running = OwnCluster::running();
+    let meant = running
+        .iter()
+        .filter_map(OwnCluster::ports)
+        .filter(|ports| is_default || ports.has_any(servers));
     [reason].into_iter().chain(meant.filter_map(hint)).collect::<Vec<_>>().join("\n")
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    fn ports(running: u16, down: u16) -> BrokerPorts {
-        BrokerPorts { running: vec![running], down: vec![down], ..BrokerPorts::default() }
-    }
-
-    #[test]
-    fn the_default_port_decides_between_clusters() {
-        for (clusters, is_taken, expected) in [
-            (vec![], false, None),
-            (vec![ports(7001, 7000)], false, Some(7001)),
-            (vec![ports(7001, 7000)], true, None),
-            (vec![ports(9093, 9092)], true, None),
-            (vec![ports(7001, 7000), ports(8001, 8000)], false, None),
-            (vec![ports(7001, 7000), ports(9093, 9092)], false, Some(9093)),
-            (vec![ports(9093, 9092), ports(9092, 9091)], true, Some(9092)),
-        ] {
-            assert_eq!(
-                choose(&clusters, || is_taken).map(|ports| ports.running[0]),
-                expected,
-                "{clusters:?}"
-            );
-        }
+    /// A cluster with one running and one dead broker.
+    pub(crate) fn cluster(running: u16, down: u16) -> OwnCluster {
+        let ports =
+            BrokerPorts { running: vec![running], down: vec![down], ..BrokerPorts::default() };
+        OwnCluster { socket: running.to_string().into(), ports: Some(ports).into() }
     }
 
     #[test]
     fn the_same_port_of_another_host_is_not_ours() {
-        assert!(ports(9093, 9092).has_any("prod:1,localhost:9092"));
-        assert!(!ports(9093, 9092).has_any("prod:9092"));
+        assert!(cluster(9093, 9092).has_any("prod:1,localhost:9092"));
+        assert!(cluster(9093, 9092).has_any("SSL://localhost:9093"));
+        assert!(!cluster(9093, 9092).has_any("prod:9092"));
     }
 }

@@ -4,6 +4,7 @@
 //! cluster (`http`).
 
 use super::connection::ConnectionArgs;
+use crate::cli::common::output;
 use crate::cli::exit::CliError;
 use clap::Args;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
@@ -91,6 +92,12 @@ impl RegistryUrlArgs {
         cluster: &ConnectionArgs,
     ) -> Result<Arc<SchemaCache>, CliError> {
         let default = || {
+            if cluster.is_named() {
+                output::print_notice(&format!(
+                    "The cluster's options name no schema registry, so this command uses \
+                     {DEFAULT_URL}: --schema-registry names another."
+                ));
+            }
             SchemaRegistryClientConfig::from_url(DEFAULT_URL)
                 .map(Arc::new)
                 .and_then(SchemaCache::new)

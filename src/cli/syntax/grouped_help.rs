@@ -1,7 +1,7 @@
 //! Help that lists commands in groups. clap has one flat list, and this module writes its own in
 //! the same style.
 //!
-//! Invariant: each command of the program is in one group (tested).
+//! Invariant: each command is in one group of the program, or else in one of `ctl` (tested).
 
 use crate::cli::common::output::wrapping_options;
 use clap::Command;
@@ -19,16 +19,16 @@ const FIRST_STEPS: [(&str, &str); 3] = [
     ("kafkarium play leader-failover", "Learn how a failover works"),
 ];
 
-/// The commands of `ctl` that the program's help lists too.
-const FAULT_COMMANDS: &[&str] = &["kill", "start", "link", "disk", "chaos", "heal"];
-
 /// The groups of the program's commands.
 pub(crate) const SECTIONS: &[ManualSection] = &[
     ManualSection { title: "Run a cluster", commands: &["up", "serve", "check", "ctl", "data"] },
-    ManualSection { title: "Inject faults", commands: FAULT_COMMANDS },
+    ManualSection {
+        title: "Inject faults",
+        commands: &["kill", "start", "link", "disk", "chaos", "heal"],
+    },
     ManualSection {
         title: "Look at a cluster",
-        commands: &["attach", "status", "open", "clusters"],
+        commands: &["attach", "status", "broker", "wait", "open", "clusters"],
     },
     ManualSection {
         title: "Records",
@@ -58,8 +58,8 @@ pub(crate) const SECTIONS: &[ManualSection] = &[
 /// The notes below the groups of the program's commands.
 const NOTES: [&str; 3] = [
     "`kafkarium ctl --help` lists more faults. Its commands also work without the word `ctl`.",
-    "`attach`, `status` and the commands for records and operations work on any Kafka cluster: \
-     name it with -b HOST:PORT. Without it they use localhost:9092, or else your running cluster.",
+    "The commands that look at a cluster, and those for records and operations, work on any Kafka \
+     cluster: name it with -b HOST:PORT. Without it they use your running cluster or localhost:9092.",
     "The source code has the manual in docs/, and kits for tests in Python, JavaScript, Java and \
      Go in kits/.",
 ];
@@ -146,19 +146,14 @@ fn with_grouped_help(
     ))
 }
 
-/// A subcommand, or else the command of `ctl` with that name, which works without the word `ctl`.
-fn find_listed<'a>(command: &'a Command, name: &str) -> Option<&'a Command> {
-    command.find_subcommand(name).or_else(|| command.find_subcommand("ctl")?.find_subcommand(name))
-}
-
 /// Whether the help of `command` shows the subcommand with this name.
 pub(super) fn is_listed(command: &Command, name: &str) -> bool {
-    name == "help" || find_listed(command, name).is_some_and(|found| !found.is_hide_set())
+    name == "help" || command.find_subcommand(name).is_some_and(|found| !found.is_hide_set())
 }
 
 /// What a command does, with its other names.
 fn command_summary(command: &Command, name: &str) -> String {
-    let Some(found) = find_listed(command, name) else {
+    let Some(found) = command.find_subcommand(name) else {
         return "Print the help of a command".to_owned();
     };
     let about = found.get_about().map(ToString::to_string).unwrap_or_default();
@@ -174,14 +169,14 @@ mod tests {
     #[test]
     fn each_command_is_in_one_group() {
         let grammar = build_clap_command();
-        let mut commands: Vec<&str> = grammar.get_subcommands().map(Command::get_name).collect();
-        commands.push("help");
-        commands.extend(FAULT_COMMANDS);
-        assert!(commands.iter().all(|name| is_listed(&grammar, name)));
-        let mut grouped: Vec<&str> =
+        let grouped: Vec<&str> =
             SECTIONS.iter().flat_map(|section| section.commands).copied().collect();
-        commands.sort_unstable();
-        grouped.sort_unstable();
-        assert_eq!(commands, grouped);
+        assert!(grouped.iter().all(|name| is_listed(&grammar, name)));
+
+        for name in grammar.get_subcommands().map(Command::get_name) {
+            let count = grouped.iter().filter(|listed| **listed == name).count();
+            let is_of_ctl = manual::SECTIONS.iter().any(|section| section.commands.contains(&name));
+            assert!(count == 1 || (count == 0 && is_of_ctl), "{name}");
+        }
     }
 }

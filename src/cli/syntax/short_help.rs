@@ -62,6 +62,7 @@ const OPTIONS: &[(&str, &[&str])] = &[
     ("consume", &["from", "max", "group"]),
     ("ctl produce", &["count", "rate", "acks"]),
     ("ctl consume", &["max"]),
+    ("fail", &["client", "topic", "count"]),
     ("ctl fail", &["client", "topic", "count", "for"]),
     ("sql", &["follow", "chart", "output"]),
     ("copy", &["topics", "since", "groups", "follow", "dry-run"]),
@@ -112,7 +113,8 @@ fn shorten_command(command: Command, parent: &str, docs: &[CommandDoc]) -> Comma
 fn shorten_argument(argument: Arg, path: &str) -> Arg {
     let selected = OPTIONS.iter().find(|(command, _)| *command == path);
     let is_shown = match (argument.get_long(), selected) {
-        (None | Some("bootstrap-server"), _) => true,
+        (None, _) => true,
+        (Some("bootstrap-server"), _) => path != "ctl",
         (Some(long), Some((_, options))) => options.contains(&long),
         (Some(_), None) => argument.get_help_heading().is_none(),
     };
@@ -216,7 +218,7 @@ mod tests {
         let help = |line| parse(&args(line)).unwrap_err().to_string();
         assert!(help("kafkarium up --help").contains("--log-dirs"));
         assert!(!help("kafkarium up -h").contains("--log-dirs"));
-        assert!(help("kafkarium kill -h").contains("Example:\n  kafkarium ctl kill 2"));
+        assert!(help("kafkarium kill -h").contains("Example:\n  kafkarium kill 2"));
 
         // Here `-h` is an argument of the service, and the hidden option still works.
         assert!(parse(&args("kafkarium check --junit report.xml -- service -h")).is_ok());

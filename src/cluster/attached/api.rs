@@ -5,7 +5,7 @@
 //! Not here: the data (`cluster_api`), and the requests (`poller`).
 
 use super::handle::AttachedCluster;
-use super::status::ClusterHealth;
+use kafkarium_cluster::status::ClusterHealth;
 use kafkarium_command::{Command, Reply};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::assessment::check_readiness;
@@ -81,8 +81,8 @@ impl ClusterApi for AttachedCluster {
     }
 
     fn check_ready(&self) -> Result<(), String> {
-        match self.status() {
-            (ClusterHealth::Unreachable, _) => {
+        match self.status().health() {
+            ClusterHealth::Unreachable => {
                 Err(format!("{}: no broker answers", self.inner.options.name))
             }
             _ => check_readiness(&self.inner.lock_state().observer.findings()),

@@ -130,7 +130,7 @@ fn changes_without_throttle(command: &Command) -> Vec<Change> {
         | Command::Reassign(ReassignCommand::List)
         | Command::Quorum(QuorumCommand::Describe)
         | Command::ClientFault(ClientFaultCommand::Requests { .. })
-        | Command::Status { .. }
+        | Command::Status(_)
         | Command::Pipelines { .. }
         | Command::Wait { .. }
         | Command::Expect { .. }
@@ -215,7 +215,7 @@ fn config_change(command: &ConfigCommand) -> Option<Change> {
 
 fn group_change(command: &GroupCommand) -> Option<Change> {
     match command {
-        GroupCommand::List
+        GroupCommand::List { .. }
         | GroupCommand::Describe { .. }
         | GroupCommand::Reset { execute: false, .. } => None,
         GroupCommand::Reset { name, .. } => Some(Change::Use(Resource::group(name))),

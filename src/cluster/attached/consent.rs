@@ -480,7 +480,7 @@ impl ChangeLog {
                 (join.consume.membership.group.as_ref(), Some(&join.consume.topic), &[][..])
             }
             Command::Group(GroupCommand::Reset { name, topic, .. }) => {
-                (Some(name), Some(topic), &[][..])
+                (Some(name), topic.as_ref(), &[][..])
             }
             Command::Config(ConfigCommand::Alter {
                 entity: ConfigResourceArg::Group(name),

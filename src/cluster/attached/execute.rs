@@ -16,6 +16,7 @@ use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::NewScramCredential;
+use kafkarium_cluster::execute::broker_list_reply;
 use kafkarium_cluster::published_incident::MEASUREMENTS;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{
@@ -108,7 +109,7 @@ pub fn unsupported_reason(
         | Command::Quota(_)
         | Command::Produce(_)
         | Command::Consume(_)
-        | Command::Status { .. }
+        | Command::Status(_)
         | Command::Pipelines { .. }
         | Command::Wait { .. }
         | Command::Expect { .. }
@@ -238,10 +239,13 @@ impl AttachedCluster {
         let mut clients = &self.inner.workload;
         match command {
             command if is_node_fault(command) => self.execute_node_fault(command),
-            Command::Status { why: true } => self.status_with_diagnosis(None).1,
-            Command::Status { why: false }
-            | Command::Broker(BrokerCommand::List | BrokerCommand::Metrics) => {
-                status::cluster_status(self).1
+            Command::Status(options) if options.why => {
+                self.status_with_diagnosis(options.observe_for).into()
+            }
+            Command::Status(_) => status::cluster_status(self).into(),
+            Command::Broker(BrokerCommand::List) => {
+                let cards = self.inner.lock_state().observer.broker_cards(0);
+                broker_list_reply(&Vec::from_iter(cards.iter().map(Into::into)))
             }
             Command::Wait { predicate, within } => self
                 .with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within)),

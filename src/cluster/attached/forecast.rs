@@ -83,7 +83,7 @@ impl AttachedObserverState {
         let (name, effect) = match command {
             GroupCommand::Delete { name } => (name, "is removed"),
             GroupCommand::Reset { name, .. } => (name, "is overwritten"),
-            GroupCommand::List | GroupCommand::Describe { .. } => return None,
+            GroupCommand::List { .. } | GroupCommand::Describe { .. } => return None,
         };
         let is_listed = self.observer.group_names(usize::MAX).iter().any(|known| **known == **name);
         match is_listed {

@@ -47,5 +47,5 @@ pub use clean_up::CleanUpReport;
 pub use consent::{ChangePermission, LessonRefusal};
 pub use execute::unsupported_reason;
 pub use handle::{AttachOptions, AttachedCluster};
+pub use kafkarium_cluster::status::ClusterHealth;
 pub use node_command::NodeCommand;
-pub use status::ClusterHealth;

@@ -194,9 +194,16 @@ fn preview_destructive_command(
         },
         Command::Group(reset @ GroupCommand::Reset { name, topic, to, execute: true, .. }) => {
             let is_topic = |topic: &str| observer.metadata_image().topic_ids.contains_key(topic);
-            let (partitions, topic) = match reset.partition_to_reset(is_topic) {
-                Some(one) => (one.to_string(), format!("{}:{}", one.topic, one.partition)),
-                None => (format!("every partition of {topic}"), topic.clone()),
+            let (partitions, scope) = match (reset.partition_to_reset(is_topic), topic) {
+                (Some(one), _) => {
+                    (one.to_string(), format!("--topic {}:{}", one.topic, one.partition))
+                }
+                (None, Some(topic)) => {
+                    (format!("every partition of {topic}"), format!("--topic {topic}"))
+                }
+                (None, None) => {
+                    ("every partition of its topics".to_owned(), "--all-topics".to_owned())
+                }
             };
             DeleteCommandPreview {
                 name: name.clone(),
@@ -206,7 +213,7 @@ fn preview_destructive_command(
                 same_as: tool(
                     "kafka-consumer-groups",
                     format!(
-                        "--reset-offsets --group {name} --topic {topic} {} --execute",
+                        "--reset-offsets --group {name} {scope} {} --execute",
                         format_reset_flag(to)
                     ),
                 ),

@@ -14,3 +14,4 @@ pub mod event_json;
 pub mod execute;
 pub mod published_incident;
 pub mod recorded;
+pub mod status;

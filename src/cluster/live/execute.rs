@@ -15,9 +15,11 @@ use crate::supervisor::is_broker_alive;
 use kafkarium_admin::Transport;
 use kafkarium_cluster::execute::{
     BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
-    ExecutedCommand, FaultEvent, execute_undoable, required_report_scope, with_http_url,
+    ExecutedCommand, FaultEvent, ObservationTime, execute_undoable, read_status,
+    required_report_scope,
 };
 use kafkarium_cluster::execute::{LAG_TREND, STALL_TREND_MS};
+use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::{
@@ -33,7 +35,7 @@ use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::ClusterReportScope;
 use kafkarium_view::command_history::CommandHistoryEntry;
 use kafkarium_view::{
-    BrokerCard, NewScramCredential, PartitionDetailRequest, PartitionDetailView, PipelineGraph,
+    NewScramCredential, PartitionDetailRequest, PartitionDetailView, PipelineGraph,
     TopicTailRequest,
 };
 use kafkarium_workload::commands::WorkloadLauncher;
@@ -74,13 +76,16 @@ impl LiveCluster {
             Err(reason) => return Reply::failed(reason),
         };
 
-        let started_at = supervisor.host.clock.now();
-        let ExecutedCommand { reply, opposite } = execute_undoable(&mut host, &command);
-        if matches!(command, Command::Status { .. }) {
-            let url = supervisor.host.lock_observer().observer.http_url().map(str::to_owned);
-            return with_http_url(reply, url.as_deref());
+        if let Command::Status(options) = command {
+            let http_url = supervisor.host.lock_observer().observer.http_url().map(str::to_owned);
+            return match read_status(&mut host, options) {
+                Ok(status) => ClusterStatus { http_url, ..status }.into(),
+                Err(error) => error.into(),
+            };
         }
 
+        let started_at = supervisor.host.clock.now();
+        let ExecutedCommand { reply, opposite } = execute_undoable(&mut host, &command);
         if !reply.is_success() {
             return reply;
         }
@@ -261,11 +266,15 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.audit_acked_records(AUDIT_TIMEOUT);
     }
 
-    fn diagnose(&mut self, needs_trends: bool) -> Option<ClusterDiagnosisReport> {
+    fn diagnose(&mut self, time: ObservationTime) -> Result<ClusterDiagnosisReport, CommandError> {
         let is_watched =
             self.inner.observer_thread.lock().is_ok_and(|thread| thread.strong_count() > 0);
-        // Without a console, nothing has sampled offsets and I/O yet.
-        let sampling_time = if is_watched || !needs_trends { Duration::ZERO } else { LAG_TREND };
+        let sampling_time = match time {
+            ObservationTime::For(duration) => duration,
+            // Without a console, nothing has sampled offsets and I/O yet.
+            ObservationTime::Trends if !is_watched => LAG_TREND,
+            ObservationTime::Trends | ObservationTime::Now => Duration::ZERO,
+        };
 
         let started_at = Instant::now();
         let report = self.poll_until(sampling_time, |cluster| {
@@ -274,11 +283,13 @@ impl ClusterCommandHost for LiveCluster {
             // Without lag, only the shorter trend of stalls is needed.
             let has_stall_trend = started_at.elapsed().as_millis() > STALL_TREND_MS.into();
             Polled {
-                is_done: has_stall_trend && !observer.any_group_has_lag(),
+                is_done: time == ObservationTime::Trends
+                    && has_stall_trend
+                    && !observer.any_group_has_lag(),
                 value: observer.diagnosis_report(),
             }
         });
-        Some(report)
+        Ok(report)
     }
 
     fn brokers_with_full_disk(&mut self) -> Vec<BrokerId> {
@@ -358,15 +369,7 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
         let observer = &self.inner.host.lock_observer().observer;
         let cards = [observer.broker_cards(1), observer.controller_cards()].concat();
-        let to_row = |card: &BrokerCard| BrokerListCommandRow {
-            id: card.id,
-            port: card.port,
-            state: card.state.clone(),
-            leaders: card.leaders,
-            replicas: card.replicas,
-            rack: card.rack.clone(),
-        };
-        cards.iter().map(to_row).collect()
+        cards.iter().map(Into::into).collect()
     }
 
     fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode) {

@@ -363,7 +363,7 @@ impl LessonHost for AttachedLessonHost {
         let is_list = matches!(
             **command,
             Command::Topic(TopicCommand::List { .. })
-                | Command::Group(GroupCommand::List)
+                | Command::Group(GroupCommand::List { .. })
                 | Command::Transaction(TransactionCommand::List)
         );
         if is_list && has_rows(output, expected, !matches!(**command, Command::Topic(_))) {

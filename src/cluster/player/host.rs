@@ -6,7 +6,7 @@
 use kafkarium_base::static_config::set_static_config;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::racks::Racks;
-use kafkarium_command::{BrokerCommand, ClusterPredicate, Command, Reply};
+use kafkarium_command::{BrokerCommand, ClusterPredicate, Command, Reply, StatusOptions};
 use kafkarium_engine::controller::timeouts::align_timeouts;
 use kafkarium_sim::run::SimRun;
 use kafkarium_sim::run::plan_file::FaultPlanFile;
@@ -102,7 +102,11 @@ pub(crate) fn initial_sim_run(lesson: &Lesson) -> SimRun {
 pub fn initial_timeline(lesson: &Lesson) -> SimTimeline {
     // An observer makes a run slower.
     let is_diagnosis = |command: &Command| {
-        matches!(command, Command::Status { why: true } | Command::Broker(BrokerCommand::Metrics))
+        matches!(
+            command,
+            Command::Status(StatusOptions { why: true, .. })
+                | Command::Broker(BrokerCommand::Metrics)
+        )
     };
     let needs_observer = lesson
         .command_lines()

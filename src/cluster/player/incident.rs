@@ -9,7 +9,7 @@ use super::harm::{self, RecordHarm};
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer};
 use super::shortcuts::{Shortcut, shortcuts};
-use kafkarium_command::{Command, ElectCommand, parse_line};
+use kafkarium_command::{Command, ElectCommand, StatusOptions, parse_line};
 use kafkarium_view::FaultId;
 use kafkarium_view::incident_model::StandardCheck;
 use kafkarium_view::inventory::ClusterInventory;
@@ -34,7 +34,9 @@ pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
         Command::Heal | Command::Undo { .. } => {
             Some("an operator has no such command: repair the broker, disk, link or client itself")
         }
-        Command::Status { why: true } => Some("in an incident, the cause is yours to find"),
+        Command::Status(StatusOptions { why: true, .. }) => {
+            Some("in an incident, the cause is yours to find")
+        }
         Command::Rewind { .. } | Command::Branch | Command::Step { .. } => {
             Some("an operator cannot go back in time: g on screen 9 starts the incident again")
         }

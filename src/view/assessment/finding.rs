@@ -260,30 +260,6 @@ impl Finding {
         if is_alarm { FindingLevel::Alarm } else { FindingLevel::Notice }
     }
 
-    /// Whether `status` calls the cluster degraded. Clients, past losses and a spare controller do
-    /// not count.
-    pub fn degrades_cluster(&self) -> bool {
-        match &self.problem {
-            Problem::NodeDown { node, .. } => !node.is_dedicated_controller,
-            Problem::Diagnosed(diagnosis) => matches!(
-                diagnosis.cause,
-                DiagnosisCause::DiskFull
-                    | DiagnosisCause::DiskFailed
-                    | DiagnosisCause::NotEnoughReplicas
-            ),
-            Problem::NoBroker { .. }
-            | Problem::NoController { .. }
-            | Problem::NotServing { .. } => true,
-            Problem::NoLeader { .. }
-            | Problem::Stalled { .. }
-            | Problem::UnderReplicated { .. } => true,
-            Problem::UnreadableRecords(_)
-            | Problem::StaleLeader(_)
-            | Problem::ControllerCannotCommit(_) => true,
-            _ => false,
-        }
-    }
-
     /// What `w` explains. [`ExplanationSubject::Headline`] stands for the finding itself.
     pub fn subject(&self) -> ExplanationSubject {
         match &self.problem {

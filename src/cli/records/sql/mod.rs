@@ -108,10 +108,21 @@ pub(crate) struct SqlArgs {
     chart: bool,
 }
 
+/// Whether statements may write to a topic. Only the cluster knows which tables are topics, so
+/// every `insert into` and `replace into` counts.
+fn may_write(sql: &str) -> bool {
+    sql.split(|c: char| !c.is_alphanumeric() && c != '_')
+        .any(|word| word.eq_ignore_ascii_case("into"))
+}
+
 impl SqlArgs {
     /// Runs the statements.
     pub(crate) fn run(&self) -> CliResult {
         let sql = self.read_statements()?;
+        if self.follow || may_write(&sql) {
+            self.cluster.choose_for_change()?;
+        }
+
         let monitor = Arc::new(SqlQueryProgressHandle::new(
             register_shutdown_flag().map_err(CliError::internal)?,
         ));

@@ -50,6 +50,10 @@ pub enum CommandError {
     NotActive(String),
     #[error("this run has no observer: `kafkarium up --sim` has one")]
     NoObserver,
+    #[error(
+        "a simulated cluster is always observed: leave out --for, and let time pass with `run`"
+    )]
+    AlwaysObserved,
     /// An argument is invalid.
     #[error("{0}")]
     Usage(String),
@@ -73,7 +77,7 @@ impl From<CommandError> for Reply {
             CommandError::StillFenced { .. }
             | CommandError::NoResponse(_)
             | CommandError::TimedOut(_) => Reply::TIMED_OUT,
-            CommandError::NoObserver => Reply::UNAVAILABLE,
+            CommandError::NoObserver | CommandError::AlwaysObserved => Reply::UNAVAILABLE,
             CommandError::Usage(_) => Reply::USAGE,
             _ => Reply::FAILED,
         };

@@ -187,7 +187,7 @@ pub(super) fn execute_broker_command(
         BrokerCommand::Describe { .. } => {
             super::execute_admin_command(host, &Command::Broker(command.clone()))
         }
-        BrokerCommand::Metrics => Ok(super::status::observe(host, false)?.metrics_reply()),
+        BrokerCommand::Metrics => Ok(host.diagnose(super::ObservationTime::Now)?.metrics_reply()),
         BrokerCommand::List => {
             let mut brokers = host.list_nodes();
             brokers.retain(|node| !host.is_dedicated_controller(node.id));
@@ -196,7 +196,8 @@ pub(super) fn execute_broker_command(
     }
 }
 
-fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
+/// The reply to `broker list`.
+pub fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
     let line = |broker: &BrokerListCommandRow| {
         let BrokerListCommandRow { id, port, leaders, .. } = broker;
         let rack = broker.rack.as_ref().map(|rack| format!("rack {rack:<4}  ")).unwrap_or_default();

@@ -25,8 +25,8 @@ mod xray;
 pub use demo::start_demo;
 pub use error::{CommandError, CommandResult};
 pub use faults::FaultEvent;
-pub use status::without_fault_count;
-pub use status::{ClusterStatus, StatusPartitionCounts, with_http_url};
+pub use lifecycle::broker_list_reply;
+pub use status::read_status;
 pub use undo::{ExecutedCommand, execute_undoable};
 
 use kafkarium_admin::Transport;
@@ -45,7 +45,8 @@ use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::{ClusterReportScope, ReportItemSelection};
 use kafkarium_view::{
-    BrokerState, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TopicTailRequest,
+    BrokerCard, BrokerState, PartitionDetailRequest, PartitionDetailView, PipelineGraph,
+    TopicTailRequest,
 };
 use kafkarium_workload::commands::{self, WorkloadLauncher};
 use serde_json::{Value, json};
@@ -89,6 +90,30 @@ pub struct BrokerListCommandRow {
     pub rack: Option<String>,
 }
 
+impl From<&BrokerCard> for BrokerListCommandRow {
+    fn from(card: &BrokerCard) -> BrokerListCommandRow {
+        BrokerListCommandRow {
+            id: card.id,
+            port: card.port,
+            state: card.state.clone(),
+            leaders: card.leaders,
+            replicas: card.replicas,
+            rack: card.rack.clone(),
+        }
+    }
+}
+
+/// How long a host observes its cluster before a diagnosis.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ObservationTime {
+    /// Not at all: the present state is enough.
+    Now,
+    /// Until the trends of lags and high watermarks are known.
+    Trends,
+    /// For this long.
+    For(Duration),
+}
+
 /// What a host can do with its brokers, their links, disks and clocks, without checking whether it
 /// makes sense.
 pub trait ClusterCommandHost {
@@ -115,9 +140,11 @@ pub trait ClusterCommandHost {
     }
     /// Looks for lost records of other programs' producers, so that the next query counts them.
     fn audit_records(&mut self) {}
-    /// The causes of the present problems; `None` if nothing observes this cluster. With
-    /// `needs_trends`, a host may first observe it for a while.
-    fn diagnose(&mut self, needs_trends: bool) -> Option<ClusterDiagnosisReport>;
+    /// The causes of the present problems.
+    ///
+    /// # Errors
+    /// If nothing observes this cluster, or it cannot be observed for that time.
+    fn diagnose(&mut self, time: ObservationTime) -> Result<ClusterDiagnosisReport, CommandError>;
     /// The brokers that refuse records because their real disk is full.
     fn brokers_with_full_disk(&mut self) -> Vec<BrokerId> {
         Vec::new()
@@ -322,8 +349,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         }
         Command::Wait { predicate, within } => Ok(execute_wait(host, predicate, *within)),
         Command::Expect { predicate } => Ok(execute_expect(host, predicate)),
-        Command::Status { why: false } => Ok(status::execute_status(host)),
-        Command::Status { why: true } => status::execute_status_with_diagnosis(host),
+        Command::Status(options) => read_status(host, *options).map(Reply::from),
         Command::Pipelines { name, tapping } => {
             let graph = host.pipeline_graph();
             let read = &mut |request: &TopicTailRequest, max| host.read_records(request, max);

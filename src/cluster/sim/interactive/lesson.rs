@@ -9,7 +9,7 @@ use super::{IncidentInput, InteractiveSim, NORMAL_SPEED, SimOrigin};
 use crate::run::SimRun;
 use crate::run::timeline::SimTimeline;
 use kafkarium_base::time::Instant;
-use kafkarium_cluster::execute::without_fault_count;
+use kafkarium_cluster::execute::read_status;
 use kafkarium_command::{Command, Reply, RunCommandDuration};
 use kafkarium_view::{LessonReaderAction, LessonView};
 use std::time::Duration;
@@ -86,9 +86,19 @@ impl InteractiveSim {
         if let Some(reason) = self.lesson.as_ref().and_then(|lesson| lesson.refusal(&query)) {
             return Reply::failed(reason);
         }
-        let hides_faults = self.conceals_cause() && matches!(query, Command::Status { .. });
-        let reply = self.timeline.execute_query(query);
-        if hides_faults { without_fault_count(reply) } else { reply }
+
+        let mut copy = self.timeline.copy_for_query();
+        let Command::Status(options) = query else { return copy.execute(query) };
+        let mut status = match read_status(&mut copy, options) {
+            Ok(status) => status,
+            Err(error) => return error.into(),
+        };
+
+        status.http_url.clone_from(&self.http_url);
+        if self.conceals_cause() {
+            status.conceal_causes();
+        }
+        status.into()
     }
 
     /// Handles an action of the lesson's reader.

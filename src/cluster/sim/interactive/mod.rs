@@ -28,7 +28,6 @@ use crate::run::timeline::{SimMoment, SimTimeline};
 use crate::run::{SimPhase, SimRun};
 use crate::world::World;
 use kafkarium_base::time::Instant;
-use kafkarium_cluster::execute::with_http_url;
 use kafkarium_command::limits::{SIMULATED_BYTES, SIMULATED_TIME};
 use kafkarium_command::values::ApiNameArg;
 use kafkarium_command::{
@@ -330,9 +329,6 @@ impl InteractiveSim {
             }
             Command::Speed { .. } => {
                 Reply::failed("a simulated world runs 0.01 to 1000 times as fast as real time")
-            }
-            Command::Status { .. } => {
-                with_http_url(self.execute_query(command), self.http_url.as_deref())
             }
             command if command.is_query() => self.execute_query(command),
             command if command.needs_running_clock() && self.is_paused => {

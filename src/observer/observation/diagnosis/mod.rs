@@ -56,18 +56,13 @@ impl ClusterDiagnosisReport {
         measurements_reply(&self.measurements)
     }
 
-    /// Appends the diagnoses to the reply of `status`.
-    pub fn append_to(&self, status: Reply) -> Reply {
-        let Reply::Done { mut text, mut data } = status else { return status };
+    /// The paragraphs that `--why` adds to `status`.
+    pub fn describe(&self) -> String {
         if self.findings.is_empty() {
-            text.push_str("\n\nNo partition has a problem, and no group falls behind.");
+            return "No partition has a problem, and no group falls behind.".to_owned();
         }
-        for group in group_findings(&self.findings) {
-            text.push_str(&format!("\n\n{}", group.sentences().join("\n  ")));
-        }
-
-        data["why"] = serde_json::json!(self);
-        Reply::Done { text, data }
+        let groups = group_findings(&self.findings);
+        Vec::from_iter(groups.iter().map(|group| group.sentences().join("\n  "))).join("\n\n")
     }
 }
 

@@ -240,9 +240,9 @@ impl<'a> Forecaster<'a> {
 
     fn predict_group_command(&self, command: &GroupCommand) -> Option<PredictedCommandEffect> {
         let (name, topic) = match command {
-            GroupCommand::Reset { name, topic, .. } => (name, Some(topic.as_str())),
+            GroupCommand::Reset { name, topic, .. } => (name, topic.as_deref()),
             GroupCommand::Delete { name } => (name, None),
-            GroupCommand::List | GroupCommand::Describe { .. } => return None,
+            GroupCommand::List { .. } | GroupCommand::Describe { .. } => return None,
         };
         if !command.is_mutating() {
             return predicted_effect(
@@ -287,6 +287,10 @@ impl<'a> Forecaster<'a> {
             (None, None) => predicted_effect(
                 CommandEffectSeverity::Refused,
                 format!("There is no group {name}."),
+            ),
+            (None, Some(_)) if matches!(command, GroupCommand::Reset { .. }) => predicted_effect(
+                CommandEffectSeverity::Severe,
+                format!("This overwrites the committed offsets of {name} in all of its topics."),
             ),
             (None, Some(group)) => match group.committed.values().sum() {
                 // Offsets of topics without the right to describe them are not returned.

@@ -41,7 +41,7 @@ impl GroupResetForm {
         Some(
             Command::Group(GroupCommand::Reset {
                 name: self.group.clone(),
-                topic,
+                topic: Some(topic),
                 partition: None,
                 to,
                 execute,

@@ -483,14 +483,13 @@ impl SimTimeline {
         {}
     }
 
-    /// Runs a query on a copy of the run, so that neither time nor history changes. The copy has
-    /// the observer, which knows how a broker has ended.
-    pub(crate) fn execute_query(&self, query: Command) -> Reply {
+    /// A copy of the run on which a query changes neither time nor history. The copy has the
+    /// observer, which knows how a broker has ended.
+    pub(crate) fn copy_for_query(&self) -> SimTimeline {
         SimTimeline {
             observer: self.observer.clone(),
             ..SimTimeline::new(self.run.clone().into_interactive())
         }
-        .execute(query)
     }
 
     /// Executes a command now. In the past it starts a new branch and discards what came after. A
@@ -498,7 +497,7 @@ impl SimTimeline {
     pub fn execute(&mut self, command: Command) -> Reply {
         let is_read_only = matches!(
             command,
-            Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. }
+            Command::Status(_) | Command::Pipelines { .. } | Command::Expect { .. }
         );
         if is_read_only
             || matches!(command, Command::Broker(BrokerCommand::List | BrokerCommand::Metrics))
@@ -744,7 +743,12 @@ mod tests {
             assert_eq!((timeline.step_count(), timeline.world().trace.hash()), done);
         }
         timeline.go_to_time(at(3_000));
-        assert!(timeline.execute_query(parse_line("topic list").expect("a question")).is_success());
+        assert!(
+            timeline
+                .copy_for_query()
+                .execute(parse_line("topic list").expect("a question"))
+                .is_success()
+        );
         assert!(
             timeline.is_in_the_past() && timeline.branch_count() == 0,
             "a question changes nothing"

@@ -13,6 +13,7 @@ use kafkarium_admin::Transport;
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::{
     BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
+    ObservationTime,
 };
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
@@ -104,8 +105,11 @@ impl ClusterCommandHost for SimTimeline {
         query(self.world())
     }
 
-    fn diagnose(&mut self, _needs_trends: bool) -> Option<ClusterDiagnosisReport> {
-        self.diagnosis_report()
+    fn diagnose(&mut self, time: ObservationTime) -> Result<ClusterDiagnosisReport, CommandError> {
+        if matches!(time, ObservationTime::For(_)) {
+            return Err(CommandError::AlwaysObserved);
+        }
+        self.diagnosis_report().ok_or(CommandError::NoObserver)
     }
 
     fn pipeline_graph(&mut self) -> PipelineGraph {

@@ -5,17 +5,16 @@
 //! Invariant: only a command line that does not parse is translated, so no valid one changes its
 //! meaning.
 //!
-//! Not here: aliases of options (`kafkarium_command::add_common_flags`), and tips for what has no
-//! translation (`tips`).
+//! Not here: aliases of options (`common_flags`), and tips for what has no translation (`cli`).
 
+use crate::values::ConsumeStartPosition;
 use clap::{Arg, Command};
-use kafkarium_command::values::ConsumeStartPosition;
 
 /// kcat's modes, and the commands for them.
 const KCAT_MODES: [(&str, &str); 3] = [("-C", "consume"), ("-P", "produce"), ("-L", "topics")];
 /// The options that other tools accept before the command. Each takes a value.
-const LEADING_OPTIONS: [&str; 7] =
-    ["-b", "--bootstrap-server", "-c", "--cluster", "-o", "--output", "--socket"];
+const LEADING_OPTIONS: [&str; 8] =
+    ["-b", "--bootstrap-server", "-c", "--cluster", "-o", "--output", "--socket", "--data"];
 /// The verbs that kubectl writes before the noun.
 const KUBECTL_VERBS: [&str; 6] = ["get", "list", "describe", "create", "alter", "delete"];
 
@@ -53,8 +52,14 @@ enum Position {
     LastWithType(&'static str),
 }
 
+/// Translates a line into the forms of `grammar`. If that has global options, clap has to have
+/// built it.
+pub fn translate(grammar: &Command, words: Vec<String>) -> Vec<String> {
+    translate_arguments(grammar, with_command_first(grammar, words))
+}
+
 /// Moves the command to the front: `-b HOST topics`, `-C -t orders`, `describe topic orders`.
-pub(crate) fn with_command_first(mut words: Vec<String>) -> Vec<String> {
+pub fn with_command_first(grammar: &Command, mut words: Vec<String>) -> Vec<String> {
     let mut start = 0;
     while words.get(start).is_some_and(|word| LEADING_OPTIONS.contains(&word.as_str())) {
         start += 2;
@@ -69,7 +74,7 @@ pub(crate) fn with_command_first(mut words: Vec<String>) -> Vec<String> {
 
     if let [verb, noun, rest @ ..] = words.as_mut_slice()
         && KUBECTL_VERBS.contains(&verb.as_str())
-        && !noun.starts_with('-')
+        && grammar.find_subcommand(&*noun).is_some_and(is_noun)
     {
         // `get topics` lists them, and `get topic orders` describes one.
         if verb == "get" {
@@ -81,6 +86,11 @@ pub(crate) fn with_command_first(mut words: Vec<String>) -> Vec<String> {
     words
 }
 
+/// Whether only a subcommand can follow this command, and no argument.
+fn is_noun(command: &Command) -> bool {
+    command.has_subcommands() && command.get_positionals().next().is_none()
+}
+
 /// The index of a word that selects a mode of kcat, and our command for that mode.
 fn find_kcat_mode(words: &[String]) -> Option<(usize, &'static str)> {
     KCAT_MODES.iter().find_map(|(mode, command)| {
@@ -89,15 +99,18 @@ fn find_kcat_mode(words: &[String]) -> Option<(usize, &'static str)> {
     })
 }
 
-/// Translates the words after the name of `command`. clap has to have built that command, so that
-/// it has its global options.
-pub(crate) fn translate(command: &Command, mut words: Vec<String>) -> Vec<String> {
+/// Translates the words after the name of `command`.
+fn translate_arguments(command: &Command, mut words: Vec<String>) -> Vec<String> {
     let Some(subcommand) = take_subcommand(command, &mut words) else {
         return translate_options(command, words);
     };
 
     let mut translated = vec![subcommand.get_name().to_owned()];
-    translated.extend(translate(subcommand, words));
+    if subcommand.get_name() == "ctl" {
+        // A whole line of the language follows.
+        words = with_command_first(subcommand, words);
+    }
+    translated.extend(translate_arguments(subcommand, words));
     translated
 }
 
@@ -164,10 +177,15 @@ fn translate_options(command: &Command, words: Vec<String>) -> Vec<String> {
 
     let mut words = words.into_iter().peekable();
     while let Some(word) = words.next_if(|word| word != "--") {
+        if is_kcat_offset(command, &word, words.peek().map(String::as_str)) {
+            kept.push("--from".to_owned());
+            kept.extend(words.next());
+            continue;
+        }
+
         if let Some(option) = find_option(command, &word) {
             let value = if needs_next_word(option, &word) { words.next() } else { None };
-            let is_kcat_offset = is_kcat_offset(command, &word, value.as_deref());
-            kept.push(if is_kcat_offset { "--from".to_owned() } else { word });
+            kept.push(word);
             kept.extend(value);
             continue;
         }
@@ -206,6 +224,11 @@ fn translate_options(command: &Command, words: Vec<String>) -> Vec<String> {
     // The words of one argument have to be adjacent.
     if takes(command, "ENTITY") {
         first.append(&mut last);
+    }
+    // `consume --topic stop` names a topic, and not the subcommand.
+    if first.first().is_some_and(|name| command.find_subcommand(name).is_some()) {
+        kept.push("--".to_owned());
+        kept.append(&mut first);
     }
     [first, kept, last, words.collect()].concat()
 }
@@ -264,4 +287,41 @@ fn find_option<'a>(command: &'a Command, word: &str) -> Option<&'a Arg> {
         longs.any(|long| name.strip_prefix("--") == Some(long))
             || shorts.any(|short| name.chars().eq(['-', short]))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse_line;
+
+    #[test]
+    fn the_language_reads_the_forms_of_other_tools() {
+        for (foreign, ours) in [
+            ("consume --topic orders --from-beginning", "consume orders"),
+            ("-C -t orders -o -5 -e", "consume orders --from -5"),
+            ("get topics", "topic list"),
+            ("describe group billing", "group describe billing"),
+            ("consumer-groups --list", "group list"),
+            ("topics --create --topic orders", "topic create orders"),
+            (
+                "groups --reset-offsets --group billing --all-topics --to-earliest --dry-run",
+                "group reset billing --all-topics --to earliest",
+            ),
+        ] {
+            assert_eq!(parse_line(foreign), Ok(parse_line(ours).expect(ours)), "{foreign}");
+        }
+    }
+
+    #[test]
+    fn a_translation_invents_no_command() {
+        for line in ["delete record", "create produce", "topics"] {
+            assert!(parse_line(line).is_err(), "{line}");
+        }
+        assert_ne!(parse_line("consume --topic stop"), parse_line("consume stop"));
+    }
+
+    #[test]
+    fn the_error_is_about_the_word_that_has_no_translation() {
+        let error = parse_line("consume orders --from-beginning --nonsense").expect_err("unknown");
+        assert!(error.to_string().contains("--nonsense"), "{error}");
+    }
 }

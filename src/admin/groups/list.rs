@@ -1,0 +1,130 @@
+//! `group list`: the groups of all coordinators.
+//!
+//! Not here: the requests for their members and lags (`lags`).
+
+use super::lags::{self, GroupActivity};
+use super::{AdminError, PLACEHOLDER};
+use crate::{
+    Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, topics, with_retries,
+};
+use kafka_protocol::messages::ListGroupsRequest;
+use kafkarium_base::format::{format_counted_noun, format_table};
+use kafkarium_client::DestinationBroker;
+use kafkarium_command::Reply;
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+
+/// A group as its coordinator lists it.
+pub(super) struct ListedGroup {
+    pub(super) name: String,
+    state: String,
+    /// `classic`, `consumer`, `share` or `streams`. Older brokers leave it empty.
+    pub(super) group_type: String,
+    protocol_type: String,
+    pub(super) coordinator: BrokerId,
+    /// `None` unless it was requested.
+    pub(super) activity: Option<GroupActivity>,
+}
+
+/// The result of `group list`.
+pub(super) struct GroupList {
+    /// In the order of their names.
+    pub(super) groups: Vec<ListedGroup>,
+    /// The partitions of `__consumer_offsets` without a leader, whose groups are missing.
+    leaderless_partitions: usize,
+}
+
+/// Lists the groups, and with `measures_lag` also their members and lags.
+pub(super) fn list_groups(
+    measures_lag: bool,
+    transport: &mut dyn Transport,
+) -> Result<GroupList, AdminError> {
+    let mut list = with_retries(transport, fetch_groups)?;
+    if measures_lag {
+        lags::measure(&mut list.groups, transport);
+    }
+    Ok(list)
+}
+
+fn fetch_groups(transport: &mut dyn Transport) -> Result<GroupList, AdminError> {
+    let metadata = fetch_metadata(None, transport)?;
+    let mut groups = Vec::new();
+    for broker in &metadata.brokers {
+        let coordinator = from_wire_broker_id(broker.node_id);
+        let to = DestinationBroker::Broker(coordinator);
+        let response = send_request!(transport, to, ListGroups, ListGroupsRequest::default())?;
+        check_error(&format!("broker {coordinator}"), response.error_code, None)?;
+
+        groups.extend(response.groups.iter().map(|group| ListedGroup {
+            name: group.group_id.to_string(),
+            state: group.group_state.to_string(),
+            group_type: group.group_type.to_string(),
+            protocol_type: group.protocol_type.to_string(),
+            coordinator,
+            activity: None,
+        }));
+    }
+    groups.sort_by(|one, other| one.name.cmp(&other.name));
+
+    let leaderless_partitions = metadata
+        .topics
+        .iter()
+        .filter(|topic| topics::topic_name_of(topic) == "__consumer_offsets")
+        .flat_map(|topic| &topic.partitions)
+        .filter(|partition| partition.leader_id.0 < 0)
+        .count();
+    Ok(GroupList { groups, leaderless_partitions })
+}
+
+impl ListedGroup {
+    fn to_row(&self) -> Vec<String> {
+        let cell = |text: &str| if text.is_empty() { PLACEHOLDER } else { text }.to_owned();
+        let mut row = vec![
+            self.name.clone(),
+            self.state.clone(),
+            cell(&self.protocol_type),
+            cell(&self.group_type),
+            self.coordinator.to_string(),
+        ];
+        if let Some(GroupActivity { members, lag }) = self.activity {
+            row.push(members.map_or_else(|| PLACEHOLDER.to_owned(), |count| count.to_string()));
+            row.push(lag.to_text());
+        }
+        row
+    }
+
+    fn to_json(&self) -> Value {
+        let mut group = json!({
+            "group": self.name,
+            "state": self.state,
+            "type": self.group_type,
+            "protocol_type": self.protocol_type,
+            "coordinator": self.coordinator,
+        });
+        if let Some(GroupActivity { members, lag }) = self.activity {
+            group["members"] = json!(members);
+            group["lag"] = json!(lag.records);
+            group["lag_is_incomplete"] = json!(lag.is_incomplete);
+        }
+        group
+    }
+}
+
+impl From<GroupList> for Reply {
+    fn from(GroupList { groups, leaderless_partitions }: GroupList) -> Reply {
+        let heading = ["GROUP", "STATE", "KIND", "PROTOCOL", "COORDINATOR", "MEMBERS", "LAG"];
+        let rows: Vec<Vec<String>> = groups.iter().map(ListedGroup::to_row).collect();
+        let mut text = match rows.first() {
+            Some(row) => format_table(&heading[..row.len()], &rows),
+            None => "no groups".to_owned(),
+        };
+
+        if leaderless_partitions > 0 {
+            text.push_str(&format!(
+                "\ngroups may be missing: __consumer_offsets has {} without a leader",
+                format_counted_noun(leaderless_partitions, "partition")
+            ));
+        }
+        Reply::success_with_data(text, groups.iter().map(ListedGroup::to_json).collect())
+    }
+}

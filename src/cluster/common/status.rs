@@ -1,0 +1,456 @@
+//! The result of `status` for every cluster, hosted or attached: its health, its text and its JSON.
+//!
+//! Invariant: `mention_of` is the only list of the problems that degrade a cluster.
+//!
+//! Not here: how a host collects the values (`execute`, `kafkarium_attached`).
+
+use crate::execute::BrokerListCommandRow;
+use kafkarium_base::format::{format_bytes, format_counted_noun};
+use kafkarium_command::{Reply, racks};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_observer::observation::ClusterDiagnosisReport;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::assessment::{Finding, Problem};
+use kafkarium_view::{AttachedClusterStatus, BrokerState, DiagnosisCause, PartitionHealthCounts};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// The health of a cluster, in one word.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ClusterHealth {
+    /// Every broker answers and has space, no controller is missing, and every partition has a
+    /// leader and all its replicas in sync.
+    Healthy,
+    /// Something is wrong.
+    Degraded,
+    /// No broker answers.
+    #[serde(rename = "silent")]
+    Unreachable,
+}
+
+/// What `status` reports.
+pub struct ClusterStatus {
+    pub brokers: Vec<BrokerListCommandRow>,
+    pub dedicated_controllers: Vec<BrokerListCommandRow>,
+    /// The active controller.
+    pub controller: Option<BrokerId>,
+    /// The brokers whose disk is full.
+    pub full_disks: Vec<BrokerId>,
+    /// `None` if no broker answers.
+    pub partitions: Option<StatusPartitionCounts>,
+    /// The assessment, the most important finding first.
+    pub findings: Vec<Finding>,
+    /// The causes, with `--why`.
+    pub diagnosis: Option<ClusterDiagnosisReport>,
+    /// The address of the HTTP API.
+    pub http_url: Option<String>,
+    pub source: StatusSource,
+}
+
+/// What only one kind of host knows.
+pub enum StatusSource {
+    Hosted(HostedStatus),
+    Attached(Box<AttachedStatus>),
+}
+
+/// What the process that runs the brokers knows.
+pub struct HostedStatus {
+    pub is_paused: bool,
+    /// The number of active faults; `None` while an incident conceals it.
+    pub faults: Option<u64>,
+    /// `None` if the cluster's own producers have no ledger, and no loss is known.
+    pub records: Option<RecordCounts>,
+}
+
+/// What a client knows about its own view of a cluster.
+pub struct AttachedStatus {
+    /// What the cluster is called here.
+    pub name: String,
+    pub connection: AttachedClusterStatus,
+    /// Whether the cluster has answered the request for its quorum, if only with a denial.
+    pub knows_quorum: bool,
+    pub totals: PartitionHealthCounts,
+    pub not_seen: Vec<UnseenPart>,
+}
+
+/// A part of the state that a cluster has not returned.
+#[derive(Serialize)]
+pub struct UnseenPart {
+    pub part: String,
+    pub why: String,
+    /// The missing ACL, if that is the reason.
+    pub right: Option<String>,
+    /// The command that grants it.
+    pub grant: Option<String>,
+}
+
+impl UnseenPart {
+    fn describe(&self) -> String {
+        let UnseenPart { part, why, right, grant } = self;
+        match (right, grant) {
+            (Some(right), Some(grant)) => {
+                format!("not seen: {part}, for want of {right}:\n  {grant}")
+            }
+            _ => format!("not seen: {part}, {why}"),
+        }
+    }
+}
+
+/// The number of partitions, and of those with a problem.
+#[derive(Clone, Copy, Serialize)]
+pub struct StatusPartitionCounts {
+    pub all: u64,
+    pub leaderless: u64,
+    /// A replica on a broker that is down counts as out of sync, even while the ISR lists it.
+    pub under_replicated: u64,
+    /// The smaller count of the metadata, while no controller has removed such replicas from the
+    /// ISRs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub under_replicated_in_metadata: Option<u64>,
+}
+
+impl StatusPartitionCounts {
+    /// Adds the partitions whose ISR is complete only because it lists a broker that is `down`.
+    #[must_use]
+    pub fn with_brokers_down(
+        self,
+        image: &MetadataImage,
+        down: &[BrokerId],
+    ) -> StatusPartitionCounts {
+        let states = image.partitions().map(|(.., state)| state);
+        let outdated = states.filter(|state| {
+            !state.is_under_replicated() && state.isr.iter().any(|id| down.contains(id))
+        });
+
+        match outdated.count() as u64 {
+            0 => self,
+            outdated => StatusPartitionCounts {
+                under_replicated: self.all.min(self.under_replicated + outdated),
+                under_replicated_in_metadata: Some(self.under_replicated),
+                ..self
+            },
+        }
+    }
+
+    fn describe(self) -> String {
+        let StatusPartitionCounts {
+            all,
+            leaderless,
+            under_replicated,
+            under_replicated_in_metadata,
+        } = self;
+        let all = format_counted_noun(all, "partition");
+        let metadata =
+            under_replicated_in_metadata.map(|count| format!(" (the metadata still says {count})"));
+        format!(
+            "{all}, {leaderless} without a leader, {under_replicated} under-replicated{}",
+            metadata.unwrap_or_default()
+        )
+    }
+}
+
+/// What became of the records of the cluster's own producers. Only `lost` includes those of other
+/// producers.
+#[derive(Clone, Copy, Serialize)]
+pub struct RecordCounts {
+    pub acked: u64,
+    pub lost: u64,
+    pub duplicated: u64,
+    pub reordered: u64,
+}
+
+impl RecordCounts {
+    fn describe(self) -> String {
+        let RecordCounts { acked, lost, duplicated, reordered } = self;
+        if lost > acked {
+            return format!(
+                "{} lost, counting those of all producers",
+                format_counted_noun(lost, "acknowledged record")
+            );
+        }
+        let acked = format_counted_noun(acked, "record");
+        format!(
+            "{acked} acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order"
+        )
+    }
+}
+
+/// How `status` names a problem.
+enum Mention {
+    /// The states of the brokers or the counts of partitions show it.
+    InSummary,
+    /// It has a line of its own.
+    Line(String),
+}
+
+/// How `status` names a finding; `None` if it does not degrade the cluster. Clients, past losses
+/// and a spare controller do not.
+fn mention_of(finding: &Finding) -> Option<Mention> {
+    match &finding.problem {
+        Problem::NodeDown { node, .. } if node.is_dedicated_controller => None,
+        Problem::NodeDown { .. }
+        | Problem::NoResponse
+        | Problem::NoBroker { .. }
+        | Problem::NoController { .. }
+        | Problem::NotServing { .. }
+        | Problem::NoLeader { .. }
+        | Problem::UnderReplicated { .. }
+        | Problem::UnreadableRecords(_) => Some(Mention::InSummary),
+        Problem::Stalled { .. } | Problem::ControllerCannotCommit(_) => {
+            Some(Mention::Line(finding.symptom()))
+        }
+        Problem::StaleLeader(_) => Some(Mention::Line(format!("zombie: {}", finding.symptom()))),
+        Problem::Diagnosed(diagnosis) => match diagnosis.cause {
+            DiagnosisCause::DiskFull => Some(Mention::InSummary),
+            DiagnosisCause::DiskFailed | DiagnosisCause::NotEnoughReplicas => {
+                Some(Mention::Line(finding.symptom()))
+            }
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+impl ClusterStatus {
+    /// The health, which decides the exit code of `kafkarium status`.
+    pub fn health(&self) -> ClusterHealth {
+        let Some(partitions) = self.partitions else { return ClusterHealth::Unreachable };
+        let can_fail_over = match &self.source {
+            StatusSource::Hosted(hosted) if hosted.is_paused => return ClusterHealth::Unreachable,
+            StatusSource::Hosted(_) => self.controller.is_some(),
+            StatusSource::Attached(attached) => {
+                attached.knows_quorum && !attached.connection.is_controller_silent
+            }
+        };
+
+        // The summary counts by itself, because a simulated run may have no findings.
+        let is_summary_clean =
+            self.brokers.iter().all(|broker| broker.state == BrokerState::Running)
+                && partitions.leaderless == 0
+                && self.full_disks.is_empty();
+        let has_problem = self.findings.iter().any(|finding| mention_of(finding).is_some());
+        if can_fail_over && is_summary_clean && !has_problem {
+            ClusterHealth::Healthy
+        } else {
+            ClusterHealth::Degraded
+        }
+    }
+
+    /// Removes what would give away the cause of an incident.
+    pub fn conceal_causes(&mut self) {
+        if let StatusSource::Hosted(hosted) = &mut self.source {
+            hosted.faults = None;
+        }
+        self.findings.retain(|finding| !matches!(finding.problem, Problem::Diagnosed(_)));
+    }
+
+    /// The status for people.
+    pub fn to_text(&self) -> String {
+        let mut lines = vec![self.headline()];
+        lines.extend(self.racks().map(|(line, _)| line));
+        lines.extend(self.node_lines());
+        lines.extend(self.partitions.map(StatusPartitionCounts::describe));
+        lines.extend(self.problem_lines());
+
+        match &self.source {
+            StatusSource::Hosted(hosted) => {
+                if hosted.is_paused {
+                    lines.push(
+                        "the brokers are paused, and answer no client: `run` resumes them".into(),
+                    );
+                }
+                lines.extend(hosted.faults.map(format_fault_count));
+                lines.extend(hosted.records.map(RecordCounts::describe));
+            }
+            StatusSource::Attached(attached) => {
+                if self.brokers.is_empty() {
+                    let errors = attached.connection.connection_errors.iter();
+                    lines.extend(errors.map(|(address, reason)| format!("{address}: {reason}")));
+                }
+                if self.partitions.is_some() {
+                    lines.extend(format_reassignment_progress(&attached.totals));
+                }
+                lines.extend(attached.not_seen.iter().map(UnseenPart::describe));
+            }
+        }
+
+        lines.extend(self.http_url.iter().map(|url| format!("HTTP: {url}")));
+        lines.extend(self.diagnosis.iter().map(|report| format!("\n{}", report.describe())));
+        lines.join("\n")
+    }
+
+    /// The status for programs.
+    pub fn to_json(&self) -> Value {
+        let states = |nodes: &[BrokerListCommandRow]| -> Value {
+            nodes.iter().map(|node| (node.id.to_string(), node.state.name())).collect()
+        };
+        let mut data = json!({
+            "racks": self.racks().map(|(_, racks)| racks),
+            "brokers": states(&self.brokers),
+            "controller": self.controller,
+            "partitions": self.partitions,
+            "health": self.health(),
+        });
+        if !self.dedicated_controllers.is_empty() {
+            data["dedicated_controllers"] = states(&self.dedicated_controllers);
+        }
+        if !self.full_disks.is_empty() {
+            data["full_disks"] = json!(self.full_disks);
+        }
+
+        let problems = self.problem_lines();
+        if !problems.is_empty() {
+            data["problems"] = json!(problems);
+        }
+        for finding in &self.findings {
+            if let Problem::StaleLeader(zombie) = &finding.problem {
+                data["zombie"] = json!({
+                    "broker": zombie.broker,
+                    "partitions": zombie.count.total(),
+                    "example": zombie.name.to_string(),
+                });
+            }
+        }
+
+        match &self.source {
+            StatusSource::Hosted(hosted) => {
+                if hosted.is_paused {
+                    data["paused"] = json!(true);
+                }
+                data["faults"] = json!(hosted.faults);
+                data["records"] = json!(hosted.records);
+            }
+            StatusSource::Attached(attached) => {
+                if self.partitions.is_some() {
+                    data["partitions"]["moving"] = json!(attached.totals.moving);
+                }
+                let errors = attached.connection.connection_errors.iter();
+                data["cluster"] = json!(attached.name);
+                data["silence"] =
+                    errors.map(|(at, why)| json!({ "address": at, "why": why })).collect();
+                data["not_seen"] = json!(attached.not_seen);
+            }
+        }
+
+        if let Some(url) = &self.http_url {
+            data["http"] = json!(url);
+        }
+        if let Some(report) = &self.diagnosis {
+            data["why"] = json!(report);
+        }
+        data
+    }
+
+    fn headline(&self) -> String {
+        let all = self.brokers.len();
+        let states = self.brokers.iter().map(|broker| &broker.state);
+        let controller = self.describe_controller();
+
+        let StatusSource::Attached(attached) = &self.source else {
+            let up = states.filter(|state| **state == BrokerState::Running).count();
+            return format!("{up} of {all} brokers are up, {controller}");
+        };
+        let name = &attached.name;
+        let up = states.filter(|state| state.is_responsive()).count();
+        match self.partitions {
+            Some(_) => format!("{name}: {up} of {all} brokers answer, {controller}"),
+            None if attached.connection.is_login_refused => format!("{name}: login refused"),
+            None => format!("{name}: no broker answers"),
+        }
+    }
+
+    fn describe_controller(&self) -> String {
+        if let Some(id) = self.controller {
+            return format!("{id} is the controller");
+        }
+
+        let is_lost =
+            self.findings.iter().any(|one| matches!(one.problem, Problem::NoController { .. }));
+        let clause = match &self.source {
+            StatusSource::Hosted(_) => "there is no controller",
+            StatusSource::Attached(_) if is_lost => "but no controller does",
+            StatusSource::Attached(attached) if attached.connection.is_controller_silent => {
+                "and the quorum is unknown, because DescribeQuorum times out"
+            }
+            StatusSource::Attached(_) => "and the quorum is unknown",
+        };
+        clause.to_owned()
+    }
+
+    fn racks(&self) -> Option<(String, Value)> {
+        racks::describe_racks(self.brokers.iter().map(|broker| (broker.id, broker.rack.as_deref())))
+    }
+
+    /// The brokers that have a problem, and all dedicated controllers.
+    fn node_lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for broker in self.brokers.iter().filter(|broker| broker.state != BrokerState::Running) {
+            lines.push(format!("broker {}: {}", broker.id, self.describe_state(&broker.state)));
+        }
+
+        let controllers: Vec<String> = self
+            .dedicated_controllers
+            .iter()
+            .map(|node| format!("{} {}", node.id, self.describe_state(&node.state)))
+            .collect();
+        if !controllers.is_empty() {
+            lines.push(format!("dedicated controllers: {}", controllers.join(", ")));
+        }
+
+        for id in &self.full_disks {
+            lines.push(format!("broker {id}: the disk is full, so it accepts no records"));
+        }
+        lines
+    }
+
+    fn describe_state(&self, state: &BrokerState) -> String {
+        let is_attached = matches!(self.source, StatusSource::Attached(_));
+        match state {
+            // A client cannot see that a broker starts.
+            BrokerState::Starting if is_attached => "no answer yet".to_owned(),
+            BrokerState::Fenced if is_attached => "fenced, but it answers clients".to_owned(),
+            state => state.description(),
+        }
+    }
+
+    fn problem_lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for finding in &self.findings {
+            if let Some(Mention::Line(line)) = mention_of(finding) {
+                lines.push(line);
+            }
+        }
+        lines
+    }
+}
+
+impl From<ClusterStatus> for Reply {
+    fn from(status: ClusterStatus) -> Reply {
+        Reply::success_with_data(status.to_text(), status.to_json())
+    }
+}
+
+fn format_fault_count(faults: u64) -> String {
+    match faults {
+        0 => "no active fault".to_owned(),
+        1 => "1 active fault: `heal` ends it".to_owned(),
+        faults => format!("{faults} active faults: `heal` ends them"),
+    }
+}
+
+/// The progress of the reassignment; `None`: there is none.
+fn format_reassignment_progress(totals: &PartitionHealthCounts) -> Option<String> {
+    let copied = totals.moving_copied;
+    let total = totals.moving_bytes;
+    let verb = if totals.moving == 1 { "moves" } else { "move" };
+    // Sizes are known later than moves.
+    let far = if total > 0 {
+        format!(": {} of {} copied", format_bytes(copied), format_bytes(total))
+    } else {
+        String::new()
+    };
+    (totals.moving > 0).then(|| {
+        format!("{} {verb}{far}", format_counted_noun(totals.moving as usize, "partition"))
+    })
+}
