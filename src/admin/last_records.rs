@@ -1,15 +1,19 @@
 //! Finds where the last records of partitions begin, for `copy --since -10` and
 //! `group reset --to -10`.
 
-use crate::{AdminError, Transport};
+use crate::{AdminError, RETRY_BACKOFF, Transport, check_error, send_request};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest};
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest};
 use kafkarium_client::DestinationBroker;
+use kafkarium_client::consumer::empty_fetches::{
+    EARLIEST_LOCAL_TIMESTAMP, EmptyFetches, REMOTE_MAX_WAIT_MS, unparsable_batch_error,
+};
 use kafkarium_client::consumer::last_records::{LastRecordsSearch, LastRecordsSearchStep};
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
-use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use std::ops::Range;
+use std::time::Duration;
 
 /// The size limit of a response, in bytes.
 const FETCH_BYTES: i32 = 1 << 20;
@@ -25,42 +29,95 @@ pub(crate) fn find_start_offset(
     transport: &mut dyn Transport,
 ) -> Result<i64, AdminError> {
     let mut search = LastRecordsSearch::new(log, count);
+    let mut empty_fetches = EmptyFetches::default();
+    let to = DestinationBroker::Broker(leader);
+
     loop {
         let offset = match search.next_step() {
             LastRecordsSearchStep::Found(offset) => return Ok(offset),
             LastRecordsSearchStep::Fetch(offset) => offset,
         };
 
-        let part =
-            FetchPartition::default().with_partition(partition.partition).with_fetch_offset(offset);
-        let topic = FetchTopic::default().with_topic(to_topic_name(&partition.topic));
-        let request = FetchRequest::default()
-            .with_replica_id(WireBrokerId(-1))
-            .with_max_bytes(FETCH_BYTES)
-            .with_isolation_level(1)
-            .with_session_epoch(-1)
-            .with_topics(vec![
-                topic.with_partitions(vec![part.with_partition_max_bytes(FETCH_BYTES)]),
-            ]);
-        let response = transport
-            .send(DestinationBroker::Broker(leader), Request::Fetch(request))
-            .map_err(AdminError::no_response)?;
-
-        let part = match &response {
-            Response::Fetch(reply) if reply.throttle_time_ms == 0 => {
-                reply.topics.first().and_then(|one| one.partitions.first())
-            }
-            _ => None,
+        let max_wait_ms = if empty_fetches.is_remote(offset) { REMOTE_MAX_WAIT_MS } else { 0 };
+        let request = build_fetch(partition, offset, max_wait_ms);
+        let response = send_request!(transport, to, Fetch, request)?;
+        let throttle = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
+        let Some(part) = response.topics.first().and_then(|topic| topic.partitions.first()) else {
+            wait(format!("the leader of {partition} returns no records"), throttle, transport)?;
+            continue;
         };
-        let part = part.ok_or_else(|| {
-            AdminError::new_retriable(format!("the leader of {partition} returns no records"))
-        })?;
+
         if !part.error.is_none() {
-            return Err(AdminError::from_code_and_reason(
-                part.error,
-                format!("{partition}: {}", part.error),
-            ));
+            let reason = format!("{partition}: {}", part.error);
+            return Err(AdminError::from_code_and_reason(part.error, reason));
+        }
+        if let Some(error) = unparsable_batch_error(partition, offset, part) {
+            return Err(AdminError::new(error.message));
         }
         search.on_fetched(part, true);
+        if !part.records.is_empty() {
+            continue;
+        }
+        if !throttle.is_zero() {
+            wait(format!("a quota delays the records of {partition}"), throttle, transport)?;
+            continue;
+        }
+
+        // The timeout of the command limits the wait, so the rule needs no clock here.
+        empty_fetches.on_empty(0, offset..part.last_stable_offset, true);
+        if empty_fetches.needs_local_start() {
+            let local_start = fetch_local_start(partition, to, transport)?;
+            if let Some(gap) = empty_fetches.on_local_start(local_start) {
+                search.advance_to(gap.end);
+            }
+        } else if let Some(reason) = empty_fetches.wait_reason(partition) {
+            wait(reason, RETRY_BACKOFF, transport)?;
+        }
     }
+}
+
+/// Pauses before the next fetch, or fails with the reason if the command has no time left.
+fn wait(reason: String, pause: Duration, transport: &mut dyn Transport) -> Result<(), AdminError> {
+    let error = AdminError::new_retriable(reason);
+    transport.on_retry(&error);
+    if transport.wait_before_retry(pause.max(RETRY_BACKOFF)) { Ok(()) } else { Err(error) }
+}
+
+fn build_fetch(partition: &TopicPartition, offset: i64, max_wait_ms: u32) -> FetchRequest {
+    let part = FetchPartition::default()
+        .with_partition(partition.partition)
+        .with_fetch_offset(offset)
+        .with_partition_max_bytes(FETCH_BYTES);
+    let topic = FetchTopic::default().with_topic(to_topic_name(&partition.topic));
+
+    FetchRequest::default()
+        .with_replica_id(WireBrokerId(-1))
+        .with_max_wait_ms(max_wait_ms.cast_signed())
+        .with_min_bytes(1)
+        .with_max_bytes(FETCH_BYTES)
+        .with_isolation_level(1)
+        .with_session_epoch(-1)
+        .with_topics(vec![topic.with_partitions(vec![part])])
+}
+
+/// The first offset of a partition that is on its leader's disk.
+fn fetch_local_start(
+    partition: &TopicPartition,
+    leader: DestinationBroker,
+    transport: &mut dyn Transport,
+) -> Result<i64, AdminError> {
+    let part = ListOffsetsPartition::default()
+        .with_partition_index(partition.partition)
+        .with_timestamp(EARLIEST_LOCAL_TIMESTAMP);
+    let topic = ListOffsetsTopic::default().with_name(to_topic_name(&partition.topic));
+    let request = ListOffsetsRequest::default()
+        .with_replica_id(WireBrokerId(-1))
+        .with_topics(vec![topic.with_partitions(vec![part])]);
+    let response = send_request!(transport, leader, ListOffsets, request)?;
+
+    let Some(part) = response.topics.first().and_then(|topic| topic.partitions.first()) else {
+        return Err(AdminError::new(format!("the leader of {partition} returns no offset")));
+    };
+    check_error(&partition.to_string(), part.error_code, None)?;
+    Ok(part.offset)
 }

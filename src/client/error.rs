@@ -58,6 +58,8 @@ pub enum ConsumerErrorKind {
     Broker(ErrorCode),
     /// A fetched batch cannot be decoded, so its records are unknown.
     CorruptBatch,
+    /// Offsets are in tiered storage, and the broker keeps answering without their records.
+    RemoteStorageTimeout,
     Other,
 }
 

@@ -75,6 +75,8 @@ pub struct ClientStateMachineOutput {
     pub wake_at_ms: Option<u64>,
     /// Brokers with new addresses, for [`DestinationBroker::Broker`].
     pub addresses: Vec<(BrokerId, String, u16)>,
+    /// What it waits for, if no error of a request shows that. The driver reports a long wait.
+    pub wait_reason: Option<String>,
 }
 
 impl ClientStateMachineOutput {

@@ -15,6 +15,7 @@ use kafka_protocol::messages::{
     DeleteTopicsRequest, FindCoordinatorRequest, GroupId, LeaveGroupRequest, OffsetFetchRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::consumer::empty_fetches::EARLIEST_LOCAL_TIMESTAMP;
 use kafkarium_protocol::codec::{Request, Response};
 
 /// The first versions with several keys, and with several groups.
@@ -29,6 +30,10 @@ const MEMBER_ID_VERSION: i16 = 3;
 const BATCHED_LEAVE_VERSION: i16 = 3;
 /// From here on DeleteTopics has a name or an id for each topic.
 const TOPIC_IDS_VERSION: i16 = 6;
+/// From here on ListOffsets returns the start of the local log (KIP-405). Before, Kafka has no
+/// tiered storage, so that is the earliest offset.
+const LOCAL_START_VERSION: i16 = 8;
+const EARLIEST_TIMESTAMP: i64 = -2;
 
 /// The same request for an older version, and the name that its response does not repeat; `None`:
 /// it can be sent unchanged.
@@ -89,6 +94,15 @@ pub(super) fn downgrade_request(request: &Request, version: i16) -> Option<(Requ
                 .with_topic_names(names)
                 .with_timeout_ms(original.timeout_ms);
             Some((Request::DeleteTopics(request), StrBytes::default()))
+        }
+        Request::ListOffsets(original) if version < LOCAL_START_VERSION => {
+            let mut request = original.clone();
+            for part in request.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+                if part.timestamp == EARLIEST_LOCAL_TIMESTAMP {
+                    part.timestamp = EARLIEST_TIMESTAMP;
+                }
+            }
+            Some((Request::ListOffsets(request), StrBytes::default()))
         }
         _ => None,
     }

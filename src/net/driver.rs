@@ -224,6 +224,10 @@ impl<M: Client> TcpClientDriver<M> {
         for (broker, host, port) in output.addresses {
             self.addresses.insert(broker, BrokerAddress { host, port });
         }
+        if let Some(reason) = output.wait_reason {
+            self.record_error(Instant::now(), reason);
+        }
+
         let called = !output.requests.is_empty();
         let mut has_failed = false;
         for call in output.requests {

@@ -161,7 +161,7 @@ impl EncodableKafkaMessage for ClientFetchResponse {
     fn decode_body(bytes: &mut Bytes, version: i16) -> Result<ClientFetchResponse, String> {
         let response =
             m::FetchResponse::decode(bytes, version).map_err(|error| error.to_string())?;
-        fetch::response_from_wire(response).map_err(|error| error.to_string())
+        Ok(fetch::response_from_wire(response))
     }
 
     fn encode_body(&self, version: i16) -> Result<Vec<Bytes>, String> {

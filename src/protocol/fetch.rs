@@ -64,6 +64,8 @@ pub struct FetchReplyPartition {
     /// A closer replica for the next fetches (KIP-392).
     pub preferred_read_replica: Option<BrokerId>,
     pub records: Vec<Batch>,
+    /// Why a client cannot parse the bytes that follow `records`. It is not on the wire.
+    pub parse_error: Option<BatchError>,
     /// With an error: the current leader (KIP-951).
     pub current_leader: Option<CurrentLeaderHint>,
     /// Where the logs diverge (KIP-595).
@@ -91,6 +93,7 @@ impl FetchReplyPartition {
             aborted: is_error.then(Vec::new),
             preferred_read_replica: None,
             records: Vec::new(),
+            parse_error: None,
             current_leader: None,
             diverging_epoch: None,
         }
@@ -295,16 +298,12 @@ fn encode_endpoints(to: &mut FetchReplyWriter, endpoints: &[NodeEndpoint], versi
 }
 
 /// Converts the crate's decoded response, for our own clients.
-///
-/// # Errors
-/// If the records are not valid batches.
 pub(crate) fn response_from_wire(
     response: kafka_protocol::messages::FetchResponse,
-) -> Result<ClientFetchResponse, BatchError> {
+) -> ClientFetchResponse {
     let mut topics = Vec::with_capacity(response.responses.len());
     for topic in response.responses {
-        let partitions =
-            topic.partitions.into_iter().map(partition_from_wire).collect::<Result<_, _>>()?;
+        let partitions = topic.partitions.into_iter().map(partition_from_wire).collect();
         topics.push(FetchReplyTopic {
             name: topic.topic.0.to_string(),
             id: TopicId(topic.topic_id),
@@ -317,22 +316,24 @@ pub(crate) fn response_from_wire(
         port: u16::try_from(node.port).unwrap_or(0),
         rack: node.rack.map(|rack| rack.to_string()),
     };
-    Ok(ClientFetchResponse {
+    ClientFetchResponse {
         throttle_time_ms: response.throttle_time_ms,
         error: ErrorCode::from_code(response.error_code),
         session_id: response.session_id,
         topics,
         node_endpoints: response.node_endpoints.into_iter().map(endpoint).collect(),
-    })
+    }
 }
 
 fn partition_from_wire(
     data: kafka_protocol::messages::fetch_response::PartitionData,
-) -> Result<FetchReplyPartition, BatchError> {
+) -> FetchReplyPartition {
     let broker = |id: i32| (id >= 0).then_some(BrokerId(id));
     let diverging = data.diverging_epoch;
     let leader = data.current_leader;
-    Ok(FetchReplyPartition {
+    let (records, parse_error) = parse_complete_batches(&data.records.unwrap_or_default());
+
+    FetchReplyPartition {
         partition: data.partition_index,
         error: ErrorCode::from_code(data.error_code),
         high_watermark: data.high_watermark,
@@ -349,18 +350,20 @@ fn partition_from_wire(
             aborted.into_iter().map(one).collect()
         }),
         preferred_read_replica: broker(data.preferred_read_replica.0),
-        records: parse_complete_batches(&data.records.unwrap_or_default())?,
+        records,
+        parse_error,
         current_leader: (leader.leader_epoch >= 0).then(|| CurrentLeaderHint {
             broker: broker(leader.leader_id.0),
             epoch: leader.leader_epoch,
         }),
         diverging_epoch: (diverging.end_offset >= 0)
             .then_some(EpochEnd { epoch: diverging.epoch, end_offset: diverging.end_offset }),
-    })
+    }
 }
 
 /// The complete batches, because a broker may cut the last one at the size limit (Kafka's does).
-fn parse_complete_batches(bytes: &Bytes) -> Result<Vec<Batch>, BatchError> {
+/// An invalid batch ends them, and concerns no other partition of the response.
+fn parse_complete_batches(bytes: &Bytes) -> (Vec<Batch>, Option<BatchError>) {
     let mut batches = Vec::new();
     let mut at = 0;
     while at < bytes.len() {
@@ -370,10 +373,10 @@ fn parse_complete_batches(bytes: &Bytes) -> Result<Vec<Batch>, BatchError> {
                 batches.push(batch);
             }
             Err(BatchError::Truncated) => break,
-            Err(error) => return Err(error),
+            Err(error) => return (batches, Some(error)),
         }
     }
-    Ok(batches)
+    (batches, None)
 }
 
 #[cfg(test)]
@@ -450,11 +453,7 @@ mod tests {
             let read =
                 FetchResponse::decode(&mut bytes, version).expect("a response of this version");
             assert!(bytes.is_empty(), "version {version} leaves {} bytes", bytes.len());
-            assert_eq!(
-                response_from_wire(read).expect("batches"),
-                reply(version),
-                "version {version}"
-            );
+            assert_eq!(response_from_wire(read), reply(version), "version {version}");
         }
     }
 

@@ -64,8 +64,8 @@ impl LastRecordsSearch {
         self.next = self.next.max(offset);
     }
 
-    /// Counts the records of a response. One without batches means that compaction has removed the
-    /// rest of the range.
+    /// Counts the records of a response. One without batches is no progress, unless the readable
+    /// log ends before the offset.
     pub fn on_fetched(&mut self, part: &FetchReplyPartition, read_committed: bool) {
         for batch in visible_batches(part, read_committed) {
             let offsets =
@@ -75,8 +75,18 @@ impl LastRecordsSearch {
             self.found.drain(..self.found.len().saturating_sub(self.missing));
         }
 
-        self.next = part.records.last().map_or(self.range.end, |batch| batch.header.next_offset());
         self.log_start = self.log_start.max(part.log_start_offset);
+        let end = if read_committed { part.last_stable_offset } else { part.high_watermark };
+        match part.records.last() {
+            Some(batch) => self.advance_to(batch.header.next_offset()),
+            None if self.next >= end => self.advance_to(self.range.end),
+            None => {}
+        }
+    }
+
+    /// Continues at an offset before which all records of the range were counted.
+    pub fn advance_to(&mut self, offset: i64) {
+        self.next = offset;
 
         // The range has too few records, so the search continues with one twice as long before it.
         if self.next >= self.range.end

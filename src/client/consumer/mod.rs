@@ -11,8 +11,10 @@
 //! Unlike a complete client it has no group (`client::group`), no fetch session, and one fetch in
 //! flight per broker.
 
+pub mod empty_fetches;
 mod fetch_size;
 pub mod last_records;
+mod local_start;
 mod preferred_replica;
 pub mod validation;
 
@@ -22,6 +24,9 @@ use crate::throttle::ThrottleDeadlines;
 use crate::{
     Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker,
     InFlightRequests,
+};
+use empty_fetches::{
+    EmptyFetches, REMOTE_MAX_WAIT_MS, is_conclusively_empty, unparsable_batch_error,
 };
 use fetch_size::AdaptiveFetchSize;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -86,6 +91,8 @@ pub struct ConsumerOptions {
     pub max_bytes: u32,
     /// Whether it returns unchanged batches ([`Consumer::take_batches`]) instead of records.
     pub raw_batches: bool,
+    /// Whether it runs until it is stopped. Then it waits for tiered storage without a limit.
+    pub follows: bool,
     /// How long to wait for a response, in milliseconds (`request.timeout.ms`).
     pub request_timeout_ms: u64,
     /// How often to request metadata, in milliseconds (`metadata.max.age.ms`): topics may have more
@@ -106,6 +113,7 @@ impl Default for ConsumerOptions {
             max_wait_ms: 250,
             max_bytes: 8 * 1024 * 1024,
             raw_batches: false,
+            follows: false,
             request_timeout_ms: 10_000,
             metadata_max_age_ms: 300_000,
             rack: None,
@@ -136,6 +144,8 @@ enum ConsumerRequestKind {
     Metadata,
     /// The start offsets of partitions, for the assignment with this number.
     Offsets(Vec<TopicPartition>, u64),
+    /// Where the local logs of partitions begin on a broker.
+    LocalStarts(BrokerId, Vec<TopicPartition>),
     /// Whether positions are in another leader's log.
     Validation(BTreeMap<TopicPartition, validation::PositionValidation>),
     /// With the requested offsets, and the time in milliseconds: a response counts only if the
@@ -167,9 +177,9 @@ struct ConsumerPartitionFetchState {
     assignment: u64,
     /// The replica that it reads instead of the leader.
     preferred_replica: Option<PreferredReadReplica>,
-    /// The number of consecutive responses without records of any partition, although this one has
-    /// some.
-    empty_responses: u32,
+    /// The broker that has answered the last fetch, and its responses without records.
+    fetched_from: Option<BrokerId>,
+    empty_fetches: EmptyFetches,
 }
 
 impl ConsumerPartitionFetchState {
@@ -187,7 +197,8 @@ impl ConsumerPartitionFetchState {
             newest_epoch: -1,
             assignment,
             preferred_replica: None,
-            empty_responses: 0,
+            fetched_from: None,
+            empty_fetches: EmptyFetches::default(),
         }
     }
 
@@ -234,8 +245,8 @@ pub struct Consumer {
     addresses: Vec<(BrokerId, String, u16)>,
 }
 
-/// After this many responses without a record there are none up to the end.
-const EMPTY_RESPONSES_MAX: u32 = 3;
+/// The pause before a batch that cannot be parsed is fetched again, in milliseconds.
+const UNPARSABLE_BACKOFF_MS: u64 = 5_000;
 /// The pause before a retry, in milliseconds.
 const RETRY_BACKOFF_MS: u64 = 100;
 
@@ -392,6 +403,7 @@ impl Consumer {
             {
                 position.newest_epoch = -1;
                 position.validated_with = None;
+                position.empty_fetches = EmptyFetches::default();
             }
         }
 
@@ -563,6 +575,7 @@ impl Consumer {
     fn send_fetches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader: BTreeMap<BrokerId, Vec<FetchTopic>> = BTreeMap::new();
         let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
+        let mut reading_remote = BTreeSet::new();
         let first = self.sizer.first_partition_to_fetch();
         let max_bytes = i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX);
         // The partitions take turns at the start of the request, so that none is starved.
@@ -608,6 +621,9 @@ impl Consumer {
                         ),
                     }
                     requested.entry(leader).or_default().insert(partition.clone(), next);
+                    if position.empty_fetches.is_remote(next) {
+                        reading_remote.insert(leader);
+                    }
                 }
                 Some(_) => {}
                 None => self.needs_metadata = true,
@@ -615,9 +631,11 @@ impl Consumer {
         }
 
         for (leader, topics) in by_leader {
+            let is_remote = reading_remote.contains(&leader);
+            let max_wait_ms = if is_remote { REMOTE_MAX_WAIT_MS } else { self.options.max_wait_ms };
             let request = FetchRequest::default()
                 .with_replica_id(WireBrokerId(-1))
-                .with_max_wait_ms(i32::try_from(self.options.max_wait_ms).unwrap_or(i32::MAX))
+                .with_max_wait_ms(i32::try_from(max_wait_ms).unwrap_or(i32::MAX))
                 .with_min_bytes(1)
                 .with_max_bytes(max_bytes)
                 .with_isolation_level(i8::from(self.options.read_committed))
@@ -662,23 +680,23 @@ impl Consumer {
         requested: &BTreeMap<TopicPartition, i64>,
         reply: ClientFetchResponse,
     ) {
-        // The records of a throttled response are returned later.
-        let is_empty = reply.throttle_time_ms == 0
-            && reply
-                .topics
-                .iter()
-                .flat_map(|topic| &topic.partitions)
-                .all(|part| part.records.is_empty());
+        let is_empty = is_conclusively_empty(&reply);
 
         for topic in reply.topics {
             for part in topic.partitions {
                 let partition = TopicPartition::new(&topic.name, part.partition);
                 let next = self.positions.get(&partition).and_then(|position| position.next);
-                if next.is_none() || requested.get(&partition).copied() != next {
+                let Some(next) = next.filter(|next| requested.get(&partition) == Some(next)) else {
                     // There is another leader since the request, or the position is being looked up
                     // (`FetchCollector.handleInitializeErrors`).
                     continue;
+                };
+
+                if let Some(error) = unparsable_batch_error(&partition, next, &part) {
+                    self.on_unparsable_batch(now_ms, &partition, error);
+                    continue;
                 }
+                self.count_empty_fetch(now_ms, from, &partition, &part, is_empty);
 
                 let is_follower = self.is_from_follower(&partition, from);
                 let preferred = part.preferred_read_replica;
@@ -686,18 +704,13 @@ impl Consumer {
                     ErrorCode::None
                         if self.searches.contains_key(&partition) && preferred.is_none() =>
                     {
-                        // Other partitions may have filled the response.
-                        if is_empty || !part.records.is_empty() {
-                            self.on_last_records_response(partition, &part);
-                        }
+                        self.on_last_records_response(partition, &part);
                     }
                     ErrorCode::None => {
                         self.collect_records(now_ms, &partition, part, is_follower);
                         if preferred.is_some() {
                             self.set_preferred_replica(now_ms, &partition, preferred);
-                            continue;
                         }
-                        self.skip_trailing_gap(&partition, is_empty);
                     }
                     // Only the leader can confirm that.
                     ErrorCode::OffsetOutOfRange if is_follower => {
@@ -713,19 +726,17 @@ impl Consumer {
         }
     }
 
-    /// For callers that read whole batches: the offset up to which a partition was read. If
-    /// compaction has removed its last records, no batch arrives for them.
-    fn skip_trailing_gap(&mut self, partition: &TopicPartition, is_empty: bool) {
-        if !self.options.raw_batches {
-            return;
-        }
-        let Some(position) = self.positions.get_mut(partition) else { return };
-
-        let is_before_end = position.next.is_some_and(|next| next < position.high_watermark);
-        position.empty_responses =
-            if is_empty && is_before_end { position.empty_responses + 1 } else { 0 };
-        if position.empty_responses >= EMPTY_RESPONSES_MAX {
-            position.next = Some(position.high_watermark);
+    /// The position stays before the batch, so that no record is skipped.
+    fn on_unparsable_batch(
+        &mut self,
+        now_ms: u64,
+        partition: &TopicPartition,
+        error: ConsumerError,
+    ) {
+        self.errors.push(error);
+        if let Some(position) = self.positions.get_mut(partition) {
+            position.not_before_ms = now_ms + UNPARSABLE_BACKOFF_MS;
+            position.empty_fetches.clear();
         }
     }
 
@@ -849,7 +860,12 @@ impl Client for Consumer {
         };
         self.request_start_offsets(now_ms, &mut output);
         self.validate_positions(now_ms, &mut output);
+        self.request_local_starts(&mut output);
         self.send_fetches(now_ms, &mut output);
+        output.wait_reason = self
+            .positions
+            .iter()
+            .find_map(|(partition, position)| position.empty_fetches.wait_reason(partition));
 
         let is_in_flight = self.calls.any(|pending| *pending == ConsumerRequestKind::Metadata);
         self.needs_metadata |= now_ms >= self.metadata_until_ms;
@@ -887,6 +903,10 @@ impl Client for Consumer {
                     None
                 };
                 self.on_list_offsets(now_ms, &partitions, assignments, response);
+            }
+            (ConsumerRequestKind::LocalStarts(broker, partitions), result) => {
+                self.fetching_from.remove(&broker);
+                self.on_local_starts(partitions, &result);
             }
             (ConsumerRequestKind::Validation(requested), result) => {
                 let response = if let ClientRequestResult::Response(response) = &result {

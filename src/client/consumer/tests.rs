@@ -384,3 +384,96 @@ fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
     }
     panic!("it never requests metadata: {consumer:?}");
 }
+
+/// Runs a consumer for a minute against a log of 1,000 offsets. Its broker has them from
+/// `local_start` on, and answers each fetch with `fetched`. Returns the longest `max_wait_ms` too.
+fn run_with_fetch_response(
+    options: ConsumerOptions,
+    local_start: i64,
+    fetched: &Response,
+) -> (Consumer, i32) {
+    let mut consumer = Consumer::new(&["t".to_owned()], options);
+    let mut max_wait_ms = 0;
+    for now_ms in (0..60_000).step_by(500) {
+        for call in consumer.poll(now_ms).requests {
+            let response = match &call.request {
+                Request::Fetch(fetch) => {
+                    max_wait_ms = max_wait_ms.max(fetch.max_wait_ms);
+                    fetched.clone()
+                }
+                Request::ListOffsets(request) => match request.topics[0].partitions[0].timestamp {
+                    -4 => listed_offset(local_start),
+                    -2 => listed_offset(0),
+                    _ => listed_offset(1_000),
+                },
+                _ => metadata(1, 1),
+            };
+            respond(&mut consumer, now_ms, &call, response);
+        }
+    }
+    (consumer, max_wait_ms)
+}
+
+fn listed_offset(offset: i64) -> Response {
+    use kafka_protocol::messages::list_offsets_response::{
+        ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
+    };
+    let topic = ListOffsetsTopicResponse::default()
+        .with_name(to_topic_name("t"))
+        .with_partitions(vec![ListOffsetsPartitionResponse::default().with_offset(offset)]);
+    Response::ListOffsets(ListOffsetsResponse::default().with_topics(vec![topic]))
+}
+
+fn empty_part() -> FetchReplyPartition {
+    let part = FetchReplyPartition::from_error(0, ErrorCode::None);
+    FetchReplyPartition { high_watermark: 1_000, last_stable_offset: 1_000, ..part }
+}
+
+fn starting_at(start: StartOffset) -> ConsumerOptions {
+    ConsumerOptions { start, ..ConsumerOptions::default() }
+}
+
+#[test]
+fn empty_responses_are_a_gap_only_on_the_brokers_disk() {
+    let empty = fetch_response(empty_part());
+    for (start, first) in [(StartOffset::Earliest, 0), (StartOffset::LastRecords(300), 700)] {
+        let (mut compacted, _) = run_with_fetch_response(starting_at(start), 0, &empty);
+        assert!(compacted.is_at_end());
+        assert_eq!(compacted.take_errors(), []);
+
+        let (mut tiered, max_wait_ms) = run_with_fetch_response(starting_at(start), 900, &empty);
+        assert_eq!((tiered.position(&partition()), max_wait_ms), (Some((first, -1)), 5_000));
+        assert_eq!(
+            tiered.take_errors()[0].message,
+            format!("tiered storage has not returned offsets {first} to 899 of t-0 within 20 s")
+        );
+    }
+}
+
+#[test]
+fn a_consumer_that_follows_keeps_waiting_for_tiered_storage() {
+    let options = ConsumerOptions { follows: true, ..starting_at(StartOffset::Earliest) };
+    let (mut consumer, _) = run_with_fetch_response(options, 900, &fetch_response(empty_part()));
+
+    assert_eq!((consumer.take_errors(), consumer.position(&partition())), (vec![], Some((0, -1))));
+    assert!(consumer.poll(60_000).wait_reason.expect("it waits").contains("0 to 899"));
+}
+
+#[test]
+fn throttled_responses_are_no_gap() {
+    let Response::Fetch(empty) = fetch_response(empty_part()) else { unreachable!() };
+    let throttled = Response::Fetch(ClientFetchResponse { throttle_time_ms: 100, ..empty });
+
+    let (consumer, _) = run_with_fetch_response(starting_at(StartOffset::Earliest), 0, &throttled);
+    assert_eq!(consumer.position(&partition()), Some((0, -1)));
+}
+
+#[test]
+fn an_old_message_format_is_an_error_and_is_not_skipped() {
+    let parse_error = Some(kafkarium_protocol::batch::BatchError::UnsupportedMagic(1));
+    let old = fetch_response(FetchReplyPartition { parse_error, ..empty_part() });
+
+    let (mut consumer, _) = run_with_fetch_response(starting_at(StartOffset::Offset(7)), 0, &old);
+    assert!(consumer.take_errors()[0].message.contains("v1 (Kafka 0.10) at offset 7"));
+    assert_eq!(consumer.position(&partition()), Some((7, -1)));
+}

@@ -41,7 +41,8 @@ async fn follow_topic_updates(
     ends: PartitionOffsetRanges,
     updates: mpsc::Sender<Result<Vec<ConsumerRecord>, String>>,
 ) {
-    let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
+    let options =
+        ConsumerOptions { read_committed: true, follows: true, ..ConsumerOptions::default() };
     let mut driver = TcpClientDriver::from_config(Consumer::new_unassigned(options), config);
     for (partition, (_, end)) in ends {
         driver.client.assign(partition, StartOffset::Offset(end), -1);

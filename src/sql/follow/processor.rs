@@ -129,8 +129,12 @@ impl SqlTransactionalProcessor {
             auto_commit_interval_ms: None,
             ..GroupMemberClientOptions::new(group, &[topic.to_owned()])
         };
-        let consumer_options =
-            ConsumerOptions { read_committed: true, reset, ..ConsumerOptions::default() };
+        let consumer_options = ConsumerOptions {
+            read_committed: true,
+            follows: true,
+            reset,
+            ..ConsumerOptions::default()
+        };
         let producer_options = TxnProducerOptions {
             transactional_id: transactional_id.to_owned(),
             transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,

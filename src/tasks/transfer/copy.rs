@@ -182,6 +182,7 @@ fn new_source_consumer(copier: &TopicCopier) -> Consumer {
     let consumer_options = ConsumerOptions {
         read_committed: true,
         raw_batches: true,
+        follows: copier.partition_copies().any(|(_, partition)| partition.end.is_none()),
         reset,
         ..ConsumerOptions::default()
     };

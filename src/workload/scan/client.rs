@@ -1,13 +1,17 @@
 //! Sends the requests of a [`TopicScan`] to the leaders.
 //!
 //! Invariants: each broker has at most one request in flight. A broker may hold a fetch only while
-//! none of its partitions has a backlog, so that paging never waits for new records.
+//! none of its partitions has a backlog, or while it reads tiered storage, so that paging never
+//! waits for new records.
 
 use super::{PartitionScan, ScanIsolation, ScanRequest, TopicScan};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{
     BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest, ListOffsetsResponse,
+};
+use kafkarium_client::consumer::empty_fetches::{
+    EmptyFetches, REMOTE_MAX_WAIT_MS, is_conclusively_empty,
 };
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_client::producer::is_retriable;
@@ -61,6 +65,12 @@ pub struct TopicScanClient {
     waiting_since_ms: BTreeMap<i32, u64>,
 }
 
+/// Whether the next fetch of a partition is known to read tiered storage.
+fn reads_remote_storage(partition: &PartitionScan) -> bool {
+    let Some(ScanRequest::Fetch(offset, _)) = partition.next_request() else { return false };
+    partition.empty_fetches.is_remote(offset)
+}
+
 impl TopicScanClient {
     pub fn new(scan: TopicScan) -> TopicScanClient {
         TopicScanClient {
@@ -104,11 +114,15 @@ impl TopicScanClient {
     fn partitions_by_leader(&mut self, now_ms: u64) -> BTreeMap<BrokerId, Vec<i32>> {
         let mut by_leader: BTreeMap<BrokerId, Vec<i32>> = BTreeMap::new();
         let mut lacks_leader = false;
+        // A broker that reads tiered storage holds the fetch for all its partitions.
+        let reads_remote = self.scan.partitions.values().any(reads_remote_storage);
+        let hold_ms = if reads_remote { u64::from(REMOTE_MAX_WAIT_MS) } else { 0 };
+
         for partition in self.scan.partitions.values_mut() {
             let number = partition.number();
             if partition.next_request().is_some() {
                 let since_ms = *self.waiting_since_ms.entry(number).or_insert(now_ms);
-                partition.is_unavailable = now_ms >= since_ms + UNAVAILABLE_AFTER_MS;
+                partition.is_unavailable = now_ms >= since_ms + hold_ms + UNAVAILABLE_AFTER_MS;
             }
 
             match self.metadata.leader(&partition.name) {
@@ -129,7 +143,8 @@ impl TopicScanClient {
             Vec::from_iter(numbers.iter().map(|number| &self.scan.partitions[number]));
         // Only the first partition is sure to get a batch, whatever its size.
         partitions.sort_by_key(|partition| !partition.is_starved());
-        let has_backlog = partitions.iter().any(|partition| partition.has_backlog());
+        let has_backlog =
+            partitions.iter().any(|partition| partition.has_backlog() && !partition.is_unparsable);
 
         let mut lookups = Vec::new();
         let mut fetches = Vec::new();
@@ -199,12 +214,20 @@ impl TopicScanClient {
                 .with_partition_max_bytes(share as i32)
         });
 
+        let max_wait_ms = if fetches.iter().any(|(partition, ..)| reads_remote_storage(partition)) {
+            REMOTE_MAX_WAIT_MS.cast_signed()
+        } else if has_backlog {
+            0
+        } else {
+            FETCH_MAX_WAIT_MS
+        };
+
         let topic = FetchTopic::default()
             .with_topic(to_topic_name(&self.scan.request.topic))
             .with_partitions(parts.collect());
         let request = FetchRequest::default()
             .with_replica_id(WireBrokerId(-1))
-            .with_max_wait_ms(if has_backlog { 0 } else { FETCH_MAX_WAIT_MS })
+            .with_max_wait_ms(max_wait_ms)
             .with_min_bytes(1)
             .with_max_bytes(FETCH_MAX_BYTES as i32)
             .with_isolation_level(i8::from(isolation == ScanIsolation::ReadCommitted))
@@ -214,7 +237,15 @@ impl TopicScanClient {
     }
 
     fn on_metadata(&mut self, response: &Response) {
+        let partitions = self.scan.partitions.values();
+        let leaders = Vec::from_iter(partitions.map(|one| self.metadata.leader(&one.name)));
         self.addresses = self.metadata.update(response);
+        for (partition, leader) in self.scan.partitions.values_mut().zip(leaders) {
+            if self.metadata.leader(&partition.name) != leader {
+                partition.empty_fetches = EmptyFetches::default();
+            }
+        }
+
         let Response::Metadata(response) = response else { return };
         let Some(topic) = response.topics.first() else { return };
 
@@ -253,6 +284,7 @@ impl TopicScanClient {
             self.refresh_metadata_soon(now_ms);
 
             let partition = self.scan.partitions.get_mut(&number)?;
+            partition.empty_fetches.clear();
             if is_permanent {
                 partition.error = Some(format!("{}: {error}", partition.name));
             } else if error == ErrorCode::OffsetOutOfRange {
@@ -296,13 +328,13 @@ impl TopicScanClient {
         response: &ClientFetchResponse,
     ) {
         let throttle_ms = u64::try_from(response.throttle_time_ms).unwrap_or(0);
-        let backoff_ms =
-            if response.error.is_none() { throttle_ms } else { throttle_ms.max(RETRY_BACKOFF_MS) };
+        let had_room = is_conclusively_empty(response);
+        let awaits_remote = had_room && self.scan.partitions.values().any(reads_remote_storage);
+        let is_retry = awaits_remote || !response.error.is_none();
+        let backoff_ms = if is_retry { throttle_ms.max(RETRY_BACKOFF_MS) } else { throttle_ms };
         self.not_before_ms.insert(broker, now_ms + backoff_ms);
 
-        let parts = || response.topics.iter().flat_map(|topic| &topic.partitions);
-        let had_room = throttle_ms == 0 && parts().all(|part| part.records.is_empty());
-        for part in parts() {
+        for part in response.topics.iter().flat_map(|topic| &topic.partitions) {
             let Some(&request @ ScanRequest::Fetch(offset, isolation)) = asked.get(&part.partition)
             else {
                 continue;
@@ -310,7 +342,7 @@ impl TopicScanClient {
             if let Some(partition) =
                 self.accept(now_ms, broker, (part.partition, request), part.error)
             {
-                partition.on_fetched(offset, isolation, part, had_room);
+                partition.on_fetched(now_ms, offset, isolation, part, had_room);
             }
         }
     }

@@ -156,6 +156,11 @@ impl TopicScan {
         {
             return Some(error);
         }
+        let wait_reason =
+            |partition: &PartitionScan| partition.empty_fetches.wait_reason(&partition.name);
+        if let Some(reason) = self.partitions.values().find_map(wait_reason) {
+            return Some(reason);
+        }
 
         let unavailable =
             Vec::from_iter(self.partitions.values().filter(|partition| partition.is_unavailable));

@@ -6,10 +6,14 @@
 use super::ScanItem;
 use bytes::Buf;
 use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_client::consumer::empty_fetches::{
+    EARLIEST_LOCAL_TIMESTAMP, EmptyFetches, unparsable_batch_error,
+};
 use kafkarium_client::consumer::last_records::visible_batches;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::RecordTransaction;
 use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::FetchReplyPartition;
 use kafkarium_protocol::records::{self, Record};
 use kafkarium_view::{TailDirection, TailStart, TopicTailRequest, TransactionMarker};
@@ -21,8 +25,6 @@ const EARLIEST_TIMESTAMP: i64 = -2;
 const LATEST_TIMESTAMP: i64 = -1;
 /// The offsets of the first backward fetch.
 const INITIAL_SPAN: i64 = 128;
-/// After this many empty responses, compaction has removed all records from the offset on.
-const EMPTY_RESPONSES_MAX: u32 = 3;
 
 /// The isolation level of a fetch. Only `read_committed` lists aborted transactions, but it stops
 /// at the last stable offset.
@@ -72,7 +74,9 @@ pub struct PartitionScan {
     /// A backward fetch begins here at the earliest, because one before it did not reach the
     /// position.
     lowest_probe: i64,
-    empty_responses: u32,
+    pub(super) empty_fetches: EmptyFetches,
+    /// The batch at the position cannot be parsed, so the scan of this partition has ended.
+    pub(super) is_unparsable: bool,
     batches: VecDeque<QueuedBatch>,
     /// The items of the first batch, each with its offset and timestamp.
     items: VecDeque<(i64, i64, ScanItem)>,
@@ -103,7 +107,8 @@ impl PartitionScan {
             is_end_stale: false,
             span: INITIAL_SPAN,
             lowest_probe: 0,
-            empty_responses: 0,
+            empty_fetches: EmptyFetches::default(),
+            is_unparsable: false,
             batches: VecDeque::new(),
             items: VecDeque::new(),
             is_unavailable: false,
@@ -135,6 +140,13 @@ impl PartitionScan {
 
     /// The request that it needs next; `None` if it has fetched enough, or everything.
     pub fn next_request(&self) -> Option<ScanRequest> {
+        if self.is_unparsable {
+            return None;
+        }
+        if self.empty_fetches.needs_local_start() {
+            return Some(ScanRequest::ListOffsets(EARLIEST_LOCAL_TIMESTAMP));
+        }
+
         let Some(log_start) = self.log_start else {
             return Some(ScanRequest::ListOffsets(EARLIEST_TIMESTAMP));
         };
@@ -181,8 +193,15 @@ impl PartitionScan {
 
     /// Handles the response to [`ScanRequest::ListOffsets`]. The offset is negative if no record is
     /// that new.
-    pub(super) fn on_offset(&mut self, timestamp_ms: i64, offset: i64) {
+    pub fn on_offset(&mut self, timestamp_ms: i64, offset: i64) {
         match timestamp_ms {
+            EARLIEST_LOCAL_TIMESTAMP => {
+                if let Some(gap) = self.empty_fetches.on_local_start(offset) {
+                    let no_records =
+                        FetchReplyPartition::from_error(self.number(), ErrorCode::None);
+                    self.advance(gap, ScanIsolation::ReadCommitted, &no_records);
+                }
+            }
             EARLIEST_TIMESTAMP => self.log_start = Some(offset.max(0)),
             LATEST_TIMESTAMP => self.set_high_watermark(offset.max(0)),
             _ if offset < 0 => self.start = TailStart::End,
@@ -231,6 +250,7 @@ impl PartitionScan {
     /// has kept its records out.
     pub fn on_fetched(
         &mut self,
+        now_ms: u64,
         offset: i64,
         isolation: ScanIsolation,
         part: &FetchReplyPartition,
@@ -252,13 +272,38 @@ impl PartitionScan {
             return;
         }
 
+        if let Some(error) = unparsable_batch_error(&self.name, offset, part) {
+            if offset + 1 < position {
+                // A backward scan may have guessed too far: the records after these can be valid.
+                self.lowest_probe = offset.midpoint(position);
+            } else {
+                self.is_unparsable = true;
+                self.error = Some(error.message);
+            }
+            return;
+        }
+
         let readable_end =
             if isolation == ScanIsolation::ReadCommitted { stable } else { part.high_watermark };
-        let Some(reached) =
-            self.reached_offset(offset, known_end.min(readable_end), part, had_room)
-        else {
-            return;
-        };
+        match part.records.last().map(|batch| batch.header.next_offset()) {
+            Some(reached) if reached > offset => {
+                self.empty_fetches.clear();
+                self.advance(offset..reached, isolation, part);
+            }
+            _ => self.empty_fetches.on_empty(now_ms, offset..known_end.min(readable_end), had_room),
+        }
+    }
+
+    /// Moves the position by a response that has all records of the offsets `covered`.
+    fn advance(
+        &mut self,
+        covered: Range<i64>,
+        isolation: ScanIsolation,
+        part: &FetchReplyPartition,
+    ) {
+        let Some(position) = self.position else { return };
+        let Range { start: offset, end: reached } = covered;
+
         match self.direction {
             TailDirection::Forward => {
                 let end = reached.min(self.high_watermark.unwrap_or(reached)).max(position);
@@ -285,28 +330,6 @@ impl PartitionScan {
                 }
             }
         }
-    }
-
-    /// The offset up to which a response has all records; `None` if it shows nothing.
-    fn reached_offset(
-        &mut self,
-        offset: i64,
-        end: i64,
-        part: &FetchReplyPartition,
-        had_room: bool,
-    ) -> Option<i64> {
-        let last = part
-            .records
-            .last()
-            .map(|batch| batch.header.next_offset())
-            .filter(|next| *next > offset);
-        if last.is_none() && had_room && offset < end {
-            self.empty_responses += 1;
-            return (self.empty_responses >= EMPTY_RESPONSES_MAX).then_some(end);
-        }
-
-        self.empty_responses = 0;
-        last
     }
 
     /// The timestamp of its next item, which is decoded for that; `None` if it has fetched none.
@@ -359,7 +382,7 @@ impl PartitionScan {
 
     /// Whether the merge has to wait for it while it has no item.
     pub(super) fn blocks_merge(&self) -> bool {
-        self.has_backlog() && !self.is_unavailable
+        self.has_backlog() && !self.is_unavailable && !self.is_unparsable
     }
 
     /// Whether the merge waits for it now.

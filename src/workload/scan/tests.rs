@@ -39,7 +39,7 @@ fn respond(partition: &mut PartitionScan, log: &Log) {
                 records: batches.take(BATCHES_PER_RESPONSE).cloned().collect(),
                 ..FetchReplyPartition::from_error(partition.number(), ErrorCode::None)
             };
-            partition.on_fetched(offset, isolation, &part, true);
+            partition.on_fetched(0, offset, isolation, &part, true);
         }
         None => {}
     }
@@ -114,4 +114,72 @@ fn a_partition_keeps_its_order_if_its_timestamps_have_another() {
 fn a_partition_without_a_leader_does_not_stop_the_others() {
     let logs = [None, Some(compacted_log(2, |offset| offset))];
     assert_eq!(scan_all(&logs, TailStart::Start, TailDirection::Forward).len(), 27 * 2);
+}
+
+/// A response without records from a log that ends at `end`.
+fn empty_part(end: i64) -> FetchReplyPartition {
+    let part = FetchReplyPartition::from_error(0, ErrorCode::None);
+    FetchReplyPartition { high_watermark: end, last_stable_offset: end, ..part }
+}
+
+fn scan_of_one_partition(from: TailStart, direction: TailDirection) -> TopicScan {
+    let request = TopicTailRequest { topic: "t".into(), from, direction, ..Default::default() };
+    let mut scan = TopicScan::bounded(&request);
+    scan.on_topic(1, [0]);
+    scan
+}
+
+#[test]
+fn empty_responses_from_tiered_storage_skip_nothing_in_either_direction() {
+    let log = compacted_log(1, |offset| offset);
+    for (from, direction) in
+        [(TailStart::Start, TailDirection::Forward), (TailStart::End, TailDirection::Backward)]
+    {
+        let mut scan = scan_of_one_partition(from, direction);
+        let mut count = 0;
+        for round in 0..500 {
+            let partition = scan.partitions_mut().next().expect("a partition");
+            match partition.next_request() {
+                Some(ScanRequest::ListOffsets(-4)) => partition.on_offset(-4, 30),
+                Some(ScanRequest::Fetch(offset, isolation)) if round <= 20 => {
+                    partition.on_fetched(0, offset, isolation, &empty_part(log.end), true);
+                }
+                _ => respond(partition, &log),
+            }
+            count += scan.take(100).len();
+
+            if round == 20 {
+                let status = scan.take_status();
+                assert_eq!(
+                    status.problem,
+                    "tiered storage has not returned offsets 0 to 29 of t-0"
+                );
+                assert_eq!(status.left, Some(45));
+            }
+        }
+        assert_eq!((count, scan.take_status().left), (27, Some(0)));
+    }
+}
+
+#[test]
+fn a_backward_scan_returns_the_records_after_an_old_format_and_names_it() {
+    let log = compacted_log(1, |offset| offset);
+    let parse_error = Some(kafkarium_protocol::batch::BatchError::UnsupportedMagic(1));
+    let old_format = FetchReplyPartition { parse_error, ..empty_part(log.end) };
+
+    let mut scan = scan_of_one_partition(TailStart::End, TailDirection::Backward);
+    let mut count = 0;
+    for _ in 0..500 {
+        let partition = scan.partitions_mut().next().expect("a partition");
+        match partition.next_request() {
+            Some(ScanRequest::Fetch(offset @ ..9, isolation)) => {
+                partition.on_fetched(0, offset, isolation, &old_format, false);
+            }
+            _ => respond(partition, &log),
+        }
+        count += scan.take(100).len();
+    }
+
+    assert_eq!(count, 21);
+    assert!(scan.take_status().problem.contains("v1 (Kafka 0.10) at offset 8"));
 }

@@ -7,6 +7,7 @@
 use crate::run::timeline::execute::newest_image;
 use crate::world::World;
 use crate::world::disk::SimDiskPartitionLog;
+use kafkarium_client::consumer::empty_fetches::EARLIEST_LOCAL_TIMESTAMP;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric};
 use kafkarium_command::{DisplayRecord, PartitionArg};
 use kafkarium_protocol::batch::Batch;
@@ -100,8 +101,18 @@ fn fetch_partition(partition: &mut PartitionScan, log: &SimDiskPartitionLog, hig
     partition.set_log(log.start_offset..high_watermark, start);
 
     while partition.has_backlog()
-        && let Some(ScanRequest::Fetch(offset, _)) = partition.next_request()
+        && let Some(request) = partition.next_request()
     {
+        let offset = match request {
+            ScanRequest::Fetch(offset, _) => offset,
+            // The simulator has no tiered storage.
+            ScanRequest::ListOffsets(EARLIEST_LOCAL_TIMESTAMP) => {
+                partition.on_offset(EARLIEST_LOCAL_TIMESTAMP, log.start_offset);
+                continue;
+            }
+            ScanRequest::ListOffsets(_) => break,
+        };
+
         let batches =
             log.batches_from(offset).take_while(|batch| batch.header.base_offset < high_watermark);
         // Without a stable offset every transaction is open until its marker is read.
@@ -111,7 +122,7 @@ fn fetch_partition(partition: &mut PartitionScan, log: &SimDiskPartitionLog, hig
             records: batches.take(FETCHED_BATCHES_MAX).cloned().collect(),
             ..FetchReplyPartition::from_error(partition.number(), ErrorCode::None)
         };
-        partition.on_fetched(offset, ScanIsolation::ReadUncommitted, &part, true);
+        partition.on_fetched(0, offset, ScanIsolation::ReadUncommitted, &part, true);
     }
 }
 
