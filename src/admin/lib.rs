@@ -102,8 +102,13 @@ pub trait Transport {
         None
     }
 
-    /// Whether a command may remove leftovers that it finds and has not been asked about, such as
-    /// the throttles of an earlier move.
+    /// Whether the cluster uses ZooKeeper, or that is unknown. Optional checks then read no
+    /// settings of topics, because that blocks a thread of the broker while ZooKeeper is down.
+    fn may_use_zookeeper(&mut self) -> bool {
+        false
+    }
+
+    /// Whether `reassign cancel` may also remove the throttles.
     fn allows_cleanup(&self) -> bool {
         true
     }

@@ -5,6 +5,7 @@ use super::account::SaslAccount;
 use super::address::{self, BrokerAddress};
 use super::cluster_identity::ClusterIdentity;
 use super::tls::{CertVerification, TlsClientConfig};
+use crate::zookeeper::ZooKeeperConnections;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use kafkarium_client::secret::Secret;
@@ -33,6 +34,8 @@ pub struct ConnectionConfig {
     pub registry: Option<Result<Arc<SchemaRegistryClientConfig>, String>>,
     /// The cluster that every broker has to be in.
     pub identity: ClusterIdentity,
+    /// The connections for requests that wait for ZooKeeper.
+    pub zookeeper: ZooKeeperConnections,
     /// Receives the reason when a client has waited for
     /// [`STALL_TIMEOUT`](crate::stall::STALL_TIMEOUT).
     pub on_stall: Option<fn(&str)>,
@@ -157,6 +160,7 @@ impl ConnectionConfig {
             account: None,
             is_read_only: false,
             registry: None,
+            zookeeper: ZooKeeperConnections::default(),
             on_stall: None,
             identity: ClusterIdentity::default(),
         }

@@ -10,6 +10,7 @@
 use super::account::SaslAccount;
 use super::address::BrokerAddress;
 use super::config::ConnectionConfig;
+use super::zookeeper::{ZooKeeperBroker, may_use_zookeeper, needs_zookeeper};
 use super::{account, compat, tls};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::ApiVersionsRequest;
@@ -24,6 +25,7 @@ use kafkarium_client::{
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::BrokerId;
+use socket2::{SockRef, TcpKeepalive};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -42,6 +44,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// After this long without success, the next of several addresses is tried in parallel.
 const NEXT_ADDRESS_DELAY: Duration = Duration::from_secs(1);
+/// The silence after which TCP checks that a broker's host is still there. Nothing else ends a
+/// connection that waits for ZooKeeper.
+const KEEPALIVE_TIME: Duration = Duration::from_secs(60);
 /// The largest response that is read, in bytes.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The slowest line for which a request gets extra time, in bytes per millisecond: a broker answers
@@ -72,6 +77,12 @@ pub(super) enum ClientTransportEvent {
     Completed {
         call: u64,
         result: ClientRequestResult,
+    },
+    /// The request was not sent, because it has to pass through [`super::zookeeper`].
+    Diverted {
+        call: u64,
+        request: Box<Request>,
+        broker: ZooKeeperBroker,
     },
     /// `was_open`: requests may have been sent on it.
     Closed {
@@ -570,11 +581,13 @@ fn register_in_flight(
 pub(super) struct NegotiatedBrokerConnection {
     broker_stream: ClientSocketStream,
     pub(super) versions: ApiVersionRanges,
+    /// The broker, if requests that wait for ZooKeeper must not be sent on this connection.
+    pub(super) diverts_to: Option<ZooKeeperBroker>,
     session: Option<SaslSessionLifetime>,
 }
 
 /// Opens a connection to a broker: TCP, TLS, ApiVersions and the login.
-async fn open(
+pub(super) async fn open(
     address: &BrokerAddress,
     config: &ConnectionConfig,
     tracker: ConnectionActivityTracker,
@@ -582,6 +595,11 @@ async fn open(
     let addresses = resolve_broker_address(address).await?;
     prefetch_token(config, &tracker).await?;
     let stream = connect_tcp(&addresses).await?;
+    let socket_error = |error| ConnectError::from_io(ConnectionSetupStep::Connect, &error);
+    let peer = stream.peer_addr().map_err(socket_error)?;
+    let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_TIME);
+    SockRef::from(&stream).set_tcp_keepalive(&keepalive).map_err(socket_error)?;
+
     let mut broker_stream = ClientSocketStream::from_tcp_stream(stream, address, config, tracker)
         .await
         .map_err(|failure| failure.clarify_cert_error(config))?;
@@ -594,7 +612,10 @@ async fn open(
     if config.identity.is_known() && !config.addresses.contains(address) {
         broker_stream.verify_cluster_id(config, &versions).await?;
     }
-    Ok(NegotiatedBrokerConnection { broker_stream, versions, session })
+
+    let diverts_to =
+        may_use_zookeeper(&versions).then(|| ZooKeeperBroker { address: address.clone(), peer });
+    Ok(NegotiatedBrokerConnection { broker_stream, versions, diverts_to, session })
 }
 
 /// Connects to the first of these addresses that accepts us. While one is silent, the next is tried
@@ -660,12 +681,14 @@ pub(super) async fn run_connection(
     let NegotiatedBrokerConnection {
         broker_stream: ClientSocketStream { reader, writer, .. },
         versions,
+        diverts_to,
         session,
     } = connection;
     let request_writer = ConnectionWriteHalf {
         writer,
         config,
         versions,
+        diverts_to,
         in_flight: &in_flight,
         events,
         tracker: &tracker,
@@ -707,6 +730,7 @@ struct ConnectionWriteHalf<'a> {
     writer: Box<dyn AsyncWrite + Send + Unpin>,
     config: &'a ConnectionConfig,
     versions: ApiVersionRanges,
+    diverts_to: Option<ZooKeeperBroker>,
     in_flight: &'a InFlightRequests,
     events: &'a mpsc::UnboundedSender<ClientTransportEvent>,
     tracker: &'a ConnectionActivityTracker,
@@ -737,6 +761,19 @@ impl ConnectionWriteHalf<'_> {
     }
 
     async fn send(&mut self, queued: UnsentClientRequest) -> io::Result<()> {
+        if let Some(broker) = &self.diverts_to
+            && needs_zookeeper(&queued.request)
+        {
+            let request = Box::new(queued.request);
+            let broker = broker.clone();
+            let _ = self.events.send(ClientTransportEvent::Diverted {
+                call: queued.call,
+                request,
+                broker,
+            });
+            return Ok(());
+        }
+
         let api = queued.request.api();
         let newest = match &queued.request {
             Request::Produce(produce)

@@ -12,12 +12,14 @@ use crate::connection::{
     ConnectionReceiveActivity, ConnectionSetupStep, ConnectionTarget, UnsentClientRequest,
 };
 use crate::stall::{self, STALL_TIMEOUT, StallDetector};
+use crate::zookeeper::{self, ZooKeeperBroker};
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker,
     OutgoingClientRequest,
 };
 use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -51,6 +53,13 @@ struct RequestDeadline {
     sent_at: Instant,
 }
 
+/// A request that is sent through [`zookeeper`]. Its timeout closes no connection.
+struct DivertedRequest {
+    sent_at: Instant,
+    wait_reason: String,
+    task: tokio::task::AbortHandle,
+}
+
 /// Runs a client state machine against a cluster over TCP.
 pub struct TcpClientDriver<M> {
     pub client: M,
@@ -58,6 +67,9 @@ pub struct TcpClientDriver<M> {
     addresses: BTreeMap<BrokerId, BrokerAddress>,
     connections: BTreeMap<ConnectionTarget, ClientConnectionTaskHandle>,
     deadlines: BTreeMap<u64, RequestDeadline>,
+    diverted: BTreeMap<u64, DivertedRequest>,
+    /// Whether any broker that has answered may use ZooKeeper.
+    pub(crate) may_use_zookeeper: bool,
     started_at: Instant,
     pub(crate) rotation: AddressRotation,
     last_connection_id: u64,
@@ -98,6 +110,8 @@ impl<M: Client> TcpClientDriver<M> {
             addresses: BTreeMap::new(),
             connections: BTreeMap::new(),
             deadlines: BTreeMap::new(),
+            diverted: BTreeMap::new(),
+            may_use_zookeeper: false,
             started_at: Instant::now(),
             rotation: AddressRotation::default(),
             last_connection_id: 0,
@@ -188,7 +202,10 @@ impl<M: Client> TcpClientDriver<M> {
             let since = request.sent_at.max(self.running_since).max(self.started_at + activity);
             (now >= since + STALL_TIMEOUT).then(|| (since, self.describe_missing_response(request)))
         });
-        if let Some((since, error)) = missing {
+        let diverted =
+            self.diverted.values().find(|request| now >= request.sent_at + STALL_TIMEOUT);
+        let diverted = diverted.map(|request| (request.sent_at, request.wait_reason.clone()));
+        if let Some((since, error)) = missing.or(diverted) {
             self.record_error(since, error);
         }
     }
@@ -423,12 +440,47 @@ impl<M: Client> TcpClientDriver<M> {
         );
     }
 
+    /// Takes a request from its connection, and sends it on the one for ZooKeeper's requests.
+    fn divert_request(&mut self, call: u64, request: Request, broker: ZooKeeperBroker) {
+        let Some(deadline) = self.deadlines.remove(&call) else { return };
+        if let Some(connection) = self.connections.get_mut(&deadline.destination) {
+            connection.in_flight.retain(|waiting| *waiting != call);
+        }
+
+        let api = deadline.api.name();
+        let wait_reason =
+            format!("{} has not answered {api}: ZooKeeper may be down", broker.address);
+        let timed_out = ClientRequestError::connection_failed(&wait_reason);
+        let config = Arc::clone(&self.config);
+        let events = self.event_sender.clone();
+        let task = tokio::spawn(async move {
+            let response = zookeeper::send(&config, &broker, request);
+            let result = tokio::time::timeout(deadline.timeout, response).await;
+            let result = result.unwrap_or(ClientRequestResult::Failed(timed_out));
+            let _ = events.send(ClientTransportEvent::Completed { call, result });
+        });
+
+        let task = task.abort_handle();
+        self.diverted
+            .insert(call, DivertedRequest { sent_at: deadline.sent_at, wait_reason, task });
+    }
+
     fn handle_event(&mut self, event: ClientTransportEvent) {
         match event {
             ClientTransportEvent::Opened { destination, versions } => {
+                self.may_use_zookeeper |= zookeeper::may_use_zookeeper(&versions);
                 if let ConnectionTarget::Broker(broker) = destination {
                     self.client.on_api_versions(broker, &versions);
                 }
+            }
+            ClientTransportEvent::Diverted { call, request, broker } => {
+                self.divert_request(call, *request, broker)
+            }
+            ClientTransportEvent::Completed { call, result }
+                if self.diverted.contains_key(&call) =>
+            {
+                self.diverted.remove(&call);
+                self.client.on_result(self.now_ms(), call, result);
             }
             ClientTransportEvent::Completed { call, result } => {
                 self.auth_backoff = None;
@@ -519,6 +571,9 @@ impl<M> Drop for TcpClientDriver<M> {
     fn drop(&mut self) {
         for connection in self.connections.values() {
             connection.task.abort();
+        }
+        for request in self.diverted.values() {
+            request.task.abort();
         }
     }
 }

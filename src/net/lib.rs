@@ -30,6 +30,7 @@ mod token;
 mod token_parser;
 pub mod topic_lock;
 pub mod x509;
+pub mod zookeeper;
 
 pub use driver::TcpClientDriver;
 

@@ -393,6 +393,11 @@ impl Transport for TcpTransport {
         Some(wall_ms())
     }
 
+    fn may_use_zookeeper(&mut self) -> bool {
+        self.resolve_target(DestinationBroker::Any, ApiKey::Metadata).is_err()
+            || self.driver.may_use_zookeeper
+    }
+
     fn allows_cleanup(&self) -> bool {
         self.may_change
     }

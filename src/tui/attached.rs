@@ -277,6 +277,13 @@ fn no_data_text(
             ));
         }
         Screen::Groups if !has_groups => lacks(AttachedClusterDataKind::Groups),
+        Screen::Quorum if attached.has_no_quorum => {
+            let text = "That is normal with ZooKeeper, which keeps the metadata and elects the controller.";
+            return Some((
+                "This cluster has no metadata quorum.".to_owned(),
+                vec![text.to_owned()],
+            ));
+        }
         Screen::Quorum => lacks(AttachedClusterDataKind::Quorum),
         Screen::Topics | Screen::Cluster if view.health.no_topics => {
             lacks(AttachedClusterDataKind::Topics)

@@ -28,6 +28,8 @@ pub struct AttachedClusterStatus {
     /// One of those errors is a refused login.
     pub is_login_refused: bool,
     pub missing: Vec<UnavailableClusterData>,
+    /// It has no metadata quorum, as with ZooKeeper. That is no fault.
+    pub has_no_quorum: bool,
     /// Brokers that have not answered since the first request to them: the start of the outage is
     /// unknown.
     pub silent_from_start: Vec<BrokerId>,

@@ -239,6 +239,10 @@ fn remove_stale_throttles(transport: &mut dyn Transport) -> Option<&'static str>
 /// A note about throttles that an earlier move has left, for other commands; `None`: there are
 /// none, or we may not read them.
 pub fn fetch_stale_throttles_note(transport: &mut dyn Transport) -> Option<String> {
+    if transport.may_use_zookeeper() {
+        return None;
+    }
+
     let topics = throttle::fetch_stale_throttled_topics(transport)
         .ok()
         .filter(|topics| !topics.is_empty())?;

@@ -131,6 +131,10 @@ impl AttachArgs {
             self.looks.budget,
             permission,
         )?;
+        // Piped commands end soon, and a probe may repeat them.
+        if std::io::stdin().is_terminal() || self.output == OutputFormat::Json {
+            cluster.poll_continuously();
+        }
         let signal = early_signal.map_or_else(ShutdownSignal::register, Ok)?;
         node_faults::close_on_signal(&cluster, &signal);
         cluster.use_schema_files(schema_files);

@@ -72,6 +72,7 @@ impl<'a> AttachedLessonCluster<'a> {
     fn attach(&self, has_terminal: bool) -> Result<AttachedCluster, CliError> {
         let cluster =
             attached::attach_cluster(self.connection, None, REQUEST_BUDGET, self.permission)?;
+        cluster.poll_continuously();
         self.signal.set_ending(false);
         node_faults::close_on_signal(&cluster, &self.signal);
 

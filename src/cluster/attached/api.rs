@@ -19,6 +19,7 @@ impl AttachedCluster {
     /// or not.
     pub fn enable_api(&self) -> Arc<dyn ClusterApi> {
         self.inner.lock_state().polls_everything = true;
+        self.poll_continuously();
         Arc::new(self.clone())
     }
 }

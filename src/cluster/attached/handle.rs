@@ -148,6 +148,12 @@ impl AttachedCluster {
         self.inner.workload.set_schema_files(files);
     }
 
+    /// Also requests what a broker reads from ZooKeeper. It is for a program that keeps running:
+    /// while ZooKeeper is down, each run blocks one more thread of a broker.
+    pub fn poll_continuously(&self) {
+        self.inner.lock_state().scope.is_continuous = true;
+    }
+
     /// Requests everything in view at once.
     pub fn request_refresh(&self) {
         let mut observed = self.inner.lock_state();

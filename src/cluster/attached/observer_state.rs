@@ -256,7 +256,8 @@ impl AttachedObserverState {
             .chain(unpolled_leaders)
             .filter(|(_, broker)| poller.responding.contains_key(broker))
             .collect();
-        coverage.attached.missing = remote.unavailable.values().cloned().collect();
+        coverage.attached.missing = poller.missing_data();
+        coverage.attached.has_no_quorum = remote.is_zookeeper;
         coverage.missing_rights.clone_from(&remote.missing_rights);
         coverage.attached.silent_from_start =
             self.feed.unresponsive_from_start.iter().copied().collect();
@@ -565,6 +566,7 @@ impl AttachedObserverState {
             groups,
             topics: topics.collect(),
             quorum: request.quorum,
+            is_continuous: self.scope.is_continuous,
             predicates: Vec::new(),
         };
         // What is requested from now on is not answered yet.

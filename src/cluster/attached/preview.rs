@@ -329,7 +329,8 @@ impl AttachedObserverState {
                 "Its consumer groups are not known: Describe on the groups shows them"
             }
             // A cluster omits groups that the client may not describe, without an error.
-            () if unavailable(AttachedClusterDataKind::Quorum)
+            () if (self.coverage.attached.has_no_quorum
+                || unavailable(AttachedClusterDataKind::Quorum))
                 && unavailable(AttachedClusterDataKind::Reassignments) =>
             {
                 "Other groups may read it: Describe on the cluster shows all"

@@ -61,6 +61,8 @@ struct FakeCluster {
     /// The leader of the quorum, if it can be requested.
     controller: Option<i32>,
     refused: BTreeMap<ApiKey, ErrorCode>,
+    /// Whether it answers DescribeConfigs.
+    has_settings: bool,
     /// The partition and committed offset of each group. Its place in the order of names selects
     /// its coordinator.
     groups: BTreeMap<String, (i32, i64)>,
@@ -88,6 +90,7 @@ impl FakeCluster {
             start: 10,
             controller: None,
             refused,
+            has_settings: false,
             groups,
             requests,
         }
@@ -239,6 +242,9 @@ impl FakeCluster {
             ),
             Request::DescribeQuorum(_) if self.controller.is_some() => {
                 self.quorum(self.controller.unwrap_or(-1))
+            }
+            Request::DescribeConfigs(_) if self.has_settings => {
+                Response::DescribeConfigs(Default::default())
             }
             other => {
                 return ClientRequestResult::Failed(ClientRequestError::new(
@@ -740,4 +746,37 @@ fn a_small_idle_cluster_is_polled_rarely() {
     harness.advance(60_000);
     let per_second = harness.cluster.requests.len() as f64 / 60.0;
     assert!(per_second < 6.0, "{per_second} requests a second");
+}
+
+#[test]
+fn only_a_continuous_poller_waits_for_zookeeper_and_its_brokers_stay_alive() {
+    let mut harness =
+        PollerHarness::new(FakeCluster { has_settings: true, ..FakeCluster::new(3) }, 20);
+    harness.poller.on_api_versions(BrokerId(1), &BTreeMap::new());
+    harness.advance(10_000);
+    let PollerHarness { mut poller, mut cluster, now_ms, .. } = harness;
+    let reason = |poller: &ClusterPoller, kind| {
+        poller.missing_data().into_iter().find(|data| data.kind == kind).map(|data| data.reason)
+    };
+
+    let settings = AttachedClusterDataKind::Settings;
+    assert!(cluster.requests.iter().all(|(_, api)| *api != ApiKey::DescribeConfigs));
+    assert!(reason(&poller, settings).expect("a reason").ends_with("are not checked"));
+    assert_eq!(reason(&poller, AttachedClusterDataKind::Quorum), None);
+
+    poller.scope.is_continuous = true;
+    let mut unanswered = Vec::new();
+    for now_ms in (now_ms..now_ms + 50_000).step_by(100) {
+        for call in poller.poll(now_ms).requests {
+            match call.request {
+                Request::DescribeConfigs(_) => unanswered.push(call),
+                _ => poller.on_result(now_ms, call.id, cluster.respond(now_ms, &call)),
+            }
+        }
+    }
+    assert_eq!((unanswered.len(), poller.responding.len()), (1, 3));
+    assert!(reason(&poller, settings).expect("a reason").ends_with("ZooKeeper may be down"));
+
+    poller.on_result(now_ms + 50_000, unanswered[0].id, cluster.respond(now_ms, &unanswered[0]));
+    assert_eq!(reason(&poller, settings), None);
 }

@@ -13,6 +13,7 @@ use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::AttachedClusterDataKind;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -101,8 +102,22 @@ impl ClusterPoller {
                 describe(broker, DescribedGroupType::Share, requests::build_describe_share_offsets)
             }
             Kind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
-            Kind::TopicConfigs => alone(self.any_broker(), self.build_topic_configs_request()?),
-            Kind::Quotas => alone(self.any_broker(), self.build_quotas_request()?),
+            Kind::TopicConfigs => {
+                alone(self.zookeeper_poll_target()?, self.build_topic_configs_request()?)
+            }
+            Kind::Quotas => alone(self.zookeeper_poll_target()?, self.build_quotas_request()?),
+            // Without the overrides of the topics, their default `min.insync.replicas` would cause
+            // false alarms.
+            Kind::BrokerConfigs
+                if self.remote.is_zookeeper
+                    && self.remote.settings.is_empty()
+                    && !self
+                        .remote
+                        .unavailable
+                        .contains_key(&AttachedClusterDataKind::Settings) =>
+            {
+                None
+            }
             Kind::BrokerConfigs => {
                 let broker = *self.responding.keys().next()?;
                 alone(

@@ -177,6 +177,15 @@ impl ClusterPoller {
         self.unresponsive
             .insert(broker, BrokerPollFailure { error, since_ms: now_ms, last_response_ms });
 
+        // It is the broker that does not answer them, and not ZooKeeper.
+        let is_stuck = |poll: &InFlightClusterPoll| {
+            poll.kind.needs_zookeeper() && poll.to == DestinationBroker::Coordinator(broker)
+        };
+        if self.in_flight.values().any(is_stuck) {
+            self.in_flight.retain(|_, poll| !is_stuck(poll));
+            self.zookeeper_wait_since_ms = None;
+        }
+
         self.remote.is_quorum_outdated |= last_response_ms.is_some() && self.responding.is_empty();
         self.remote.expire_high_watermarks(broker);
         self.remote.stale_leaderships.remove(&broker);

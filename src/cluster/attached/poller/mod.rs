@@ -14,6 +14,7 @@ mod membership;
 mod metadata_source;
 mod poll_kind;
 mod responses;
+mod zookeeper;
 
 use super::budget::AttachedClusterRateLimiter;
 use super::remote_state::{AttachedClusterGroup, DescribedGroupType, PolledClusterState};
@@ -27,6 +28,7 @@ use kafkarium_client::{
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_net::address::BrokerAddress;
+use kafkarium_net::zookeeper::may_use_zookeeper;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -103,6 +105,8 @@ pub(super) struct AttachedClusterPollScope {
     pub(super) topics: Vec<String>,
     /// The quorum is in view.
     pub(super) quorum: bool,
+    /// The program keeps running, so it can wait for a request that needs ZooKeeper.
+    pub(super) is_continuous: bool,
     /// Predicates that callers wait for: their data is requested again, and as often as changing
     /// data.
     pub(super) predicates: Vec<AwaitedPredicate>,
@@ -187,6 +191,10 @@ pub(super) struct ClusterPoller {
     /// The slowest recent response time that was measured, in milliseconds.
     slowest_measured_ms: u64,
     fast_poll_until_ms: u64,
+    /// When the first poll was sent that needs ZooKeeper, unless one has been answered since.
+    zookeeper_wait_since_ms: Option<u64>,
+    /// The time of the last call of `poll`.
+    now_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
 }
 
@@ -217,6 +225,8 @@ impl ClusterPoller {
             slowest_ms: liveness::INITIAL_RESPONSE_TIME_MS,
             slowest_measured_ms: 0,
             fast_poll_until_ms: FAST_POLL_WINDOW_MS,
+            zookeeper_wait_since_ms: None,
+            now_ms: 0,
             addresses: Vec::new(),
         }
     }
@@ -358,6 +368,9 @@ impl ClusterPoller {
 
     /// Whether a command may wait for the response to this poll.
     fn is_awaited_by_command(&self, kind: AttachedClusterPollKind) -> bool {
+        if kind.needs_zookeeper() && self.awaits_zookeeper() {
+            return false;
+        }
         kind.is_awaited_by_all_reads() || self.is_awaited_by_predicate(kind)
     }
 
@@ -879,11 +892,6 @@ impl ClusterPoller {
     fn mark_unsupported(&mut self, kind: AttachedClusterPollKind, reason: String) {
         self.unsupported.insert(kind.name());
         self.remote.is_zookeeper |= matches!(kind, AttachedClusterPollKind::Quorum(_));
-        let reason = if matches!(kind, AttachedClusterPollKind::Quorum(_)) {
-            "the cluster has none, as with ZooKeeper".to_owned()
-        } else {
-            reason
-        };
         if let Some(part) = kind.data_kind() {
             self.remote.mark_data_unavailable(part, reason, "");
         }
@@ -903,6 +911,7 @@ impl ClusterPoller {
 
 impl Client for ClusterPoller {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        self.now_ms = now_ms;
         let mut output = ClientStateMachineOutput {
             addresses: std::mem::take(&mut self.addresses),
             ..ClientStateMachineOutput::default()
@@ -952,7 +961,12 @@ impl Client for ClusterPoller {
                 Request::DescribeLogDirs(request) => request.topics.is_none(),
                 _ => false,
             };
-            let timeout_ms = self.request_timeout_ms(to);
+            let timeout_ms = if self.remote.is_zookeeper && kind.needs_zookeeper() {
+                self.zookeeper_wait_since_ms.get_or_insert(now_ms);
+                zookeeper::TIMEOUT_MS
+            } else {
+                self.request_timeout_ms(to)
+            };
             output.requests.push(OutgoingClientRequest {
                 id: self.last_request_id,
                 to,
@@ -978,6 +992,13 @@ impl Client for ClusterPoller {
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.in_flight.remove(&call) else { return };
+        if pending.kind.needs_zookeeper() {
+            let has_timed_out = now_ms >= pending.at_ms + pending.timeout_ms;
+            if !has_timed_out {
+                self.zookeeper_wait_since_ms = None;
+            }
+        }
+
         match result {
             ClientRequestResult::Response(response) => {
                 self.on_request_success(now_ms, &pending);
@@ -990,6 +1011,7 @@ impl Client for ClusterPoller {
     }
 
     fn on_api_versions(&mut self, broker: BrokerId, versions: &BTreeMap<i16, (i16, i16)>) {
+        self.remote.is_zookeeper |= may_use_zookeeper(versions);
         if let Some((_, newest)) =
             versions.get(&ApiKey::Produce.key()).filter(|_| self.remote.nodes.contains_key(&broker))
         {

@@ -115,6 +115,11 @@ impl AttachedClusterPollKind {
         })
     }
 
+    /// Whether a broker that uses ZooKeeper reads the response from there.
+    pub(super) fn needs_zookeeper(self) -> bool {
+        matches!(self, AttachedClusterPollKind::TopicConfigs | AttachedClusterPollKind::Quotas)
+    }
+
     /// Whether every command that reads the view waits for the response to this poll.
     pub(super) fn is_awaited_by_all_reads(self) -> bool {
         let is_infrequent = matches!(

@@ -271,6 +271,10 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
 
 /// On the Quorum screen, when nothing is wrong.
 pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
+    if view.host.attached.as_ref().is_some_and(|attached| attached.has_no_quorum) {
+        return None;
+    }
+
     let is_electing = |replica: &QuorumMemberView| {
         matches!(replica.state, QuorumState::Prospective | QuorumState::Candidate)
     };
