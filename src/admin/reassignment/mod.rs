@@ -59,9 +59,7 @@ pub fn start_command(
         _ => {
             let (request, moving) = ReassignmentGoal::from_command(command)?;
             let is_plain = moving.throttle.is_none() && moving.batch.is_none();
-            // The throttles of an earlier move would slow the new ones, and perhaps no later
-            // command finds them.
-            let left = if moving.plan { None } else { remove_stale_throttles(transport) };
+            let left = if moving.plan { None } else { describe_earlier_throttles(transport) };
             let started = with_retries(transport, |transport| match &request {
                 _ if moving.plan => {
                     let (layout, moves) = plan_moves(&request, true, transport)?;
@@ -217,23 +215,14 @@ fn plan_moves(
     Ok((layout, moves))
 }
 
-/// Removes throttles that an earlier move has left, and reports it.
-fn remove_stale_throttles(transport: &mut dyn Transport) -> Option<&'static str> {
-    let is_quiet = |transport: &mut dyn Transport| {
-        partitions::fetch_moving_partitions(transport).is_ok_and(|moving| moving.is_empty())
-    };
-    if !transport.allows_cleanup() || !is_quiet(transport) {
+/// A sentence about throttles that are set although nothing moves. They may slow the next move.
+fn describe_earlier_throttles(transport: &mut dyn Transport) -> Option<String> {
+    if !partitions::fetch_moving_partitions(transport).ok()?.is_empty() {
         return None;
     }
-    // Without the right to read settings we have set none.
-    let left = throttle::fetch(transport).ok().filter(|left| !left.is_empty())?;
-    // With `--batch`, nothing moves for a moment between two batches.
-    if !transport.wait_before_retry(progress::BATCH_GAP) || !is_quiet(transport) {
-        return None;
-    }
-    throttle::remove(&left, transport)
-        .ok()
-        .map(|()| "An earlier move had left its throttles: they are removed.")
+
+    let earlier = throttle::fetch(transport).ok()?;
+    (!earlier.is_empty()).then(|| format!("Earlier {}, and cancels all moves.", earlier.describe()))
 }
 
 /// A note about throttles that an earlier move has left, for other commands; `None`: there are
@@ -246,14 +235,8 @@ pub fn fetch_stale_throttles_note(transport: &mut dyn Transport) -> Option<Strin
     let topics = throttle::fetch_stale_throttled_topics(transport)
         .ok()
         .filter(|topics| !topics.is_empty())?;
-    let what = match topics.as_slice() {
-        [topic] => topic.clone(),
-        topics => format_counted_noun(topics.len(), "topic"),
-    };
-    Some(format!(
-        "an earlier move has left its throttles, on {what}, and nothing moves: `reassign list` \
-         removes them"
-    ))
+    let found = throttle::ConfiguredReplicationThrottles { topics, ..Default::default() };
+    Some(format!("no partition moves, but {}", found.describe()))
 }
 
 /// Elects preferred leaders, so that shares of leaders are equal, also after earlier moves without

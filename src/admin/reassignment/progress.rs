@@ -25,7 +25,7 @@ use std::time::Duration;
 const MEASUREMENT_WINDOW: Duration = Duration::from_secs(1);
 
 /// After this long, a reassigner has started its next batch.
-pub(super) const BATCH_GAP: Duration = Duration::from_millis(2_500);
+const BATCH_GAP: Duration = Duration::from_millis(2_500);
 
 /// Replicas: a broker and a partition.
 type ReplicaIds = BTreeSet<(BrokerId, PartitionArg)>;
@@ -133,31 +133,6 @@ fn fetch_ongoing_reassignments(
     Ok(all)
 }
 
-/// The reply without moves. Any throttles are leftovers.
-fn clean_up_idle_throttles(
-    stale: &throttle::ConfiguredReplicationThrottles,
-    transport: &mut dyn Transport,
-) -> Reply {
-    let text = match () {
-        () if stale.is_empty() => "no reassignment in progress".to_owned(),
-        () if !transport.allows_cleanup() => "no reassignment in progress; throttles of earlier \
-                                              reassignments are still set"
-            .to_owned(),
-        () => match throttle::remove(stale, transport) {
-            Ok(()) => "no reassignment in progress; throttles of earlier reassignments are removed"
-                .to_owned(),
-            Err(error) => {
-                format!(
-                    "no reassignment in progress; throttles of earlier reassignments cannot be \
-                     removed: {}",
-                    error.reason
-                )
-            }
-        },
-    };
-    Reply::success_with_data(text, json!([]))
-}
-
 /// Lists the moves in progress.
 pub(crate) fn list_ongoing_reassignments(
     transport: &mut dyn Transport,
@@ -171,7 +146,11 @@ pub(crate) fn list_ongoing_reassignments(
             all = fetch_ongoing_reassignments(transport)?;
         }
         if all.is_empty() {
-            return Ok(clean_up_idle_throttles(&left, transport));
+            let mut text = "no reassignment in progress".to_owned();
+            if !left.is_empty() {
+                text = format!("{text}; {}", left.describe());
+            }
+            return Ok(Reply::success_with_data(text, json!([])));
         }
     }
 

@@ -21,10 +21,8 @@ use std::sync::Arc;
 
 /// Pause between two checks, in milliseconds.
 const POLL_INTERVAL_MS: u64 = 1_000;
-/// After this many checks without moves, throttles of others count as leftovers: a tool that sets
-/// throttles starts its moves right after.
-const IDLE_POLLS: u32 = 5;
-/// The same after a cancellation: between two batches one check can find no moves.
+/// After a cancellation, the throttles are removed once this many checks have found no moves:
+/// between two batches one check can find none.
 const IDLE_POLLS_AFTER_CANCEL: u32 = 2;
 /// This many checks in a row may fail.
 const FAILURES_MAX: u32 = 60;
@@ -136,15 +134,6 @@ impl ReassignmentStateMachine {
         ReassignmentStateMachine {
             idle_polls_required: Some(IDLE_POLLS_AFTER_CANCEL),
             ..ReassignmentStateMachine::new(&nothing)
-        }
-    }
-
-    /// A reassigner without moves, for a process that does not know whether others are about to
-    /// start some.
-    pub fn new_watch_only() -> ReassignmentStateMachine {
-        ReassignmentStateMachine {
-            idle_polls_required: Some(IDLE_POLLS),
-            ..ReassignmentStateMachine::new_cleanup_only()
         }
     }
 
@@ -353,10 +342,12 @@ impl ReassignmentStateMachine {
             })
             .collect();
         let rejected = partitions::alter_reassignments(&moves, transport);
-        if rejected.is_err() && is_only_move && self.plan.throttle.is_some() {
+        if rejected.is_err()
+            && is_only_move
+            && let Some(throttled) = &mut self.throttled
+        {
             // The throttles are for moves that did not start.
-            let _ =
-                throttle::fetch(transport).and_then(|found| throttle::remove(&found, transport));
+            let _ = throttled.revert(transport);
         }
 
         let rejected = rejected?;
@@ -385,20 +376,17 @@ impl ReassignmentStateMachine {
             if has_other_moves {
                 return Ok(());
             }
-            let mut found = throttle::fetch(transport)?;
-            if let Some(AppliedReassignmentThrottles { brokers: own, .. }) = &mut self.throttled {
-                // Only a broker itself can change its settings
-                // (`validateResourceNameIsCurrentNodeId`).
-                let running = throttle::fetch_running_brokers(transport)?;
-                let reached = own.extract_if(.., |broker| running.contains(broker)).collect();
-                // With a permanent throttle, the brokers had no rates before.
-                found.brokers = if found.permanent.is_empty() { found.brokers } else { reached };
+
+            if let Some(throttled) = &mut self.throttled {
+                throttled.revert(transport)?;
+            } else if self.is_watch_only() {
+                let found = throttle::fetch(transport)?;
+                if !found.is_empty() && self.idle_polls <= idle_polls_required {
+                    return Ok(());
+                }
+                throttle::remove(&found, transport)?;
+                self.removed_stale_throttles = !found.is_empty();
             }
-            if !found.is_empty() && self.idle_polls <= idle_polls_required {
-                return Ok(());
-            }
-            throttle::remove(&found, transport)?;
-            self.removed_stale_throttles = self.throttled.is_none() && !found.is_empty();
         }
 
         let done: Vec<PartitionArg> = self

@@ -304,7 +304,7 @@ fn a_cancelled_move_is_not_started_again() {
 }
 
 #[test]
-fn listing_removes_stale_throttles() {
+fn listing_names_stale_throttles_and_the_command_that_removes_them() {
     let list = |fake: &mut FakeCluster| match super::list_ongoing_reassignments(fake) {
         Ok(Reply::Done { text, .. }) => text,
         _ => panic!("failed"),
@@ -315,16 +315,19 @@ fn listing_removes_stale_throttles() {
         "orders-0 · replicas 1,2,3 · adding 3 · removing none · 2.0 MB of 4.0 MB copied"
     ));
     (0..2).for_each(|_| fake.complete_first_move());
+    let before = fake.throttles();
+    assert_eq!(
+        list(&mut fake),
+        "no reassignment in progress; throttles are still set on brokers 1,2,3, topic orders: \
+         `reassign cancel` removes them"
+    );
+    assert_eq!(fake.throttles(), before);
+
     fake.may_change = false;
-    assert_eq!(
-        list(&mut fake),
-        "no reassignment in progress; throttles of earlier reassignments are still set"
-    );
+    assert!(fake.start_command("reassign cancel").1.is_none());
     fake.may_change = true;
-    assert_eq!(
-        list(&mut fake),
-        "no reassignment in progress; throttles of earlier reassignments are removed"
-    );
+    let mut cleanup = fake.start_command("reassign cancel").1.expect("it removes them");
+    (0..5).for_each(|_| cleanup = cleanup.poll(&mut fake));
     assert_eq!(
         (list(&mut fake).as_str(), fake.throttles().len()),
         ("no reassignment in progress", 0)
@@ -343,22 +346,17 @@ fn listing_removes_stale_throttles() {
     );
 }
 
-/// The program that began the first move has ended before it: its throttles do not limit the next
-/// one.
 #[test]
-fn a_move_without_a_throttle_removes_what_an_earlier_one_has_left() {
+fn a_move_names_earlier_throttles_and_keeps_them() {
     let mut fake = FakeCluster::new(4, 2);
     drop(fake.start_command("topic replicate orders 3 --throttle 2MB/s"));
     (0..2).for_each(|_| fake.complete_first_move());
     assert!(fake.moving().is_empty() && !fake.throttles().is_empty(), "nobody saw the end");
     fake.waits = 0;
+    let before = fake.throttles();
     let (text, _) = fake.start_command("drain 1");
-    assert!(text.contains("An earlier move had left its throttles"), "{text}");
-    assert_eq!(
-        (fake.moving().len(), fake.throttles().len()),
-        (2, 0),
-        "a move without a throttle has none"
-    );
+    assert!(text.contains("Earlier throttles are still set on brokers"), "{text}");
+    assert_eq!((fake.moving().len(), fake.throttles()), (2, before));
 }
 
 fn expect_failure(
@@ -468,23 +466,24 @@ fn a_plan_reports_what_blocks_it() {
 }
 
 #[test]
-fn a_watcher_of_an_ongoing_move_removes_its_throttles_at_the_end() {
-    let mut fake = FakeCluster::new(3, 1);
-    drop(fake.start_command("topic replicate orders 3 --throttle 2MB/s"));
-    let mut watching = ReassignmentStateMachine::new_watch_only();
-    for _ in 0..10 {
-        watching = watching.poll(&mut fake);
+fn a_throttled_move_restores_the_throttles_of_the_operator() {
+    let mut fake = FakeCluster::new(3, 2);
+    for (kind, name, key, value) in [
+        (4, "1", "leader.replication.throttled.rate", "5"),
+        (2, "orders", "follower.replication.throttled.replicas", "0:2"),
+    ] {
+        fake.settings.insert((kind, name.to_owned(), key.to_owned()), value.to_owned());
     }
-    assert_eq!(
-        (watching.outcome.as_ref(), fake.throttles().is_empty()),
-        (None, false),
-        "it moves still"
-    );
-    fake.complete_first_move();
-    for _ in 0..10 {
-        watching = watching.poll(&mut fake);
+    let before = fake.throttles();
+
+    let (_, rest) = fake.start_command("topic replicate orders 3 --throttle 2MB/s --batch 1");
+    let mut reassigner = rest.expect("it moves");
+    for _ in 0..2 {
+        assert_ne!(fake.throttles(), before);
+        fake.complete_first_move();
+        reassigner = reassigner.poll(&mut fake);
     }
-    assert_eq!((watching.outcome, fake.throttles().len()), (Some(ReassignmentOutcome::Done), 0));
+    assert_eq!((reassigner.outcome, fake.throttles()), (Some(ReassignmentOutcome::Done), before));
 }
 
 #[test]

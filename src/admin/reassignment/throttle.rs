@@ -5,6 +5,9 @@
 //! rates while there is one. The lists of the topics are set first and removed last, so one request
 //! finds every throttle that an interrupted move has left.
 //!
+//! Kafka does not record who has set a throttle. So a move reverts only what it has set itself, and
+//! all other throttles stay until the user runs `reassign cancel`.
+//!
 //! Not here: when all moves have ended (`reassigner`).
 
 use super::super::{AdminError, Transport, configs, fetch_metadata, partitions, send_request};
@@ -12,7 +15,7 @@ use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{DescribeConfigsRequest, MetadataResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::DestinationBroker;
-use kafkarium_command::values::KeyValueArg;
+use kafkarium_command::values::{KeyValueArg, join_ids};
 use kafkarium_command::{ConfigResourceArg, PartitionArg};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +46,25 @@ pub(super) struct ConfiguredReplicationThrottles {
 }
 
 impl ConfiguredReplicationThrottles {
+    /// A sentence that names them, and the command that removes them.
+    pub(super) fn describe(&self) -> String {
+        const NAMED_TOPICS_MAX: usize = 10;
+
+        let mut places = Vec::new();
+        match &self.brokers[..] {
+            [] => {}
+            [broker] => places.push(format!("broker {broker}")),
+            brokers => places.push(format!("brokers {}", join_ids(brokers))),
+        }
+        places
+            .extend(self.topics.iter().take(NAMED_TOPICS_MAX).map(|name| format!("topic {name}")));
+        if let more @ 1.. = self.topics.len().saturating_sub(NAMED_TOPICS_MAX) {
+            places.push(format!("and {more} more"));
+        }
+
+        format!("throttles are still set on {}: `reassign cancel` removes them", places.join(", "))
+    }
+
     /// Whether moves have left no throttles.
     pub(super) fn is_empty(&self) -> bool {
         self.brokers.is_empty() && self.topics.is_empty()
@@ -62,12 +84,57 @@ pub(super) fn fetch_running_brokers(
 }
 
 /// The throttles that were set for moves.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct AppliedReassignmentThrottles {
     /// The brokers that got a rate.
     pub(super) brokers: Vec<BrokerId>,
     /// Topics with a permanent throttle, whose rates apply: no broker got another.
     pub(super) permanent: Vec<String>,
+    /// The topics that got lists of replicas.
+    topics: BTreeSet<String>,
+    /// The throttles that they have replaced, unless those belonged to other moves.
+    replaced: Vec<(ConfigResourceArg, KeyValueArg)>,
+}
+
+impl AppliedReassignmentThrottles {
+    /// Restores the earlier settings. The brokers that are down remain in `brokers`, because only a
+    /// broker itself can change its settings (`validateResourceNameIsCurrentNodeId`).
+    pub(super) fn revert(&mut self, transport: &mut dyn Transport) -> Result<(), AdminError> {
+        let cluster = fetch_metadata(None, transport)?;
+        let is_running = |id: &BrokerId| cluster.brokers.iter().any(|one| one.node_id.0 == id.0);
+        for broker in self.brokers.iter().copied().filter(is_running) {
+            let (entity, set, deleted) =
+                self.inverse(ConfigResourceArg::Broker(broker.into()), RATE_CONFIGS);
+            configs::alter_entity(&entity, &set, &deleted, transport)?;
+        }
+        self.brokers.retain(|broker| !is_running(broker));
+
+        // A topic may have been deleted during its move.
+        let existing = cluster
+            .topics
+            .iter()
+            .filter_map(|topic| self.topics.get(topic.name.as_ref()?.as_str()));
+        let lists = [LEADER_REPLICAS, FOLLOWER_REPLICAS];
+        let changes: Vec<_> = existing
+            .map(|topic| self.inverse(ConfigResourceArg::Topic(topic.clone()), lists))
+            .collect();
+        changes
+            .chunks(TOPICS_PER_REQUEST)
+            .try_for_each(|changes| configs::alter_entities(changes, transport))
+    }
+
+    /// What to set and to delete, so that some settings of a resource are as they were.
+    fn inverse(
+        &self,
+        entity: ConfigResourceArg,
+        keys: [&str; 2],
+    ) -> (ConfigResourceArg, Vec<KeyValueArg>, Vec<String>) {
+        let replaced = self.replaced.iter().filter(|(owner, _)| *owner == entity);
+        let set: Vec<KeyValueArg> = replaced.map(|(_, setting)| setting.clone()).collect();
+        let added = keys.into_iter().filter(|key| set.iter().all(|setting| setting.key != *key));
+        let deleted = added.map(str::to_owned).collect();
+        (entity, set, deleted)
+    }
 }
 
 /// Limits what each running broker sends and receives for moves to `rate` bytes per second, unless
@@ -119,15 +186,22 @@ pub(super) fn set(
         })
         .collect();
 
-    let listed = changes.iter().filter_map(|(entity, ..)| match entity {
-        ConfigResourceArg::Topic(topic) => Some(topic.clone()),
-        _ => None,
-    });
-    let mut found = ConfiguredReplicationThrottles {
-        brokers: Vec::new(),
-        topics: listed.collect(),
-        permanent: Vec::new(),
-    };
+    let mut applied =
+        AppliedReassignmentThrottles { permanent, ..before.cloned().unwrap_or_default() };
+    applied.topics.extend(names.into_iter().filter(|topic| !is_permanent(topic)));
+    if alone && before.is_none() {
+        for (topic, key, value) in own {
+            applied.replaced.push((ConfigResourceArg::Topic(topic), KeyValueArg { key, value }));
+        }
+        for &broker in &brokers {
+            for (_, key, value) in fetch_rates(broker, transport).unwrap_or_default() {
+                applied
+                    .replaced
+                    .push((ConfigResourceArg::Broker(broker.into()), KeyValueArg { key, value }));
+            }
+        }
+    }
+
     let listed = changes
         .chunks(TOPICS_PER_REQUEST)
         .try_for_each(|changes| configs::alter_entities(changes, transport));
@@ -139,18 +213,29 @@ pub(super) fn set(
                 &[],
                 transport,
             )?;
-            found.brokers.push(*broker);
+            if !applied.brokers.contains(broker) {
+                applied.brokers.push(*broker);
+            }
             Ok(())
         })
     });
 
     if let Err(error) = rated {
         if alone {
-            let _ = remove(&found, transport);
+            let _ = applied.revert(transport);
         }
         return Err(error);
     }
-    Ok(AppliedReassignmentThrottles { brokers, permanent })
+    Ok(applied)
+}
+
+/// The rates that are set on a broker, in the form of [`fetch_dynamic_configs`].
+fn fetch_rates(
+    broker: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<Vec<(String, String, String)>, AdminError> {
+    let to = DestinationBroker::Broker(broker);
+    fetch_dynamic_configs((configs::BROKER, &[broker.to_string()]), &RATE_CONFIGS, to, transport)
 }
 
 /// The own settings of these resources: resource, name and value.
@@ -194,12 +279,7 @@ pub(super) fn fetch(
     let cluster = fetch_metadata(None, transport)?;
     let mut brokers = Vec::new();
     for broker in cluster.brokers.iter().map(|broker| BrokerId(broker.node_id.0)) {
-        let rates = fetch_dynamic_configs(
-            (configs::BROKER, &[broker.to_string()]),
-            &RATE_CONFIGS,
-            DestinationBroker::Broker(broker),
-            transport,
-        )?;
+        let rates = fetch_rates(broker, transport)?;
         brokers.extend((!rates.is_empty()).then_some(broker));
     }
 

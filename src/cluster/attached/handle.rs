@@ -3,7 +3,6 @@
 use super::consent::ChangePermission;
 use super::observer_state::AttachedObserverState;
 use super::poller::ClusterPoller;
-use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::address::{BrokerAddress, format_host_port};
 use kafkarium_net::config::ConnectionConfig;
@@ -11,7 +10,6 @@ use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_schemas::TopicSchemaFile;
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_view::AttachedClusterStatus;
-use kafkarium_workload::commands::WorkloadLauncher;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -136,10 +134,6 @@ impl AttachedCluster {
             runtime: Some(runtime),
         });
         handle.spawn(poll_loop(Arc::downgrade(&inner), driver));
-        if permission == ChangePermission::Operator {
-            // The program that started moves may have ended before them.
-            (&inner.workload).start_reassigner(ReassignmentStateMachine::new_watch_only());
-        }
         Ok(AttachedCluster { inner })
     }
 
