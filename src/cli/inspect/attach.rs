@@ -24,7 +24,7 @@ use kafkarium_text::escape;
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use kafkarium_view::cluster_api::ClusterApi;
 use serde_json::json;
-use std::io::{Write, stdin};
+use std::io::{IsTerminal, Write, stdin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -132,7 +132,7 @@ impl AttachArgs {
             permission,
         )?;
         // Piped commands end soon, and a probe may repeat them.
-        if std::io::stdin().is_terminal() || self.output == OutputFormat::Json {
+        if stdin().is_terminal() || self.output == OutputFormat::Json {
             cluster.poll_continuously();
         }
         let signal = early_signal.map_or_else(ShutdownSignal::register, Ok)?;

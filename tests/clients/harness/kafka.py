@@ -219,7 +219,9 @@ def lay_out(folder, jars, count=3, has_zookeeper=False, is_secure=False, setting
     commands = {}
     if has_zookeeper:
         common |= {"zookeeper.connect": f"127.0.0.1:{ports[-1]}", "listener.security.protocol.map": protocols}
-        commands["0"] = [*java, "org.apache.zookeeper.server.ZooKeeperServerMain", str(ports[-1]), str(folder / "zookeeper")]
+        config = folder / "zookeeper.properties"
+        config.write_text(f"dataDir={folder / 'zookeeper'}\nclientPort={ports[-1]}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n")
+        commands["0"] = [*java, "org.apache.zookeeper.server.ZooKeeperServerMain", str(config)]
     else:
         voters = ",".join(f"{node}@127.0.0.1:{port}" for node, port in controllers.items() or list(zip(nodes, inner))[:VOTERS_MAX])
         common |= {"controller.quorum.voters": voters, "controller.listener.names": "CONTROLLER"}

@@ -271,7 +271,7 @@ def rights(stage):
     for operation in (AclOperation.DESCRIBE, AclOperation.DESCRIBE_CONFIGS):
         allow(admin, operation, ResourceType.BROKER, "kafka-cluster")
     allow(admin, AclOperation.DESCRIBE_CONFIGS, ResourceType.TOPIC, "seen")
-    never_there = ["the metadata quorum"] if HAS_ZOOKEEPER else []
+    never_there = ["settings"] if HAS_ZOOKEEPER else []
     until("everything is seen with these rights", lambda: equal("missing", never_there, list(missing())))
     (stage.folder / "wrong.properties").write_text((stage.folder / "tester.properties").read_text().replace(PASSWORD, "wrong"))
     said = stage.run("clusters", "test", user="wrong", code=1)

@@ -3,6 +3,7 @@
 Every change is read back with the Admin client of librdkafka.
 """
 
+import subprocess
 import sys
 from collections.abc import Callable
 
@@ -15,8 +16,10 @@ from contract import FIRE_SECONDS, Report, equal
 JARS = sys.argv.pop(1)
 TELLER = sys.argv.pop(1).split("\x1f")
 HAS_ZOOKEEPER = "tools-2." in JARS
-# The broker that is down during all cases but the last.
+# The broker that is down until the case `recovery`.
 KILLED = 3
+# The node that runs ZooKeeper.
+ZOOKEEPER = 0
 
 
 def replicas(admin: AdminClient, topic: str) -> list[list[int]]:
@@ -43,9 +46,9 @@ def kill_broker(stage: Stage) -> None:
 
 
 def status(stage: Stage, _: AdminClient) -> None:
-    """It is degraded, and finds the partition that refuses writes, also before Kafka 3.7."""
+    """It is degraded, and finds the partition that refuses writes, also before Kafka 3.7. With ZooKeeper it says that it cannot."""
     text = stage.run("status", "--why", code=1)
-    equal(text, True, "strict-0" in text and "min.insync.replicas" in text)
+    equal(text, True, ("not checked" if HAS_ZOOKEEPER else "strict-0") in text and "min.insync.replicas" in text)
 
 
 def console(stage: Stage, _: AdminClient) -> None:
@@ -117,9 +120,41 @@ def recovery(stage: Stage, admin: AdminClient) -> None:
     await_equal("the replicas", [[1], [2], [3]], lambda: sorted(replicas(admin, "piled")))
 
 
+def old_format(stage: Stage, _: AdminClient) -> None:
+    """Records in the format of Kafka 0.10 are an error."""
+    stage.run("topics", "create", "legacy", "--assignment", "1:2", "--set", "message.format.version=0.10.2")
+    stage.run("produce", "legacy", "--acks", "1", "--count", "5")
+    text = stage.run("consume", "legacy", "--from", "earliest", "--max", "5", code=1)
+    equal(text, True, "v1 (Kafka 0.10) at offset 0" in text)
+
+
+def blocked_threads(stage: Stage) -> list[int]:
+    """How many request threads of each running broker wait for ZooKeeper."""
+    processes = filter(None, map(stage.nodes.process, stage.nodes.ports))
+    dumps = [subprocess.check_output(["jstack", str(process)], text=True, timeout=SOON_S) for process in processes]
+    return [sum("request-handler" in thread and "ZooKeeperClient" in thread for thread in dump.split("\n\n")) for dump in dumps]
+
+
+def zookeeper_down(stage: Stage, _: AdminClient) -> None:
+    """Short commands block no request thread, and a program that polls blocks one."""
+    stage.nodes.kill(ZOOKEEPER)
+    for _run in range(3):
+        subprocess.run(stage.words(["status"]), capture_output=True, timeout=SOON_S, check=False)
+        stage.console("wait alive >= 2")
+        stage.run("produce", "orders", "--acks", "1", lines="x\n")
+        stage.run("consume", "orders", "--from", "earliest", "--max", "1")
+    equal("the blocked threads", 0, sum(blocked_threads(stage)))
+
+    text = stage.console("quota list", "user list", "config describe topic orders", code=1)
+    equal(text, True, "ZooKeeper may be down" in text)
+    equal("the most blocked threads of a broker", 1, max(blocked_threads(stage)))
+
+
 def main() -> None:
     report = Report()
-    cases = [case for case in (status, console, topics, config, groups, moves, access, quorum, recovery) if report.wanted(case.__name__)]
+    of_zookeeper = (old_format, zookeeper_down) if HAS_ZOOKEEPER else ()
+    all_cases = (status, console, topics, config, groups, moves, access, quorum, recovery, *of_zookeeper)
+    cases = [case for case in all_cases if report.wanted(case.__name__)]
 
     if cases and KAFKARIUM and not FIRE_SECONDS:
         stage = Stage(JARS, TELLER)
