@@ -34,6 +34,8 @@ pub struct BatchBuilder {
     header: BatchHeader,
     compression: Compression,
     records: BytesMut,
+    /// The record that is being encoded, whose length has to precede it. It is reused.
+    record: BytesMut,
 }
 
 impl Default for BatchBuilder {
@@ -60,7 +62,12 @@ impl BatchBuilder {
             base_sequence: -1,
             record_count: 0,
         };
-        BatchBuilder { header, compression: Compression::None, records: BytesMut::new() }
+        BatchBuilder {
+            header,
+            compression: Compression::None,
+            records: BytesMut::new(),
+            record: BytesMut::new(),
+        }
     }
 
     /// The offset of the first record.
@@ -115,21 +122,22 @@ impl BatchBuilder {
         self.header.max_timestamp = self.header.max_timestamp.max(timestamp);
         self.header.record_count += 1;
         self.header.last_offset_delta += 1;
-        let mut record =
-            BytesMut::with_capacity(16 + key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len));
+
+        let record = &mut self.record;
+        record.clear();
         record.put_u8(0);
-        put_varint(&mut record, timestamp.wrapping_sub(self.header.base_timestamp));
-        put_varint(&mut record, i64::from(self.header.last_offset_delta));
-        put_nullable_bytes(&mut record, key);
-        put_nullable_bytes(&mut record, value);
-        put_length(&mut record, headers.len());
+        put_varint(record, timestamp.wrapping_sub(self.header.base_timestamp));
+        put_varint(record, i64::from(self.header.last_offset_delta));
+        put_nullable_bytes(record, key);
+        put_nullable_bytes(record, value);
+        put_length(record, headers.len());
         for (name, value) in headers {
-            put_length(&mut record, name.len());
+            put_length(record, name.len());
             record.put_slice(name.as_bytes());
-            put_nullable_bytes(&mut record, value.as_deref());
+            put_nullable_bytes(record, value.as_deref());
         }
         put_length(&mut self.records, record.len());
-        self.records.put_slice(&record);
+        self.records.put_slice(record);
     }
 
     /// Adds a record without a key.
