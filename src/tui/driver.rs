@@ -13,6 +13,7 @@ use crate::draw::{draw_console, draw_for_file};
 use crate::model::Model;
 use crate::msg::{Cmd, CommandEffectPreview, Msg, TOPICS_MAX};
 use crate::theme::Theme;
+use crate::update::side_effects::with_side_effect;
 use crate::update::update;
 use kafkarium_view::{
     ConsoleBackend, LessonReaderAction, SqlQueryState, TailDirection, TailId, TailUpdate,
@@ -293,10 +294,17 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             None
         }
         Cmd::RequestForecast(line) => {
-            let effect = backend.predict_effect(&line);
+            let mut effect = backend.predict_effect(&line);
             let undo = backend.inverse_command(&line);
             let preview = backend.preview_deletion(&line);
+            if let Some(preview) = preview.as_ref().filter(|preview| !preview.effect.is_empty()) {
+                effect = Some(with_side_effect(effect, &preview.effect));
+            }
             Some(Msg::Forecast(CommandEffectPreview { line, effect, undo, preview }))
+        }
+        Cmd::CheckSideEffect(change) => {
+            let preview = backend.preview_deletion(&change.line);
+            Some(Msg::SideEffect(change, preview.filter(|preview| !preview.effect.is_empty())))
         }
         Cmd::Complete(line) => {
             let completion = backend.complete_line(&line);

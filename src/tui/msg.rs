@@ -32,6 +32,8 @@ pub enum Msg {
     Reply(ConsoleCommandReply),
     /// The response to [`Cmd::RequestForecast`].
     Forecast(CommandEffectPreview),
+    /// The response to [`Cmd::CheckSideEffect`]; without a preview, the change has none.
+    SideEffect(UncheckedChange, Option<DeleteCommandPreview>),
     /// The response to [`Cmd::Complete`].
     Completion {
         /// The line of the request.
@@ -77,6 +79,14 @@ pub struct CommandEffectPreview {
     pub preview: Option<DeleteCommandPreview>,
 }
 
+/// A change of an attached cluster whose effect on other users is not known yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UncheckedChange {
+    pub line: String,
+    /// The records of a form, which are written in place of the line.
+    pub records: Option<Box<ProduceFormInput>>,
+}
+
 /// Every request of the console to the loop. It is data, so that a test can check the effect of a
 /// key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,6 +105,8 @@ pub enum Cmd {
     Produce(ProduceFormInput),
     /// Request the effect of this line.
     RequestForecast(String),
+    /// Ask an attached cluster what a change does to its other users.
+    CheckSideEffect(UncheckedChange),
     /// Request the possible values for the end of this line.
     Complete(String),
     /// Topics whose name contains this.

@@ -160,11 +160,14 @@ pub struct ConsoleCommandReply {
     pub outcome: ConsoleCommandOutcome,
 }
 
-/// What a command would send, shown before it deletes something in an attached cluster.
+/// What a command would send, shown before it deletes something in an attached cluster, or harms
+/// its other users.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DeleteCommandPreview {
     /// The name of what is deleted, which the user types to confirm.
     pub name: String,
+    /// What a command that deletes nothing does to other users, in a sentence; otherwise empty.
+    pub effect: String,
     /// Its present users, a line each: `billing reads it: 2 members, 12 behind`.
     pub users: Vec<String>,
     /// The request: `DeleteTopics payments`.

@@ -1,14 +1,16 @@
 //! What a lesson may change on an attached cluster, and what its clean-up removes.
 
-use crate::support::attached::attach_to;
+use crate::support::attached::{attach_to, view_request};
 use crate::support::cli::run_with_stdin;
-use crate::support::{ServerProcess, assert_contains, program_path};
-use kafkarium_attached::{AttachedCluster, ChangePermission};
+use crate::support::terminal::PtyTerminal;
+use crate::support::{ServerProcess, assert_contains, eventually, kafkarium_command, program_path};
+use kafkarium_attached::{AttachedBackend, AttachedCluster, ChangePermission};
 use kafkarium_command::{
     Command, ConsumeCommand, ProduceOrStopCommand, Reply, TopicCommand, command_docs, parse_line,
 };
 use kafkarium_lessons::lessons;
 use kafkarium_player::AttachedLessonHost;
+use kafkarium_view::ConsoleBackend;
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -295,4 +297,66 @@ fn a_lesson_knows_the_log_ends_of_a_dead_broker_in_a_large_cluster() {
                   produce u --value x\nkill 2\nexpect log-end t-0 on 2 = 1\nexpect log-end u-0 on 2 = 1";
     let (code, text) = play(&server, script, &["--check", "--node-command", &node_command]);
     assert_eq!(code, Some(0), "{text}");
+}
+
+#[test]
+fn the_name_is_needed_by_the_effect_of_a_command() {
+    let server = ServerProcess::start(&[]);
+    server.ctl("topic create orders --assignment 1:2");
+    server.ctl("group reset shipping orders --to 0 --execute");
+    let cluster = attach_to(&server.bootstrap(), ChangePermission::OperatingLesson);
+    execute(&cluster, "topic create own --replicas 3").expect("created");
+
+    let mut backend = AttachedBackend::new(&cluster);
+    eventually("a new group needs no name", || {
+        backend.view(&view_request());
+        let is_asked = |line| backend.preview_deletion(line).is_some();
+        let knows_groups =
+            is_asked("consume orders --group shipping") && !is_asked("consume orders --group new");
+        (knows_groups && cluster.has_topic("own") && cluster.has_topic("orders")).then_some(())
+    });
+
+    for (line, name) in [
+        ("consume orders --group shipping --name mine", "shipping"),
+        ("consume orders --max 5", ""),
+        ("produce orders --value typed", ""),
+        ("produce orders", "orders"),
+        ("produce orders --value typed --count 2", "orders"),
+        ("produce orders --value typed --rate 5/s", "orders"),
+        ("produce orders --key a --tombstone", "orders"),
+        ("produce orders --value typed --open-transaction t", "orders"),
+        ("produce own --rate 5/s", ""),
+        ("topic replicate orders 1", "orders"),
+        ("topic replicate orders 1 --plan", ""),
+        ("topic replicate orders 3", ""),
+        ("topic replicate own 1", ""),
+        ("reassign start orders-0 --to 3", "orders"),
+        ("reassign start orders-0 --to 2,3", ""),
+        ("config alter topic orders --set unclean.leader.election.enable=true", "orders"),
+        ("config alter topic orders --delete min.insync.replicas", "orders"),
+        ("config alter topic orders --set max.message.bytes=2000000", ""),
+    ] {
+        let preview = backend.preview_deletion(line).unwrap_or_default();
+        assert_eq!((&*preview.name, preview.effect.is_empty()), (name, name.is_empty()), "{line}");
+    }
+}
+
+#[test]
+fn the_console_joins_an_existing_group_only_after_its_name_is_typed() {
+    let server = ServerProcess::start(&[]);
+    server.ctl("topic create orders --partitions 1");
+    server.ctl("produce orders --count 10");
+    server.ctl("group reset shipping orders --to 3 --execute");
+
+    let mut command = kafkarium_command(server.folder());
+    command.args(["attach", "--operate", "-b", &server.bootstrap()]);
+    let mut terminal = PtyTerminal::start(command, 100, 30);
+    terminal.wait_for_text("shipping");
+    terminal.keys(":consume orders --group shipping --name mine\r\rship");
+    terminal.wait_for_text("4 of 8 letters");
+    assert_contains(&terminal.text(), "never gets the records");
+    server.ctl("expect lag shipping = 7");
+
+    terminal.keys("ping\r");
+    server.ctl("wait lag shipping = 0 --within 60s");
 }

@@ -97,6 +97,8 @@ pub(super) struct CreatedResource {
 #[derive(Debug, Default)]
 pub(super) struct ChangeLog {
     pub(super) created: BTreeMap<Resource, CreatedResource>,
+    /// The groups that its consumers have created, also outside a lesson.
+    pub(super) own_groups: BTreeSet<String>,
     /// The commands with which a lesson has changed something that it does not own.
     pub(super) foreign_changes: Vec<String>,
     /// The number of commands that are changing something other than faults.
@@ -282,6 +284,7 @@ impl AttachedCluster {
 
         // The user may have left during a lookup.
         let observed = &mut *self.inner.lock_state();
+        observed.note_new_group(command);
         let log = &mut observed.change_log;
         if log.is_closed {
             return Err(CLOSED_REFUSAL.to_owned());

@@ -38,6 +38,7 @@ mod preview;
 mod remote_state;
 mod requests;
 mod restart;
+mod side_effects;
 mod status;
 #[cfg(test)]
 mod tests;

@@ -41,19 +41,19 @@ fn format_offsets_file_flag(partition: &PartitionArg, offset: i64) -> String {
     )
 }
 
-fn format_coordinator(name: &str) -> String {
+pub(super) fn format_coordinator(name: &str) -> String {
     format!("the coordinator of {name}")
 }
 
 /// The receiver of requests that only the controller executes.
-fn format_controller_route(observer: &Observer) -> String {
+pub(super) fn format_controller_route(observer: &Observer) -> String {
     let controller =
         observer.active_controller().map_or(String::new(), |controller| format!(", {controller}"));
     format!("any broker, which passes it on to the controller{controller}")
 }
 
 /// New settings that may make the cluster delete records.
-fn preview_config_change(
+pub(super) fn preview_config_change(
     command: &Command,
     observer: &Observer,
     server: &str,
@@ -94,6 +94,7 @@ fn preview_config_change(
     let without = if deleted.is_empty() { String::new() } else { format!(" without {deleted}") };
     let values = if values.is_empty() { String::new() } else { format!(" {values}") };
     Some(DeleteCommandPreview {
+        effect: String::new(),
         request: format!("IncrementalAlterConfigs {name}:{values}{without}"),
         to: format_controller_route(observer),
         same_as: format!(
@@ -113,6 +114,7 @@ fn preview_transaction_abort(
 ) -> Option<DeleteCommandPreview> {
     Some(match command {
         TransactionCommand::Abort { name: Some(name), .. } => DeleteCommandPreview {
+            effect: String::new(),
             name: name.clone(),
             users: Vec::new(),
             request: format!(
@@ -123,6 +125,7 @@ fn preview_transaction_abort(
         },
         TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => {
             DeleteCommandPreview {
+                effect: String::new(),
                 name: partition.to_string(),
                 users: Vec::new(),
                 request: format!(
@@ -156,6 +159,7 @@ fn preview_destructive_command(
     }
     Some(match command {
         Command::Topic(TopicCommand::Delete { name }) => DeleteCommandPreview {
+            effect: String::new(),
             name: name.clone(),
             users: observer.describe_topic_usage(name),
             request: format!("DeleteTopics {name}"),
@@ -163,6 +167,7 @@ fn preview_destructive_command(
             same_as: tool("kafka-topics", format!("--delete --topic {name}")),
         },
         Command::Topic(TopicCommand::DeleteRecords { partition, before }) => DeleteCommandPreview {
+            effect: String::new(),
             name: partition.to_string(),
             users: observer.describe_topic_usage(&partition.topic),
             request: format!(
@@ -176,6 +181,7 @@ fn preview_destructive_command(
             ),
         },
         Command::Elect(ElectCommand::Unclean { partitions }) => DeleteCommandPreview {
+            effect: String::new(),
             name: join_partitions(partitions),
             users: Vec::new(),
             request: format!("ElectLeaders, unclean: {}", join_partitions(partitions)),
@@ -186,6 +192,7 @@ fn preview_destructive_command(
             ),
         },
         Command::Group(GroupCommand::Delete { name }) => DeleteCommandPreview {
+            effect: String::new(),
             name: name.clone(),
             users: Vec::new(),
             request: format!("DeleteGroups {name}"),
@@ -206,6 +213,7 @@ fn preview_destructive_command(
                 }
             };
             DeleteCommandPreview {
+                effect: String::new(),
                 name: name.clone(),
                 users: Vec::new(),
                 request: format!("OffsetCommit {name}: {partitions}"),
@@ -236,6 +244,7 @@ fn preview_access_change(
     let controller = || format_controller_route(observer);
     Some(match command {
         Command::Acl(AclCommand::Remove(change)) => DeleteCommandPreview {
+            effect: String::new(),
             name: change.principal.clone(),
             users: Vec::new(),
             request: format!(
@@ -247,6 +256,7 @@ fn preview_access_change(
         },
         Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { name })) => {
             DeleteCommandPreview {
+                effect: String::new(),
                 name: name.clone(),
                 users: Vec::new(),
                 request: format!("AlterUserScramCredentials: the passwords of {name} are removed"),
@@ -261,6 +271,7 @@ fn preview_access_change(
             }
         }
         Command::Quota(QuotaCommand::Remove { whose, keys }) => DeleteCommandPreview {
+            effect: String::new(),
             name: keys.join(","),
             users: Vec::new(),
             request: format!("AlterClientQuotas of {whose}: {} removed", keys.join(", ")),
@@ -346,12 +357,14 @@ impl AttachedObserverState {
 }
 
 impl AttachedCluster {
-    /// The preview of a command, if it is destructive.
+    /// The preview of a command, if it is destructive or has a side effect on other users.
     pub(super) fn preview_if_destructive(&self, command: &Command) -> Option<DeleteCommandPreview> {
+        let side_effect = self.preview_side_effect(command);
         let now_ms = self.inner.now_ms();
         let mut observed = self.inner.lock_state();
         let server = self.inner.options.config.kafka_tool_options();
-        let mut preview = preview_destructive_command(command, &observed.observer, &server)?;
+        let mut preview = side_effect
+            .or_else(|| preview_destructive_command(command, &observed.observer, &server))?;
         preview.users.extend(observed.unknown_consumers_warning(command));
         // Groups are requested from now on, and are not known yet.
         observed.coverage.attached.is_loading |= observed.all_groups_until_ms <= now_ms;

@@ -144,7 +144,9 @@ impl ConfirmDialog {
 
     /// Adds the effect that the cluster predicts.
     pub(crate) fn add_predicted_effect(&mut self, text: &str) {
-        if !self.text.contains(text) {
+        if text.starts_with(&self.text) {
+            text.clone_into(&mut self.text);
+        } else if !self.text.contains(text) {
             self.text = format!("{}\n{text}", self.text);
         }
     }

@@ -5,7 +5,7 @@ use super::actions::show_refusal;
 use super::kill_preview;
 use crate::key_binding::KeyBinding;
 use crate::model::{Model, PendingChange, PendingKeyConfirm};
-use crate::msg::{Cmd, CommandEffectPreview};
+use crate::msg::{Cmd, CommandEffectPreview, UncheckedChange};
 use crate::overlays::Dialog;
 use crate::overlays::confirm::{ConfirmDialog, TypedName};
 use crate::overlays::menu::{ActionMenu, Actions, MenuItem};
@@ -336,7 +336,21 @@ pub(crate) fn submit_or_confirm(model: &mut Model, line: &str) -> Vec<Cmd> {
     {
         return vec![open];
     }
-    match command {
+
+    if super::side_effects::is_operating(model)
+        && command.is_some_and(|command| !command.is_read_only())
+    {
+        return vec![Cmd::CheckSideEffect(UncheckedChange {
+            line: line.to_owned(),
+            records: None,
+        })];
+    }
+    confirm_if_irreversible(model, line)
+}
+
+/// The same for a line without a side effect on other users.
+pub(super) fn confirm_if_irreversible(model: &mut Model, line: &str) -> Vec<Cmd> {
+    match parse_line(line).ok() {
         Some(command) if command.is_irreversible() => open_confirm_dialog(model, &command),
         Some(command) if needs_reassignment_plan(&command) => {
             show_reassignment_plan(model, &command)

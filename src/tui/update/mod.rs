@@ -12,6 +12,7 @@ pub(super) mod changes;
 mod cluster_updates;
 pub(super) mod kill_preview;
 mod mouse;
+pub(crate) mod side_effects;
 pub(super) mod time;
 
 use super::attached;
@@ -59,6 +60,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             cluster_updates::on_command_reply(model, reply)
         }
         Msg::Forecast(forecast) => changes::on_forecast(model, forecast),
+        Msg::SideEffect(change, preview) => side_effects::on_checked(model, change, preview),
         Msg::Completion { line, completion } => {
             if let Some(Dialog::Palette(palette)) = model.overlays.last_mut() {
                 palette.set_completion(&line, completion);

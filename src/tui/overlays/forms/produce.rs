@@ -5,6 +5,7 @@ use super::{TOPIC, topic_field, topic_requests, topic_suggestions, validate_exis
 use crate::model::SchemaFileTopics;
 use crate::msg::{Cmd, DialogResponse};
 use crate::overlays::form::{Field, Form, FormContent, Validation};
+use crate::update::side_effects::check_records;
 use kafkarium_client::metadata::partition_for_key;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
@@ -280,6 +281,6 @@ impl FormContent for ProduceForm {
         }
 
         // It stays open for the next record, unless it has sent a copy.
-        DialogResponse { close: self.resend.is_some(), cmds: vec![Cmd::Produce(self.input(form))] }
+        DialogResponse { close: self.resend.is_some(), cmds: vec![check_records(self.input(form))] }
     }
 }

@@ -49,7 +49,7 @@ fn produce_form(record: Option<&DisplayRecord>) -> Form {
 
 fn produced(form: &mut Form) -> Option<ProduceFormInput> {
     match submit(form).pop() {
-        Some(Cmd::Produce(input)) => Some(input),
+        Some(Cmd::CheckSideEffect(change)) => change.records.map(|input| *input),
         _ => None,
     }
 }

@@ -46,6 +46,7 @@ pub(crate) fn preview(line: &str) -> Option<DeleteCommandPreview> {
     let name = line.strip_prefix("topic delete ")?;
     Some(DeleteCommandPreview {
         name: name.to_owned(),
+        effect: String::new(),
         users: vec![
             "billing reads it: 2 members, lag 12".to_owned(),
             "somebody writes to it: 88 records a second".to_owned(),
