@@ -477,7 +477,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
     define_help(
         "reassign list",
-        "Moves nothing. If no partition moves, it removes throttles that earlier moves have left.",
+        "Moves nothing. If no partition moves, it names the throttles that are still set.",
         &["reassign list"],
         &["reassign start", "reassign cancel"],
     ),

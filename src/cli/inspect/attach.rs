@@ -159,10 +159,11 @@ impl AttachArgs {
                 schema_file_topics: self.schema_files.topics(),
                 ..self.console.options()
             };
-            let exit = run::run_console(backend, options);
+            let exit =
+                node_faults::catch_panic(|| Ok(run::run_console(backend, options).map(drop)?));
             signal.set_ending(true);
-            node_faults::leave_cluster(&cluster, &signal, HealPolicy::AskOrKeep)?;
-            return exit.map(drop).map_err(CliError::from);
+            node_faults::leave_cluster(&cluster, &signal, HealPolicy::AskOrKeep.after(&exit))?;
+            return exit;
         }
         if !has_responded {
             return Err(which.no_answer_error(cluster.status().to_text()));
@@ -171,8 +172,10 @@ impl AttachArgs {
             output::print_notice(&format!("kafkarium: HTTP at {url}"));
         }
 
-        let result = self.console.run_line_mode(&mut backend, &signal.flag, false);
-        node_faults::leave_cluster(&cluster, &signal, HealPolicy::AskOrKeep)?;
+        let result = node_faults::catch_panic(|| {
+            self.console.run_line_mode(&mut backend, &signal.flag, false)
+        });
+        node_faults::leave_cluster(&cluster, &signal, HealPolicy::AskOrKeep.after(&result))?;
         result
     }
 

@@ -182,11 +182,11 @@ impl<'a> AttachedLessonCluster<'a> {
         let mut backend =
             LessonBackend::new(AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start));
         backend.cluster_lesson = Some(Box::new(LiveLesson::open(Arc::new(lesson), host)?));
-        let exit = run::run_console(backend, console);
+        let exit = node_faults::catch_panic(|| Ok(run::run_console(backend, console).map(drop)?));
 
         self.signal.set_ending(true);
-        self.clean_up(&cluster, HealPolicy::AskOrHeal)?;
-        exit.map(drop).map_err(CliError::from)
+        self.clean_up(&cluster, HealPolicy::AskOrHeal.after(&exit))?;
+        exit
     }
 
     /// Plays a lesson without a console, and cleans up however it ends. After a signal it does not
@@ -223,7 +223,7 @@ impl<'a> AttachedLessonCluster<'a> {
             }
         };
 
-        let cleaned = self.clean_up(cluster, policy);
+        let cleaned = self.clean_up(cluster, policy.after(&result));
         if let (Some(_), Err(error)) = (self.signal.received(), &cleaned) {
             output::print_notice(&format!("kafkarium: {}", error.reason));
         }

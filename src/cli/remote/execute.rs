@@ -158,7 +158,7 @@ fn await_reassignment(
         }
         if let [first, ..] = reassigner.still_throttled_brokers() {
             output::print_notice(&format!(
-                "broker {first} is down and keeps its throttle: `reassign list` removes it later"
+                "broker {first} is down and keeps its throttle: `reassign cancel` removes it later"
             ));
         }
         if reassigner.has_removed_stale_throttles() {
@@ -173,7 +173,7 @@ fn await_reassignment(
             Some(ReassignmentOutcome::Failed(reason)) => return Err(CliError::failed(reason)),
             None if reassigner.has_other_moves() => {
                 output::print_notice(
-                    "other partitions are still moving: `reassign list` removes throttles once they \
+                    "other partitions are still moving: `reassign cancel` removes throttles once they \
                      have ended",
                 );
                 return Ok(());

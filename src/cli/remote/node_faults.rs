@@ -10,11 +10,12 @@ use super::connection::ConnectionArgs;
 use crate::cli::common::input::{is_in_background, read_answer};
 use crate::cli::common::output;
 use crate::cli::common::signals::{ShutdownSignal, Urgency};
-use crate::cli::exit::{CliError, CliResult};
+use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use kafkarium_attached::{AttachedCluster, NodeCommand};
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{Command, Reply};
 use std::io::{IsTerminal, stderr, stdin};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::SignalKind;
 
@@ -31,6 +32,31 @@ pub(crate) enum HealPolicy {
     AskOrHeal,
     /// They are healed without a question.
     Heal,
+    /// They stay without a question.
+    Keep,
+}
+
+impl HealPolicy {
+    /// The policy after a console or a lesson has ended with this result. If it has lost its output
+    /// or has panicked, the user may never see a question.
+    pub(crate) fn after<T>(self, result: &Result<T, CliError>) -> HealPolicy {
+        // A closed pipe is an error with the status of a success.
+        let is_unattended = result.as_ref().is_err_and(|error| {
+            matches!(error.status, ExitStatus::Done | ExitStatus::Io | ExitStatus::Internal)
+        });
+
+        match self {
+            HealPolicy::AskOrKeep if is_unattended => HealPolicy::Keep,
+            HealPolicy::AskOrHeal if is_unattended => HealPolicy::Heal,
+            policy => policy,
+        }
+    }
+}
+
+/// Runs a console. A panic becomes an error, so that the caller still leaves the cluster in order.
+pub(crate) fn catch_panic(console: impl FnOnce() -> CliResult) -> CliResult {
+    let result = catch_unwind(AssertUnwindSafe(console));
+    result.unwrap_or_else(|_| Err(CliError::internal("the console has panicked")))
 }
 
 /// The node command of the option, or else that of the cluster's entry.
@@ -141,8 +167,9 @@ pub(crate) fn leave_cluster(
         return Ok(true);
     }
 
-    let answer = if policy == HealPolicy::Heal { None } else { ask_to_heal(signal) };
-    if !answer.unwrap_or(policy != HealPolicy::AskOrKeep) {
+    let asks = matches!(policy, HealPolicy::AskOrKeep | HealPolicy::AskOrHeal);
+    let answer = if asks { ask_to_heal(signal) } else { None };
+    if !answer.unwrap_or(matches!(policy, HealPolicy::AskOrHeal | HealPolicy::Heal)) {
         if answer.is_none()
             && let Some(reply) = cluster.finish_interrupted_restart()
         {
@@ -185,4 +212,22 @@ fn ask_to_heal(signal: &ShutdownSignal) -> Option<bool> {
     };
     let answer = read_answer(|| has_hung_up() || is_overdue()).ok()??;
     Some(["", "y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_question_follows_a_panic_or_a_closed_pipe() {
+        let closed_pipe = Err(std::io::Error::from(std::io::ErrorKind::BrokenPipe).into());
+        for result in [catch_panic(|| panic!("a bug")), closed_pipe] {
+            assert_eq!(HealPolicy::AskOrHeal.after(&result), HealPolicy::Heal);
+            assert_eq!(HealPolicy::AskOrKeep.after(&result), HealPolicy::Keep);
+        }
+
+        for result in [Ok(()), Err(CliError::failed("a condition does not hold"))] {
+            assert_eq!(HealPolicy::AskOrHeal.after(&result), HealPolicy::AskOrHeal);
+        }
+    }
 }

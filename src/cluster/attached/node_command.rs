@@ -140,10 +140,10 @@ impl NodeCommand {
         let io_error = |error: io::Error| NodeCommandError::Failed(error.to_string());
 
         // Only the foreground process group can read the terminal, and that one also gets its
-        // Ctrl-C.
+        // Ctrl-C and its hang-up.
         let shares_terminal = timeout.is_none() && File::open("/dev/tty").is_ok();
         let line = if shares_terminal {
-            format!("trap '' INT\n{}", self.line(action))
+            format!("trap '' INT HUP\n{}", self.line(action))
         } else {
             self.line(action)
         };

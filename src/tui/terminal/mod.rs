@@ -233,6 +233,6 @@ fn listen_for_signals() -> io::Result<Receiver<UnixSignal>> {
 /// Stops this process and the others in its pipeline, as `Ctrl-Z` does. Returns after `fg`.
 fn suspend_process() {
     restore();
-    println!("The cluster is paused with the console. fg resumes both.");
+    let _ = writeln!(io::stdout(), "The cluster is paused with the console. fg resumes both.");
     let _ = rustix::process::kill_current_process_group(rustix::process::Signal::TSTP);
 }

@@ -33,6 +33,7 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::{Rect, Size};
 use ratatui::{Terminal, TerminalOptions};
 use std::io;
+use std::mem::ManuallyDrop;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -279,7 +280,9 @@ fn is_terminal_closed(error: &io::Error) -> bool {
 
 /// A terminal to show frames on.
 struct TerminalRenderer {
-    terminal: Terminal<CrosstermBackend<TeeStdout>>,
+    /// Its `drop` panics if the terminal is closed: it fails to show the cursor, and prints that
+    /// error. [`terminal::restore`] shows the cursor instead, and the two frames are leaked.
+    terminal: ManuallyDrop<Terminal<CrosstermBackend<TeeStdout>>>,
     capture: TerminalOutputCapture,
 }
 
@@ -288,7 +291,7 @@ impl TerminalRenderer {
         let capture = TerminalOutputCapture::default();
         let backend = CrosstermBackend::new(TeeStdout::new(&capture));
         let terminal = Terminal::with_options(backend, TerminalOptions::default())?;
-        Ok(TerminalRenderer { terminal, capture })
+        Ok(TerminalRenderer { terminal: ManuallyDrop::new(terminal), capture })
     }
 
     /// Erases the screen, so that the next frame is drawn in full. `Terminal::clear` would wait for

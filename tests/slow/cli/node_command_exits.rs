@@ -7,7 +7,7 @@ use crate::support::terminal::PtyTerminal;
 use crate::support::{ServerProcess, assert_contains, eventually, kafkarium_command, program_path};
 use rustix::process::Signal;
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::{Read, Write};
 use std::process::{Command, Stdio};
 
 /// A lesson that kills broker 3, waits for ever, and would then kill broker 2.
@@ -210,4 +210,38 @@ fn a_restart_does_not_go_on_behind_the_question_about_healing() {
     terminal.keys("y\r");
     assert_eq!((terminal.wait_exit(), fixture.read("verbs").as_str()), (0, "stop 2\nstart 2\n"));
     fixture.server.ctl("expect alive = 3");
+}
+
+#[test]
+fn a_lesson_heals_and_cleans_up_when_its_terminal_is_closed() {
+    let fixture = Fixture::start();
+    fixture.write_lesson(WAITING_LESSON);
+
+    // The reading thread of a `PtyTerminal` would keep the terminal open.
+    let (mut pty, inside) = pty_process::blocking::open().expect("a pseudo-terminal");
+    pty.resize(pty_process::Size::new(30, 120)).expect("a size");
+    rustix::io::ioctl_fionbio(&pty, true).expect("it does not block");
+    let mut command = fixture.command(&["play", "demo.md", "--attached"]);
+    command.env("TERM", "linux");
+    let child = pty_process::blocking::Command::from(command).spawn(inside);
+    let mut child = ChildProcess::from(child.expect("it starts"));
+
+    // Enter continues the lesson, and confirms no dialog.
+    let mut output = Vec::new();
+    eventually("the question", || {
+        drop(pty.read_to_end(&mut output));
+        pty.write_all(b"\r").expect("a key");
+        String::from_utf8_lossy(&output).contains("letters").then_some(())
+    });
+    write!(pty, "{}\r", fixture.address).expect("keys");
+    eventually("the kill", || {
+        drop(pty.read_to_end(&mut output));
+        fixture.server.try_ctl("expect alive = 2").ok()
+    });
+
+    drop(pty);
+    child.wait_exit();
+    assert_eq!(fixture.read("verbs"), "kill 3\nstart 3\n");
+    fixture.server.ctl("expect alive = 3");
+    assert!(fixture.server.try_ctl("topic describe t").is_err());
 }
