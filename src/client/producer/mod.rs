@@ -8,6 +8,11 @@
 
 mod out_of_order;
 mod pipelining;
+mod record;
+
+pub use record::{
+    BatchDeliveryReport, DeliveryError, DeliveryReport, OutgoingRecord, ProducerRecord,
+};
 
 use crate::metadata::{ClientMetadataCache, TopicPartition, partition_for_key, to_topic_name};
 use crate::throttle::ThrottleDeadlines;
@@ -21,11 +26,8 @@ use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::records::{self, BatchBodyError, BatchBuilder, Compression};
+use kafkarium_protocol::records::{self, BatchBuilder, Compression};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-
-/// The overhead of a record in a batch, in bytes: its lengths, timestamp and offset.
-const RECORD_OVERHEAD_BYTES: usize = 8;
 
 /// How a producer works.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,88 +81,19 @@ impl Default for ProducerOptions {
     }
 }
 
-/// A record to be sent.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ProducerRecord {
-    pub topic: String,
-    /// The partition; `None`: by key, or in turn.
-    pub partition: Option<i32>,
-    pub key: Option<Bytes>,
-    pub value: Option<Bytes>,
-    pub headers: Vec<(String, Option<Bytes>)>,
-    /// Its time, in milliseconds.
-    pub timestamp_ms: i64,
-}
-
-impl ProducerRecord {
-    /// The approximate size in a batch.
-    pub fn estimated_size(&self) -> usize {
-        let of = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-        let headers =
-            self.headers.iter().map(|(name, value)| name.len() + of(value) + 4).sum::<usize>();
-        of(&self.key) + of(&self.value) + headers + RECORD_OVERHEAD_BYTES
-    }
-}
-
-/// How a record ended.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DeliveryReport {
-    /// The record: the number that [`Producer::send`] gave it.
-    pub record: u64,
-    /// Its partition; `None` if it never got one.
-    pub partition: Option<TopicPartition>,
-    /// The CRC of its batch; `None` if it was never in one.
-    pub crc: Option<u32>,
-    /// Its offset (−1 with acks=0), or why it may not be written.
-    pub outcome: Result<i64, DeliveryError>,
-    /// Whether it may be in the log despite an error: an attempt got no response, or an error that
-    /// can follow the append.
-    pub may_be_written: bool,
-}
-
-/// Why a record may not be written.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DeliveryError {
-    /// There was no acknowledgement in time; with the last error of the partition's leader, if
-    /// there was one.
-    TimedOut(Option<ErrorCode>),
-    /// The topic has no such partition: its name, the partition, and how many there are.
-    NoSuchPartition(String, i32, i32),
-    /// The record could not be encoded in a batch, with the reason.
-    Encoding(String),
-    /// The leader rejected it with an error that is not retriable, or no retry is left.
-    Rejected(ErrorCode),
-}
-
-impl DeliveryError {
-    /// The last error code of a broker, if there was one.
-    pub fn code(&self) -> Option<ErrorCode> {
-        match self {
-            DeliveryError::TimedOut(code) => *code,
-            DeliveryError::Rejected(code) => Some(*code),
-            DeliveryError::NoSuchPartition(..) | DeliveryError::Encoding(_) => None,
-        }
-    }
-}
-
-impl std::fmt::Display for DeliveryError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            DeliveryError::TimedOut(None) => f.write_str("not acknowledged in time"),
-            DeliveryError::TimedOut(Some(error)) => write!(f, "not acknowledged in time: {error}"),
-            DeliveryError::NoSuchPartition(topic, partition, count) => {
-                write!(f, "{topic} has {count} partitions: there is no {partition}")
-            }
-            DeliveryError::Encoding(reason) => f.write_str(reason),
-            DeliveryError::Rejected(error) => error.fmt(f),
-        }
-    }
+/// A record that is in no batch yet.
+#[derive(Debug, Clone)]
+struct QueuedRecord {
+    number: u64,
+    record: OutgoingRecord,
+    deadline_ms: u64,
 }
 
 /// An encoded batch that is not acknowledged yet.
 #[derive(Debug, Clone)]
 struct SealedBatch {
     records: Vec<u64>,
+    payload_bytes: usize,
     batch: Batch,
     deadline_ms: u64,
     retry_count: u32,
@@ -168,10 +101,27 @@ struct SealedBatch {
     may_be_written: bool,
 }
 
+impl SealedBatch {
+    fn into_report(
+        self,
+        partition: &TopicPartition,
+        outcome: Result<i64, DeliveryError>,
+    ) -> BatchDeliveryReport {
+        BatchDeliveryReport {
+            records: self.records,
+            payload_bytes: self.payload_bytes,
+            partition: Some(partition.clone()),
+            crc: Some(self.batch.header.crc),
+            may_be_written: self.may_be_written && outcome.is_err(),
+            outcome,
+        }
+    }
+}
+
 /// A partition's records, in order.
 #[derive(Debug, Clone, Default)]
 struct PartitionSendQueue {
-    open: VecDeque<(u64, ProducerRecord, u64)>,
+    open: VecDeque<QueuedRecord>,
     sealed: Option<SealedBatch>,
     in_flight: bool,
     /// Further batches, if several requests can be in flight.
@@ -192,6 +142,13 @@ struct PartitionSendQueue {
 }
 
 impl PartitionSendQueue {
+    /// The lowest number of its records.
+    fn oldest_record(&self) -> Option<u64> {
+        let batches = self.sealed.iter().chain(self.pipeline.batches());
+        let open = self.open.front().map(|queued| queued.number);
+        batches.filter_map(|batch| batch.records.first().copied()).chain(open).min()
+    }
+
     /// Splits the sealed batch into smaller ones (`ProducerBatch.split`). False if that is not
     /// possible.
     fn split_batch(&mut self, partition: &TopicPartition) -> bool {
@@ -201,10 +158,9 @@ impl PartitionSendQueue {
         };
 
         let sealed = self.sealed.take().expect("it was just read");
-        let records: Vec<ProducerRecord> = records
+        let records: Vec<OutgoingRecord> = records
             .into_iter()
-            .map(|record| ProducerRecord {
-                topic: partition.topic.clone(),
+            .map(|record| OutgoingRecord {
                 partition: Some(partition.partition),
                 key: record.key,
                 value: record.value,
@@ -214,10 +170,10 @@ impl PartitionSendQueue {
             .collect();
 
         self.batch_bytes_max =
-            Some(records.iter().map(ProducerRecord::estimated_size).sum::<usize>() / 2);
+            Some(records.iter().map(OutgoingRecord::estimated_size).sum::<usize>() / 2);
         self.next_sequence = sealed.batch.header.base_sequence.max(0);
         for (number, record) in sealed.records.into_iter().zip(records).rev() {
-            self.open.push_front((number, record, sealed.deadline_ms));
+            self.open.push_front(QueuedRecord { number, record, deadline_ms: sealed.deadline_ms });
         }
         true
     }
@@ -254,7 +210,8 @@ pub struct Producer {
     metadata: ClientMetadataCache,
     topics: Vec<String>,
     queues: BTreeMap<TopicPartition, PartitionSendQueue>,
-    unrouted: VecDeque<(u64, ProducerRecord, u64)>,
+    /// Records without a partition yet, each after the index of its topic in `topics`.
+    unrouted: VecDeque<(usize, QueuedRecord)>,
     calls: InFlightRequests<ProducerRequestKind>,
     last_record: u64,
     round_robin: i32,
@@ -278,7 +235,7 @@ pub struct Producer {
     /// producer.
     disconnected: BTreeSet<BrokerId>,
     throttled: ThrottleDeadlines,
-    deliveries: Vec<DeliveryReport>,
+    deliveries: Vec<BatchDeliveryReport>,
     addresses: Vec<(BrokerId, String, u16)>,
 }
 
@@ -312,22 +269,50 @@ impl Producer {
 
     /// Adds a record, and returns the number for its [`DeliveryReport`].
     pub fn send(&mut self, now_ms: u64, record: ProducerRecord) -> u64 {
-        self.last_record += 1;
-        if !self.topics.contains(&record.topic) {
-            self.topics.push(record.topic.clone());
+        let ProducerRecord { topic, partition, key, value, headers, timestamp_ms } = record;
+        self.send_to(
+            now_ms,
+            &topic,
+            OutgoingRecord { partition, key, value, headers, timestamp_ms },
+        )
+    }
+
+    /// Adds a record for a topic, and returns its number. The numbers count from 1.
+    pub fn send_to(&mut self, now_ms: u64, topic: &str, record: OutgoingRecord) -> u64 {
+        let known = self.topics.iter().position(|known| known == topic);
+        let index = known.unwrap_or(self.topics.len());
+        if known.is_none() {
+            self.topics.push(topic.to_owned());
             self.needs_metadata = true;
         }
-        self.unrouted.push_back((
-            self.last_record,
-            record,
-            now_ms + self.options.delivery_timeout_ms,
-        ));
-        self.last_record
+
+        self.last_record += 1;
+        let number = self.last_record;
+        let deadline_ms = now_ms + self.options.delivery_timeout_ms;
+        self.unrouted.push_back((index, QueuedRecord { number, record, deadline_ms }));
+        number
     }
 
     /// The delivery reports since the last call.
     pub fn take_delivery_reports(&mut self) -> Vec<DeliveryReport> {
+        self.take_batch_reports().iter().flat_map(BatchDeliveryReport::per_record).collect()
+    }
+
+    /// The same with one report for each batch.
+    pub fn take_batch_reports(&mut self) -> Vec<BatchDeliveryReport> {
         std::mem::take(&mut self.deliveries)
+    }
+
+    /// The lowest number of a record without a result.
+    pub fn oldest_pending_record(&self) -> Option<u64> {
+        let unrouted = self.unrouted.front().map(|(_, queued)| queued.number);
+        self.queues.values().filter_map(PartitionSendQueue::oldest_record).chain(unrouted).min()
+    }
+
+    /// The partitions that have records without a result.
+    pub fn pending_partitions(&self) -> impl Iterator<Item = &TopicPartition> {
+        let pending = self.queues.iter().filter(|(_, queue)| queue.oldest_record().is_some());
+        pending.map(|(partition, _)| partition)
     }
 
     /// The last error of the first batch that waits for a retry, or of the request for a producer
@@ -344,12 +329,17 @@ impl Producer {
             return;
         }
 
-        let refused = |record, partition| rejected_report(record, partition, error);
-        self.deliveries.extend(self.unrouted.drain(..).map(|(record, ..)| refused(record, None)));
+        let refused = |queued: QueuedRecord, partition| {
+            BatchDeliveryReport::unsent(
+                vec![queued.number],
+                partition,
+                DeliveryError::Rejected(error),
+            )
+        };
+        self.deliveries.extend(self.unrouted.drain(..).map(|(_, queued)| refused(queued, None)));
         for (partition, queue) in &mut self.queues {
-            let waiting =
-                queue.open.drain(..).map(|(record, ..)| refused(record, Some(partition.clone())));
-            self.deliveries.extend(waiting);
+            self.deliveries
+                .extend(queue.open.drain(..).map(|queued| refused(queued, Some(partition))));
         }
     }
 
@@ -385,16 +375,21 @@ impl Producer {
     }
 
     fn route_to_partitions(&mut self) {
-        let mut unknown = VecDeque::new();
-        for (number, record, deadline_ms) in std::mem::take(&mut self.unrouted) {
-            let partitions = self.metadata.partitions(&record.topic);
-            let count = i32::try_from(partitions.len()).expect("fewer than 2^31 partitions");
+        // The partitions of a topic are looked up once, and not for each record.
+        let mut topics = BTreeMap::new();
+        for _ in 0..self.unrouted.len() {
+            let Some((topic, queued)) = self.unrouted.pop_front() else { break };
+            let name = &self.topics[topic];
+            let (target, count) = topics.entry(topic).or_insert_with(|| {
+                (TopicPartition::new(name, 0), self.metadata.partitions(name).len())
+            });
+            let count = i32::try_from(*count).expect("fewer than 2^31 partitions");
             if count == 0 {
-                unknown.push_back((number, record, deadline_ms));
+                self.unrouted.push_back((topic, queued));
                 continue;
             }
 
-            let partition = match (record.partition, &record.key) {
+            target.partition = match (queued.record.partition, &queued.record.key) {
                 (Some(partition), _) => partition,
                 (None, Some(key)) => partition_for_key(key, count),
                 (None, None) => {
@@ -403,32 +398,33 @@ impl Producer {
                 }
             };
 
-            let key = TopicPartition::new(&record.topic, partition);
-            if partition >= count || partition < 0 {
-                let outcome = Err(DeliveryError::NoSuchPartition(record.topic, partition, count));
-                self.deliveries.push(DeliveryReport {
-                    record: number,
-                    partition: Some(key),
-                    crc: None,
-                    outcome,
-                    may_be_written: false,
-                });
-                continue;
+            if !(0..count).contains(&target.partition) {
+                let error = DeliveryError::NoSuchPartition(name.clone(), target.partition, count);
+                self.deliveries.push(BatchDeliveryReport::unsent(
+                    vec![queued.number],
+                    Some(target),
+                    error,
+                ));
+            } else if let Some(queue) = self.queues.get_mut(target) {
+                queue.open.push_back(queued);
+            } else {
+                self.queues.entry(target.clone()).or_default().open.push_back(queued);
             }
-            self.queues.entry(key).or_default().open.push_back((number, record, deadline_ms));
         }
-        self.unrouted = unknown;
     }
 
     fn expire_records(&mut self, now_ms: u64) {
-        let deliveries = &mut self.deliveries;
-        self.unrouted.retain(|(number, _, deadline_ms)| {
-            let keep = now_ms < *deadline_ms;
-            if !keep {
-                deliveries.push(timeout_report(*number, None, None, None));
-            }
-            keep
-        });
+        let timed_out = |queued: QueuedRecord, partition| {
+            BatchDeliveryReport::unsent(
+                vec![queued.number],
+                partition,
+                DeliveryError::TimedOut(None),
+            )
+        };
+        while self.unrouted.front().is_some_and(|(_, queued)| now_ms >= queued.deadline_ms) {
+            let (_, queued) = self.unrouted.pop_front().expect("just seen");
+            self.deliveries.push(timed_out(queued, None));
+        }
 
         let mut is_sequence_open = false;
         for (partition, queue) in &mut self.queues {
@@ -436,16 +432,14 @@ impl Producer {
                 && queue.sealed.as_ref().is_some_and(|sealed| now_ms >= sealed.deadline_ms)
             {
                 let sealed = queue.sealed.take().expect("just seen");
-                let error = queue.last_error.take();
-                for &number in &sealed.records {
-                    deliveries.push(timeout_report(number, Some(partition), Some(&sealed), error));
-                }
+                let error = DeliveryError::TimedOut(queue.last_error.take());
+                self.deliveries.push(sealed.into_report(partition, Err(error)));
                 is_sequence_open |= queue.producer == self.producer;
                 queue.select_oldest_retry();
             }
-            while queue.open.front().is_some_and(|(_, _, deadline_ms)| now_ms >= *deadline_ms) {
-                let (number, _, _) = queue.open.pop_front().expect("just seen");
-                deliveries.push(timeout_report(number, Some(partition), None, None));
+            while queue.open.front().is_some_and(|queued| now_ms >= queued.deadline_ms) {
+                let queued = queue.open.pop_front().expect("just seen");
+                self.deliveries.push(timed_out(queued, Some(partition)));
             }
         }
 
@@ -567,13 +561,15 @@ impl Producer {
             }
 
             let mut records = Vec::new();
+            let mut payload_bytes = 0;
             let mut last_deadline_ms = 0;
             let limit = queue.batch_bytes_max.unwrap_or(self.options.batch_bytes_max);
-            while let Some((_, next, _)) = queue.open.front()
+            while let Some(next) = queue.open.front()
                 && (records.is_empty()
-                    || builder.uncompressed_size() + next.estimated_size() <= limit)
+                    || builder.uncompressed_size() + next.record.estimated_size() <= limit)
             {
-                let (number, record, deadline_ms) = queue.open.pop_front().expect("just seen");
+                let QueuedRecord { number, record, deadline_ms } =
+                    queue.open.pop_front().expect("just seen");
                 builder.push(
                     record.timestamp_ms,
                     record.key.as_deref(),
@@ -581,6 +577,7 @@ impl Producer {
                     &record.headers,
                 );
                 records.push(number);
+                payload_bytes += record.payload_bytes();
                 last_deadline_ms = deadline_ms;
             }
 
@@ -590,6 +587,7 @@ impl Producer {
                     queue.next_sequence = queue.next_sequence.checked_add(count).unwrap_or(0);
                     queue.sealed = Some(SealedBatch {
                         records,
+                        payload_bytes,
                         batch,
                         deadline_ms: last_deadline_ms,
                         retry_count: 0,
@@ -597,7 +595,12 @@ impl Producer {
                     });
                 }
                 Err(error) => {
-                    self.fail_records(partition, &records, &error);
+                    let error = DeliveryError::Encoding(error.to_string());
+                    self.deliveries.push(BatchDeliveryReport::unsent(
+                        records,
+                        Some(partition),
+                        error,
+                    ));
                     return None;
                 }
             }
@@ -610,26 +613,6 @@ impl Producer {
         queue.sealed.as_ref().map(|sealed| sealed.batch.to_bytes())
     }
 
-    fn fail_records(
-        &mut self,
-        partition: &TopicPartition,
-        records: &[u64],
-        error: &BatchBodyError,
-    ) {
-        let outcome = Err(DeliveryError::Encoding(error.to_string()));
-        for record in records {
-            let record = *record;
-            let partition = Some(partition.clone());
-            self.deliveries.push(DeliveryReport {
-                record,
-                partition,
-                crc: None,
-                outcome: outcome.clone(),
-                may_be_written: false,
-            });
-        }
-    }
-
     fn complete_batch(&mut self, partition: &TopicPartition, outcome: Result<i64, ErrorCode>) {
         let Some(queue) = self.queues.get_mut(partition) else { return };
         queue.in_flight = false;
@@ -638,20 +621,8 @@ impl Producer {
         let Some(sealed) = queue.sealed.take() else { return };
 
         let is_current = queue.producer == self.producer;
-        let crc = Some(sealed.batch.header.crc);
-        let may_be_written = sealed.may_be_written && outcome.is_err();
-        for (index, record) in (0_i64..).zip(sealed.records) {
-            let outcome = outcome
-                .map(|base| if base < 0 { base } else { base + index })
-                .map_err(DeliveryError::Rejected);
-            self.deliveries.push(DeliveryReport {
-                record,
-                partition: Some(partition.clone()),
-                crc,
-                outcome,
-                may_be_written,
-            });
-        }
+        self.deliveries
+            .push(sealed.into_report(partition, outcome.map_err(DeliveryError::Rejected)));
 
         match outcome {
             Err(ErrorCode::InvalidProducerEpoch) if is_current => self.producer = None,
@@ -749,32 +720,6 @@ impl Producer {
                 self.schedule_retry(now_ms, partition, true);
             }
         }
-    }
-}
-
-/// The report for a record that was never in a batch.
-fn rejected_report(
-    record: u64,
-    partition: Option<TopicPartition>,
-    error: ErrorCode,
-) -> DeliveryReport {
-    let outcome = Err(DeliveryError::Rejected(error));
-    DeliveryReport { record, partition, crc: None, outcome, may_be_written: false }
-}
-
-/// The report for a record after its delivery timeout. `error` is the last one of its batch.
-fn timeout_report(
-    record: u64,
-    partition: Option<&TopicPartition>,
-    batch: Option<&SealedBatch>,
-    error: Option<ErrorCode>,
-) -> DeliveryReport {
-    DeliveryReport {
-        record,
-        partition: partition.cloned(),
-        crc: batch.map(|sealed| sealed.batch.header.crc),
-        outcome: Err(DeliveryError::TimedOut(error)),
-        may_be_written: batch.is_some_and(|sealed| sealed.may_be_written),
     }
 }
 

@@ -19,8 +19,12 @@ pub(super) struct PipelinedBatches {
 }
 
 impl PipelinedBatches {
+    pub(super) fn batches(&self) -> impl Iterator<Item = &SealedBatch> {
+        self.sent.values().chain(&self.retries)
+    }
+
     pub(super) fn record_count(&self) -> usize {
-        self.sent.values().chain(&self.retries).map(|batch| batch.records.len()).sum()
+        self.batches().map(|batch| batch.records.len()).sum()
     }
 }
 
