@@ -299,6 +299,7 @@ impl AdminError {
             error_code: self.code,
             reason: self.into_message(transport),
             exit_code: Reply::FAILED,
+            partial: None,
         }
     }
 

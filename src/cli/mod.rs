@@ -68,7 +68,7 @@ enum CliCommand {
     /// Write records from a file, standard input or generated
     Produce(Box<produce::ProduceArgs>),
     /// Read records
-    Consume(consume::ConsumeArgs),
+    Consume(Box<consume::ConsumeArgs>),
     /// Query topics with SQL
     Sql(Box<sql::SqlArgs>),
     /// Send dead letters back to their original topics
@@ -105,11 +105,34 @@ impl CliCommand {
         match self {
             CliCommand::Ctl(_) => true,
             CliCommand::Language(command) => command.entrance() != Entrance::Shell,
+            CliCommand::Produce(produce) => produce.entrance() != Entrance::Shell,
+            CliCommand::Consume(consume) => consume.entrance() != Entrance::Shell,
+            _ => false,
+        }
+    }
+
+    /// Whether the command changes or checks something, so that it is not done when the reader of
+    /// its output has ended. It continues then, and its exit code keeps its meaning.
+    fn outlasts_its_output(&self) -> bool {
+        match self {
+            CliCommand::Ctl(_)
+            | CliCommand::Language(_)
+            | CliCommand::Produce(_)
+            | CliCommand::Resend(_)
+            | CliCommand::Copy(_)
+            | CliCommand::Clusters(_)
+            | CliCommand::Sim(_)
+            | CliCommand::Data(_) => true,
+            CliCommand::Play(play) => play.checks_or_updates(),
             _ => false,
         }
     }
 
     fn run(&self) -> CliResult {
+        if self.outlasts_its_output() {
+            output::ignore_closed_pipe();
+        }
+
         match self {
             CliCommand::Up(up) => up.run(),
             CliCommand::Serve(serve) => serve.run(),
@@ -182,23 +205,7 @@ pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     }
 
     let args: Vec<_> = [program.clone()].into_iter().chain(words.iter().map(Into::into)).collect();
-    parse_with(&mut grammar, args.clone())
-        .map_err(|error| tips::with_tip(error, &words))
-        .or_else(|error| parse_as_ctl(args, error))
-}
-
-/// The forms of `produce` and `consume` that only `ctl` has.
-fn parse_as_ctl(mut args: Vec<OsString>, own: clap::Error) -> Result<Cli, clap::Error> {
-    if !own.use_stderr() || (args[1] != "produce" && args[1] != "consume") {
-        return Err(own);
-    }
-    let mut grammar = grammar_for(&args).mut_subcommand("ctl", |ctl| {
-        ctl.mut_arg("servers", |servers| servers.env("KAFKARIUM_BOOTSTRAP"))
-    });
-    let command = grammar.find_subcommand(&args[1]).cloned().unwrap_or_default();
-    args.insert(1, "ctl".into());
-    parse_with(&mut grammar, args)
-        .map_err(|of_ctl| tips::conflict_of_forms(&own, &of_ctl, &command).unwrap_or(own))
+    parse_with(&mut grammar, args).map_err(|error| tips::with_tip(error, &words))
 }
 
 /// The grammar for one command line. It has the short help if the line may ask for that.

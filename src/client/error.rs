@@ -77,7 +77,8 @@ impl ConsumerError {
         }
     }
 
-    pub(crate) fn corrupt_batch(
+    /// The error for a batch whose records cannot be decoded.
+    pub fn corrupt_batch(
         partition: impl Display,
         base_offset: i64,
         cause: impl Display,

@@ -1,19 +1,23 @@
 //! `consume`: reads records once, or starts a group member in the background; `consume stop` and
 //! similar commands control it.
 //!
-//! Invariant: each background member has a unique name for these commands.
+//! Invariants: this is the only declaration of the verb; the shell adds options for connections,
+//! files and output. Each background member has a unique name.
 //!
-//! Not here: the arguments that `kafkarium consume` has too (`subcommands`).
+//! Not here: the job that reads the records (`workload`).
 
 use super::display::CommandLine;
+use super::limits;
+use super::record_filter::{self, RecordFilter};
+use super::records::RecordsVerb;
 use super::reply::Reply;
-use super::subcommands::{ConsumeOptions, GroupProtocolArg};
-use super::values::RecordRate;
+use super::values::{ConsumeStartPosition, RecordRate};
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand, ValueEnum};
 use serde_json::json;
+use std::time::Duration;
 
-/// `consume TOPIC …`, or a command for a background consumer. A topic with the name of a
-/// subcommand, such as `stop`, cannot be read with this command.
+/// `consume TOPIC …`, or a command for a background consumer. Outside the shell, a topic with the
+/// name of a subcommand, such as `stop`, has to follow an option.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConsumeCommand {
     /// Read records.
@@ -54,6 +58,156 @@ pub enum ConsumeCommand {
         /// The acknowledgement of each record from now on.
         with: AcknowledgeTypeArg,
     },
+}
+
+/// Records to read.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct ConsumeOptions {
+    /// The topic
+    pub topic: String,
+    /// The first record: earliest, latest, an offset, -10 (the last ten of each partition), 5m (the
+    /// last five minutes) or a timestamp
+    #[arg(long, value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true)]
+    pub from: ConsumeStartPosition,
+    /// Read this partition only; repeat the option for more
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    pub partition: Vec<i32>,
+    /// Show only records that match a filter of the Records screen: value.total > 100 and key ~ eu-
+    #[arg(long = "where", value_name = "CONDITION", allow_hyphen_values = true)]
+    pub condition: Option<String>,
+    /// Stop after this number of records
+    #[arg(long, value_name = "N", value_parser = limits::RECORDS_TO_READ.count_parser::<u64>(1))]
+    pub max: Option<u64>,
+    /// Wait for new records at the end
+    #[arg(long)]
+    pub follow: bool,
+    /// Read committed transactions only (isolation.level=read_committed)
+    #[arg(long)]
+    pub read_committed: bool,
+    /// Read from the replica in this rack, if one is in sync (client.rack)
+    #[arg(long, value_name = "RACK", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub rack: Option<String>,
+    /// The consumer group to join, if any.
+    #[command(flatten)]
+    pub membership: GroupMembershipArgs,
+}
+
+impl ConsumeOptions {
+    /// The filter of `--where` at a wall time, in milliseconds since 1970.
+    ///
+    /// # Errors
+    /// If the condition is invalid.
+    pub fn parse_filter(&self, wall_ms: i64) -> Result<RecordFilter, String> {
+        record_filter::parse_record_filter(
+            self.condition.as_deref().unwrap_or_default(),
+            wall_ms,
+            &crate::time::LocalTimeZone::UTC,
+        )
+    }
+
+    /// Checks the condition, and rejects the options that have no effect in a share group, whose
+    /// own settings decide.
+    ///
+    /// # Errors
+    /// If such an option is set, or the condition is invalid.
+    pub fn validate(&self) -> Result<(), String> {
+        self.parse_filter(0)?;
+
+        let GroupMembershipArgs {
+            group: Some(group),
+            reset,
+            instance_id,
+            protocol: GroupProtocolArg::Share,
+            ..
+        } = &self.membership
+        else {
+            return Ok(());
+        };
+
+        let options = [
+            (self.read_committed, "--read-committed", "share.isolation.level=read_committed"),
+            (*reset != AutoOffsetReset::Earliest, "--reset", "share.auto.offset.reset=latest"),
+            (instance_id.is_some(), "--instance-id", ""),
+            (self.rack.is_some(), "--rack", ""),
+        ];
+        match options.into_iter().find(|(is_set, ..)| *is_set) {
+            None => Ok(()),
+            Some((_, option, "")) => Err(format!("{option} has no effect in a share group")),
+            Some((_, option, setting)) => Err(format!(
+                "{option} has no effect in a share group: use `config alter group {group} --set \
+                 {setting}`"
+            )),
+        }
+    }
+}
+
+/// The options of a consumer that joins a group.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[group(skip)]
+pub struct GroupMembershipArgs {
+    /// Join this consumer group: share its partitions, and commit offsets
+    #[arg(long, value_name = "GROUP", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    #[arg(conflicts_with_all = ["from", "partition"], help_heading = "Consumer group")]
+    pub group: Option<String>,
+    /// Where to start in a partition without a committed offset (auto.offset.reset)
+    #[arg(long, value_enum, value_name = "WHERE", default_value_t, requires = "group")]
+    #[arg(help_heading = "Consumer group")]
+    pub reset: AutoOffsetReset,
+    /// Join as a static member (group.instance.id), which keeps its partitions over a restart
+    #[arg(long, value_name = "NAME", requires = "group", help_heading = "Consumer group")]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub instance_id: Option<String>,
+    /// The time without a heartbeat after which the group removes this member (session.timeout.ms)
+    #[arg(long, value_name = "DURATION", default_value = "10s", requires = "group", value_parser = limits::CLIENT_TIMEOUT.duration_parser())]
+    #[arg(help_heading = "Consumer group")]
+    pub session_timeout: Duration,
+    /// The group protocol
+    #[arg(long, value_enum, value_name = "PROTOCOL", default_value_t, requires = "group")]
+    #[arg(help_heading = "Consumer group")]
+    pub protocol: GroupProtocolArg,
+}
+
+impl GroupMembershipArgs {
+    /// The default session timeout.
+    pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
+}
+
+impl Default for GroupMembershipArgs {
+    fn default() -> GroupMembershipArgs {
+        GroupMembershipArgs {
+            group: None,
+            reset: AutoOffsetReset::default(),
+            instance_id: None,
+            session_timeout: GroupMembershipArgs::SESSION_TIMEOUT,
+            protocol: GroupProtocolArg::default(),
+        }
+    }
+}
+
+/// Where a member begins without a committed offset (`auto.offset.reset`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub enum AutoOffsetReset {
+    /// At the first record
+    #[default]
+    Earliest,
+    /// After the last record
+    Latest,
+    /// Fail
+    None,
+}
+
+/// The protocol by which a group assigns its partitions (`group.protocol`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub enum GroupProtocolArg {
+    /// Classic protocol, eager: every rebalance revokes all partitions
+    #[default]
+    Classic,
+    /// Classic protocol, cooperative: a rebalance revokes only partitions that move (KIP-429)
+    Cooperative,
+    /// Consumer protocol: the coordinator assigns the partitions (KIP-848)
+    Consumer,
+    /// Share group: its members read the same partitions, and acknowledge each record (KIP-932)
+    Share,
 }
 
 /// How a member of a share group acknowledges a record (Kafka's `AcknowledgeType`).
@@ -135,8 +289,10 @@ enum BackgroundConsumerCommand {
     },
 }
 
-impl Args for ConsumeCommand {
-    fn augment_args(command: Command) -> Command {
+impl RecordsVerb for ConsumeCommand {
+    const NAME: &str = "consume";
+
+    fn augment_options(command: Command) -> Command {
         let name = Arg::new("reader")
             .long("name")
             .value_name("NAME")
@@ -151,11 +307,15 @@ impl Args for ConsumeCommand {
             .value_parser(clap::value_parser!(RecordRate))
             .help_heading("Consumer group")
             .help("Process at most this many records");
-        BackgroundConsumerCommand::augment_subcommands(
-            ConsumeOptions::augment_args(command).arg(name).arg(rate),
-        )
-        .args_conflicts_with_subcommands(true)
-        .subcommand_negates_reqs(true)
+        ConsumeOptions::augment_args(command).arg(name).arg(rate)
+    }
+}
+
+impl Args for ConsumeCommand {
+    fn augment_args(command: Command) -> Command {
+        BackgroundConsumerCommand::augment_subcommands(ConsumeCommand::augment_options(command))
+            .args_conflicts_with_subcommands(true)
+            .subcommand_negates_reqs(true)
     }
     fn augment_args_for_update(command: Command) -> Command {
         ConsumeCommand::augment_args(command)

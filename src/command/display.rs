@@ -7,15 +7,16 @@
 
 use super::setting_lists::to_arguments;
 use super::subcommands::{
-    AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConsumeOptions,
-    DiskFaultCommand, DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs,
-    GroupProtocolArg, InFlightMessageCommand, LinkFaultCommand, OnOff, ProduceOrStopCommand,
-    ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand, ReassignOptions, TopicCommand,
-    TransactionCommand,
+    BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, DiskFaultCommand,
+    DropMessageCommand, ElectCommand, GroupCommand, InFlightMessageCommand, LinkFaultCommand,
+    OnOff, QuorumCommand, ReassignCommand, ReassignOptions, TopicCommand, TransactionCommand,
 };
 use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
 use super::{ClientLibrary, Command, ConsoleCommand, PartitionArg, values};
-use crate::ProduceRecordOptions;
+use crate::consume::{AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocolArg};
+use crate::produce::{
+    CompressionArg, ProduceOrStopCommand, ProduceRecordOptions, ProduceRecordsCommandArgs,
+};
 use crate::{Acks, BrokerSelector};
 use clap::ValueEnum;
 use std::fmt;
@@ -102,11 +103,22 @@ impl CommandLine {
             .optional_flag("--batch", *batch)
     }
 
+    fn starts_with_subcommand_name(&self) -> bool {
+        let ("produce" | "consume", Some(first)) = (self.verb.as_str(), self.raw_args.first())
+        else {
+            return false;
+        };
+        let verb = crate::help::COMMAND_TREE.find_subcommand(&self.verb);
+        first == "help" || verb.is_some_and(|verb| verb.find_subcommand(first).is_some())
+    }
+
     /// The line. Words that look like flags go last, behind `--`.
     fn finish(self) -> String {
         // A skew can begin with a dash, and `undo` takes a whole command.
         let dashed = !matches!(&*self.verb, "clock skew" | "undo")
             && self.raw_args.iter().any(|word| word.starts_with('-'));
+        // Before its options, a topic such as `stop` would be read as a subcommand.
+        let dashed = dashed || (!self.flags.is_empty() && self.starts_with_subcommand_name());
         let words = self.raw_args.iter().map(|word| quote_word(word));
         let parts: Vec<String> = if dashed {
             self.flags.iter().cloned().chain(["--".to_owned()]).chain(words).collect()
@@ -440,12 +452,18 @@ fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
         no_idempotence,
         retries,
         max_in_flight,
+        compression,
     } = records;
 
     let acks: Option<&str> = match acks {
         Acks::All => None,
         Acks::Leader => Some("1"),
         Acks::None => Some("0"),
+    };
+
+    let codec = match compression {
+        CompressionArg::None => None,
+        codec => codec.to_possible_value(),
     };
 
     CommandLine::new("produce")
@@ -463,6 +481,7 @@ fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
         .flag_if("--no-idempotence", *no_idempotence)
         .optional_flag("--retries", *retries)
         .optional_flag("--max-in-flight", *max_in_flight)
+        .optional_flag("--compression", codec.as_ref().map(|codec| codec.get_name()))
         .optional_flag("--open-transaction", open_transaction.as_ref())
         .optional_flag(
             "--transaction-timeout",

@@ -24,6 +24,14 @@ pub struct EntranceDefaults {
     pub wraps_json: bool,
     /// The value of `%n` in the first record.
     pub first_record_number: u64,
+    /// The start of a value of `produce --size`, and the byte that fills the rest.
+    pub sized_value: (&'static str, u8),
+    /// `produce` continues after a record has failed, and `--within` is the time for each record.
+    /// Otherwise it ends at the first failure, and `--within` is the time for all records.
+    pub fails_records_one_by_one: bool,
+    /// `consume` follows a topic and waits for a rebalance without a time limit, and a start at the
+    /// end implies `--follow`.
+    pub waits_until_interrupted: bool,
     /// `produce --rate` starts a load in the cluster's process, and returns at once.
     pub runs_rate_in_background: bool,
     /// `status` has the exit code 1 if the cluster is degraded.
@@ -42,6 +50,9 @@ impl Entrance {
                 prints_values_only: true,
                 wraps_json: false,
                 first_record_number: 0,
+                sized_value: ("record %n ", b'x'),
+                fails_records_one_by_one: true,
+                waits_until_interrupted: true,
                 runs_rate_in_background: false,
                 fails_if_degraded: true,
                 lists_lag: true,
@@ -54,6 +65,9 @@ impl Entrance {
                 prints_values_only: false,
                 wraps_json: true,
                 first_record_number: 1,
+                sized_value: ("record %n", b'.'),
+                fails_records_one_by_one: false,
+                waits_until_interrupted: false,
                 runs_rate_in_background: true,
                 fails_if_degraded: false,
                 lists_lag: false,

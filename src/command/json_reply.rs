@@ -8,7 +8,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 /// The reply to a command as other programs receive it.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = Answer)]
 pub struct CommandReplyJson {
     /// Whether the command succeeded.
@@ -19,15 +19,31 @@ pub struct CommandReplyJson {
     pub data: Value,
     /// The exit code of a process that runs the command.
     pub exit_code: u8,
+    /// The records that a failed `consume` has read, for people. `data` has them too.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub partial_text: String,
+    /// The partitions that a failed `produce` or `consume` could not finish.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_partitions: Vec<i32>,
 }
 
 impl From<Reply> for CommandReplyJson {
     fn from(reply: Reply) -> CommandReplyJson {
         match reply {
-            Reply::Done { text, data } => CommandReplyJson { ok: true, text, data, exit_code: 0 },
-            Reply::Failed { reason, exit_code, .. } => {
-                CommandReplyJson { ok: false, text: reason, data: Value::Null, exit_code }
+            Reply::Done { text, data } => {
+                CommandReplyJson { ok: true, text, data, ..CommandReplyJson::default() }
             }
+            Reply::Failed { reason, exit_code, partial: None, .. } => {
+                CommandReplyJson { text: reason, exit_code, ..CommandReplyJson::default() }
+            }
+            Reply::Failed { reason, exit_code, partial: Some(partial), .. } => CommandReplyJson {
+                ok: false,
+                text: reason,
+                data: partial.data,
+                exit_code,
+                partial_text: partial.text,
+                missing_partitions: partial.missing_partitions,
+            },
         }
     }
 }

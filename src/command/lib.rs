@@ -37,6 +37,7 @@ mod parser;
 mod pipeline_records;
 pub mod placement;
 pub mod predicate;
+mod produce;
 mod properties;
 pub mod racks;
 pub mod record_filter;
@@ -61,7 +62,10 @@ pub use completion::{
     CommandCompletionSource, CompletionCandidate, LineCompletion, QUOTA_KEYS, complete,
 };
 pub use console::{ClientLibrary, ConsoleCommand, PartitionSortArg};
-pub use consume::{AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand};
+pub use consume::{
+    AcknowledgeTypeArg, AutoOffsetReset, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions,
+    GroupMembershipArgs, GroupProtocolArg,
+};
 pub use display::quote_word;
 pub use documentation::{ArgumentDoc, CommandDoc};
 pub use entrance::{Entrance, EntranceDefaults};
@@ -70,21 +74,22 @@ pub use json_reply::{CommandReplyJson, execute_line};
 pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
 pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
+pub use produce::{
+    CompressionArg, LoadControlAction, ProduceOrStopCommand, ProduceRecordOptions,
+    ProduceRecordsCommandArgs, parse_acks,
+};
 pub use properties::{CommandRole, CommandRoute};
 pub use records::{
     Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, RecordTransaction,
-    decode_byte_escapes,
+    RecordsVerb, decode_byte_escapes,
 };
-pub use reply::{ConsoleCommandOutcome, Reply};
+pub use reply::{ConsoleCommandOutcome, PartialResult, Reply};
 pub use security::{CertCommand, UserLoginFaultCommand};
 pub use subcommands::{
-    ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand,
-    ConfigCommand, ConfigResourceArg, ConsumeOptions, DiskFaultCommand, DropMessageCommand,
-    DroppedMessageDirection, ElectCommand, GroupCommand, GroupMembershipArgs, GroupProtocolArg,
-    InFlightMessageCommand, LinkFaultCommand, LoadControlAction, OnOff, ProduceOrStopCommand,
-    ProduceRecordOptions, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
+    ApiMessageSelector, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand,
+    ConfigResourceArg, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection, ElectCommand,
+    GroupCommand, InFlightMessageCommand, LinkFaultCommand, OnOff, QuorumCommand, ReassignCommand,
     ReassignOptions, RunCommandDuration, StatusOptions, TopicCommand, TransactionCommand,
-    parse_acks,
 };
 pub use values::PartitionArg;
 

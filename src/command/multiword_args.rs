@@ -1,5 +1,5 @@
 //! Values of several words without quotes, as clap arguments: BROKER, LINK, CONDITION, MESSAGE,
-//! ENTITY and RESOURCE; and the two forms of `produce`.
+//! ENTITY and RESOURCE.
 //!
 //! Invariant: the words are joined with single spaces and parsed by the `FromStr` of the type.
 //!
@@ -11,11 +11,11 @@ use super::limits;
 use super::predicate::ClusterPredicate;
 use super::subcommands::{
     ApiMessageSelector, ClockSkewArgs, ConfigResourceArg, DroppedMessageDirection,
-    LoadControlAction, ProduceOrStopCommand, ProduceRecordsCommandArgs, RunCommandDuration,
+    RunCommandDuration,
 };
 use super::values::{ApiKeyArg, LinkSelector, SkewMillis, format_duration_arg};
 use clap::error::ErrorKind;
-use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand};
+use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches};
 use std::fmt;
 use std::str::FromStr;
 
@@ -222,64 +222,6 @@ impl FromArgMatches for ClockSkewArgs {
     }
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
         *self = ClockSkewArgs::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
-
-/// What can follow `produce` instead of a topic.
-#[derive(Subcommand)]
-enum ProduceSubcommand {
-    /// Stop a load
-    Stop {
-        /// The load's name; the default is all
-        name: Option<String>,
-    },
-}
-
-impl Args for ProduceOrStopCommand {
-    fn augment_args(command: Command) -> Command {
-        let mut command = ProduceRecordsCommandArgs::augment_args(command);
-        for action in LoadControlAction::ALL {
-            let (name, help) = action.option();
-            let options =
-                command.get_arguments().filter(|arg| !arg.is_positional() && !arg.is_global_set());
-            let others: Vec<_> = options.map(|arg| arg.get_id().clone()).collect();
-            let flag = Arg::new(name)
-                .long(name)
-                .action(clap::ArgAction::SetTrue)
-                .conflicts_with_all(others);
-            command = command.arg(flag.help(help).help_heading("A load that runs"));
-        }
-
-        ProduceSubcommand::augment_subcommands(command)
-            .args_conflicts_with_subcommands(true)
-            .subcommand_negates_reqs(true)
-    }
-    fn augment_args_for_update(command: Command) -> Command {
-        ProduceOrStopCommand::augment_args(command)
-    }
-}
-
-impl FromArgMatches for ProduceOrStopCommand {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<ProduceOrStopCommand, Error> {
-        if matches.subcommand_name().is_none() {
-            let produce = ProduceRecordsCommandArgs::from_arg_matches(matches)?;
-            return Ok(
-                match LoadControlAction::ALL
-                    .iter()
-                    .copied()
-                    .find(|action| matches.get_flag(action.option().0))
-                {
-                    Some(action) => ProduceOrStopCommand::Control { name: produce.topic, action },
-                    None => ProduceOrStopCommand::Records(produce),
-                },
-            );
-        }
-        let ProduceSubcommand::Stop { name } = ProduceSubcommand::from_arg_matches(matches)?;
-        Ok(ProduceOrStopCommand::Stop { name })
-    }
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
-        *self = ProduceOrStopCommand::from_arg_matches(matches)?;
         Ok(())
     }
 }

@@ -3,6 +3,15 @@
 
 use serde::{Deserialize, Serialize};
 
+/// `produce` or `consume`: a verb that is followed by a topic or by a subcommand.
+pub trait RecordsVerb: clap::Args {
+    /// The verb.
+    const NAME: &str;
+
+    /// Adds the topic and the options, but not the subcommands.
+    fn augment_options(command: clap::Command) -> clap::Command;
+}
+
 /// Kafka's `acks`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub enum Acks {

@@ -24,6 +24,26 @@ pub enum ConsoleCommandOutcome {
         /// What to do next. Empty when there is nothing.
         hint: String,
     },
+    /// It failed after a part of its output.
+    Incomplete {
+        /// What is missing, and why.
+        reason: String,
+        /// That part, line by line.
+        output: Vec<String>,
+    },
+}
+
+/// What `produce` or `consume` has done before it failed.
+#[derive(Debug, Clone, PartialEq)]
+pub struct PartialResult {
+    /// The output for people, such as the records that were read. May be empty.
+    pub text: String,
+    /// The same for programs.
+    pub data: Value,
+    /// The reason of the failure without how far the command got, which differs between runs.
+    pub cause: String,
+    /// The partitions that it could not finish, as far as they are known.
+    pub missing_partitions: Vec<i32>,
 }
 
 /// The result of a command, as text and as JSON.
@@ -43,6 +63,8 @@ pub enum Reply {
         exit_code: u8,
         /// The error code of the broker, if one refused the command.
         error_code: Option<ErrorCode>,
+        /// The part of the work that was done.
+        partial: Option<Box<PartialResult>>,
     },
 }
 
@@ -68,7 +90,7 @@ impl Reply {
 
     /// A failure with one of the exit codes above.
     pub fn failed_with_exit_code(exit_code: u8, reason: impl Into<String>) -> Reply {
-        Reply::Failed { reason: reason.into(), exit_code, error_code: None }
+        Reply::Failed { reason: reason.into(), exit_code, error_code: None, partial: None }
     }
 
     pub fn failed(reason: impl Into<String>) -> Reply {
@@ -100,6 +122,10 @@ impl Reply {
                         output: std::iter::once(summary).chain(rest).collect(),
                     }
                 }
+            }
+            Reply::Failed { reason, partial: Some(partial), .. } if !partial.text.is_empty() => {
+                let output = partial.text.lines().map(str::to_owned).collect();
+                ConsoleCommandOutcome::Incomplete { reason, output }
             }
             Reply::Failed { reason, .. } => {
                 ConsoleCommandOutcome::Failed { reason, hint: String::new() }

@@ -675,6 +675,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
                     no_idempotence: rate.is_some(),
                     retries: rate.map(|_| 3),
                     max_in_flight: rate.map(|_| 5),
+                    compression: rate.map_or(CompressionArg::None, |_| CompressionArg::Lz4),
                 },
                 name,
                 escapes: open_transaction.is_some(),

@@ -431,11 +431,20 @@ impl SqlSession {
                 self.catalog.topic_tables(),
                 &text,
             )?;
+            let is_read_only = statement.readonly();
             let result = execute(statement, rows);
             materialized.restore_virtual_tables(&self.db)?;
             if result.is_err() {
                 // Uncommitted records must not be committed later.
                 self.shared.begin_statement(sql);
+            }
+            // A closed pipe is no failure only for statements that do nothing but print.
+            if let Err(QueryError::Output(error)) = &result
+                && (!is_read_only || has_write(&mut batch, &self.db, sql, &mut self.catalog)?)
+            {
+                return Err(QueryError::Query(format!(
+                    "the output has failed before a statement that writes had run: {error}"
+                )));
             }
             result?;
             if let Some(written) = self.shared.commit_inserts().map_err(QueryError::Query)? {
@@ -444,6 +453,21 @@ impl SqlSession {
         }
         Ok(())
     }
+}
+
+/// Whether one of the remaining statements changes something. It runs none of them.
+fn has_write<'db>(
+    batch: &mut Batch<'db, '_>,
+    db: &'db Connection,
+    sql: &str,
+    catalog: &mut TableCatalog,
+) -> Result<bool, QueryError> {
+    while let Some(statement) = prepare_next_statement(batch, db, sql, catalog)? {
+        if !statement.readonly() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The next statement, once every table that it names is there.

@@ -3,31 +3,26 @@
 use super::consumer::BackgroundConsumerTask;
 use super::load::LoadProducerTask;
 use super::reassigner::ReassignerTask;
-use super::{WorkloadTasks, lock_ignoring_poison, one_shot};
+use super::{WorkloadTasks, jobs, lock_ignoring_poison};
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_base::time::Instant;
-use kafkarium_client::consumer::ConsumerOptions;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
-    BackgroundConsumerSpec, ConsumeOptions, LoadControlAction, ProduceRecordsCommandArgs, Reply,
+    BackgroundConsumerSpec, ConsumeOptions, Entrance, LoadControlAction, ProduceRecordsCommandArgs,
+    Reply,
 };
+use kafkarium_net::wall_ms;
 use kafkarium_schemas::KeyOrValue;
 use kafkarium_view::OwnClient;
 use kafkarium_view::inventory::WorkloadInventory;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
 use kafkarium_workload::commands::{
-    ConsumerControlAction, WorkloadLauncher, audit_printed_records, unacknowledged_reply,
+    ConsumerControlAction, WorkloadLauncher, audit_printed_records,
 };
 use kafkarium_workload::consumers::RateLimitedConsumer;
 use kafkarium_workload::demo::DemoScope;
-use kafkarium_workload::one_shot::{OneShotProduceSpec, records_reply};
-use kafkarium_workload::{COMMAND_TIMEOUT, DEMO, LoadRecordSource};
-use std::sync::mpsc;
-use std::time::Duration;
-use tokio::sync::watch;
-
-/// A writer gives up after [`COMMAND_TIMEOUT`], and reports that within this time.
-const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+use kafkarium_workload::job::{CollectorLimit, ConsumeJobOptions};
+use kafkarium_workload::{DEMO, LoadRecordSource};
 
 impl WorkloadTasks {
     /// The clients that run now. The first call starts the audit of their records.
@@ -99,29 +94,12 @@ impl WorkloadLauncher for &WorkloadTasks {
     }
 
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {
-        let (done, outcome) = mpsc::channel();
-        let (error_sender, last_error) = watch::channel(None);
-        let written = one_shot::produce_once(
-            self.shared.connection_config(one_shot::CLIENT_ID),
-            OneShotProduceSpec::from_command(produce),
-            self.shared.schemas(),
-            // With escapes the user gives the bytes.
-            if produce.escapes { Vec::new() } else { vec![KeyOrValue::Key, KeyOrValue::Value] },
-            move |error| drop(error_sender.send(Some(error.to_owned()))),
-        );
-        let task = self.spawn_one_shot(async move {
-            // The caller may have given up.
-            let _ = done.send(written.await);
-        });
-
-        match outcome.recv_timeout(produce.within.unwrap_or(COMMAND_TIMEOUT + REPORT_TIMEOUT)) {
-            Ok(Ok(written)) => written.to_reply(&produce.topic),
-            Ok(Err(error)) => error.to_reply(&produce.topic),
-            Err(_) => {
-                task.abort();
-                unacknowledged_reply(produce, last_error.borrow().as_deref())
-            }
-        }
+        // With escapes the user gives the bytes.
+        let parts =
+            if produce.escapes { Vec::new() } else { vec![KeyOrValue::Key, KeyOrValue::Value] };
+        let config = self.connection_config(jobs::CLIENT_ID);
+        self.run_job(jobs::produce_generated(config, produce.clone(), self.schemas(), parts))
+            .unwrap_or_else(|| Reply::failed("the producer ended without a result"))
     }
 
     fn start_consumer(&mut self, join: &BackgroundConsumerSpec) -> bool {
@@ -130,13 +108,7 @@ impl WorkloadLauncher for &WorkloadTasks {
             return false;
         }
 
-        let ConsumeOptions { read_committed, rack, .. } = &join.consume;
-        let options = ConsumerOptions {
-            read_committed: *read_committed,
-            rack: rack.clone(),
-            ..ConsumerOptions::default()
-        };
-        let consumer = AnyConsumer::new(&join.consume, options, new_member_id);
+        let consumer = AnyConsumer::for_background(&join.consume, new_member_id);
         let reader = RateLimitedConsumer::from_command(join, consumer, Instant::ZERO);
 
         super::drop_ended_if_full(&mut readers, BackgroundConsumerTask::is_running);
@@ -179,29 +151,15 @@ impl WorkloadLauncher for &WorkloadTasks {
     }
 
     fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply {
-        let (done, outcome) = mpsc::channel();
-        let read = one_shot::consume_until_done(
-            self.shared.connection_config(one_shot::CLIENT_ID),
-            consume.clone(),
-            self.shared.schemas(),
-        );
-        self.spawn_one_shot(async move {
-            let _ = done.send(read.await);
-        });
+        let read = ConsumeJobOptions::from_command(consume, Entrance::Language, wall_ms())
+            .and_then(|options| self.collect_records(options, CollectorLimit::REPLY));
+        let jobs::CollectedRecords { records, driver } = match read {
+            Ok(read) => read,
+            Err(reason) => return Reply::failed(reason),
+        };
 
-        // The reader has its own timeout, counted from the last record.
-        match outcome.recv() {
-            Ok(Ok(records)) => {
-                audit_printed_records(
-                    &mut lock_ignoring_poison(&self.shared.ledger),
-                    consume,
-                    &records,
-                );
-                records_reply(&consume.topic, &records)
-            }
-            Ok(Err(error)) => error.to_reply(&consume.topic),
-            Err(_) => Reply::failed("the reader ended without a result"),
-        }
+        audit_printed_records(&mut lock_ignoring_poison(&self.shared.ledger), consume, &records);
+        driver.client.to_reply(&records, driver.last_error())
     }
 
     fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine) {
@@ -209,7 +167,7 @@ impl WorkloadLauncher for &WorkloadTasks {
         movers.retain(ReassignerTask::is_running);
         movers.push(ReassignerTask::spawn(
             &self.runtime,
-            self.shared.connection_config(one_shot::CLIENT_ID),
+            self.shared.connection_config(jobs::CLIENT_ID),
             reassigner,
         ));
     }

@@ -9,21 +9,20 @@
 mod clients;
 pub mod console;
 mod consumer;
-mod existing_records;
+pub mod jobs;
 mod ledger_consumer;
 mod load;
-mod one_shot;
 mod reassigner;
 mod record_access;
 mod save_records;
 mod tail;
 pub mod transfer;
 
-pub use one_shot::to_decoded_record;
+pub use jobs::to_decoded_record;
 pub use save_records::record_to_json;
 
 use consumer::BackgroundConsumerTask;
-use kafkarium_command::{DisplayRecord, ProduceFormInput};
+use kafkarium_command::{ProduceFormInput, ProduceRecordsCommandArgs, Reply};
 use kafkarium_net::address::BrokerAddress;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::wall_ms;
@@ -31,7 +30,7 @@ use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_schemas::{KeyOrValue, TopicSchemaFile, TopicSchemas};
 use kafkarium_view::ledger::{Ledger, LedgerReport, WorkloadId};
 use kafkarium_view::{TailId, TailUpdate, TopicTailRequest};
-use kafkarium_workload::one_shot::OneShotProduceSpec;
+use kafkarium_workload::job::{CollectorLimit, ConsumeJobOptions};
 use kafkarium_workload::{ClockSpeed, DEMO, LoadRecordSource, demo};
 use load::LoadProducerTask;
 use reassigner::ReassignerTask;
@@ -51,7 +50,7 @@ fn plaintext_config(servers: &str) -> ConnectionConfig {
     let placeholder = || vec![BrokerAddress { host: servers.to_owned(), port: 0 }];
     ConnectionConfig::from_addresses(
         BrokerAddress::parse_list(servers).unwrap_or_else(|_| placeholder()),
-        one_shot::CLIENT_ID,
+        jobs::CLIENT_ID,
     )
 }
 
@@ -255,14 +254,34 @@ impl WorkloadTasks {
         lock_ignoring_poison(&self.reassigners).iter().any(ReassignerTask::take_throttles_cleared)
     }
 
-    /// Runs a producer or consumer that a command waits for.
-    fn spawn_one_shot(&self, client: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
-        let task = self.runtime.spawn(client).abort_handle();
+    /// Runs a job, and blocks until it has ended. `None` if it was aborted.
+    fn run_job<T: Send + 'static>(
+        &self,
+        job: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        let (done, result) = mpsc::channel();
+        let task = self.runtime.spawn(async move { drop(done.send(job.await)) });
 
         let mut one_shots = lock_ignoring_poison(&self.one_shots);
         one_shots.retain(|task| !task.is_finished());
-        one_shots.push(task.clone());
-        task
+        one_shots.push(task.abort_handle());
+        drop(one_shots);
+
+        result.recv().ok()
+    }
+
+    /// Reads records into memory, and blocks until the job has ended.
+    ///
+    /// # Errors
+    /// If it was aborted.
+    fn collect_records(
+        &self,
+        options: ConsumeJobOptions,
+        limit: CollectorLimit,
+    ) -> Result<jobs::CollectedRecords, String> {
+        let config = self.connection_config(jobs::CLIENT_ID);
+        let read = self.run_job(jobs::collect_records(config, options, limit, self.schemas()));
+        read.flatten().ok_or_else(|| "the reader ended without a result".to_owned())
     }
 
     /// Ends the producers and consumers that commands wait for. Those commands fail.
@@ -305,42 +324,20 @@ impl WorkloadTasks {
     ) -> WorkloadTaskAbortHandle {
         let typed =
             [(KeyOrValue::Key, draft.is_key_typed), (KeyOrValue::Value, draft.is_value_typed)];
-        let written = one_shot::produce_once(
-            self.shared.connection_config(one_shot::CLIENT_ID),
-            OneShotProduceSpec::from_form(draft),
+        let written = jobs::produce_generated(
+            self.shared.connection_config(jobs::CLIENT_ID),
+            ProduceRecordsCommandArgs::from_form(draft),
             self.shared.schemas(),
             typed.into_iter().filter_map(|(part, is_typed)| is_typed.then_some(part)).collect(),
-            |_| (),
         );
 
-        let topic = draft.topic.clone();
         let task = self.runtime.spawn(async move {
-            done(written.await.map(|written| written.to_text(&topic)).map_err(|error| error.reason))
+            done(match written.await {
+                Reply::Done { text, .. } => Ok(text),
+                Reply::Failed { reason, .. } => Err(reason),
+            });
         });
         WorkloadTaskAbortHandle(task.abort_handle())
-    }
-
-    /// Reads existing records of a topic, `max` at most, and waits for none.
-    ///
-    /// # Errors
-    /// Why nothing can be read.
-    pub fn read_existing_records(
-        &self,
-        request: &TopicTailRequest,
-        max: usize,
-    ) -> Result<Vec<DisplayRecord>, String> {
-        let (done, outcome) = mpsc::channel();
-        let read = existing_records::read_existing_records(
-            self.shared.connection_config(one_shot::CLIENT_ID),
-            request.clone(),
-            max,
-            self.shared.schemas(),
-        );
-        self.runtime.spawn(async move {
-            // The caller may be gone.
-            let _ = done.send(read.await);
-        });
-        outcome.recv().unwrap_or_else(|_| Err("the reader ended without a result".to_owned()))
     }
 
     /// Starts reading a topic as a consumer without a group would.
@@ -348,7 +345,7 @@ impl WorkloadTasks {
         let id = TailId(self.allocate_id());
         let tail = TailReader::open(
             &self.runtime,
-            self.shared.connection_config(one_shot::CLIENT_ID),
+            self.shared.connection_config(jobs::CLIENT_ID),
             self.shared.schemas(),
             request,
         );

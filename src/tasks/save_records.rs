@@ -2,7 +2,7 @@
 //!
 //! Invariants: an existing file is never overwritten. A file that would lack records is removed.
 
-use super::one_shot::{CLIENT_ID, to_decoded_record};
+use super::jobs::{CLIENT_ID, to_decoded_record};
 use super::tail::{POLL_TIMEOUT, STEP_ITEMS, take_scan_status};
 use crate::WorkloadTasks;
 use bytes::Bytes;

@@ -5,8 +5,8 @@
 //!
 //! Not here: the merge of the partitions (`workload::scan`), and the display of records.
 
+use super::jobs::to_decoded_record;
 use super::lock_ignoring_poison;
-use super::one_shot::to_decoded_record;
 use kafkarium_command::DisplayRecord;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;

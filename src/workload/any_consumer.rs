@@ -1,9 +1,10 @@
-//! The reader for `consume` here and on the command line: a consumer, or a group member.
+//! The client of a job that reads, and of a background reader: a consumer, or a group member.
 //!
 //! Invariant: a member commits a record only after the caller has reported it as processed.
 //!
 //! Not here: the output, and when reading ends.
 
+use crate::job::JobFailure;
 use crate::share_member::WorkloadShareConsumer;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
@@ -48,22 +49,37 @@ pub enum AnyConsumer {
 }
 
 impl AnyConsumer {
-    /// The consumer that a command describes. `options.reset` does not count; `member_id` gives an
-    /// id that no other member has.
-    pub fn new(
-        command: &ConsumeOptions,
+    /// The consumer of a background reader, which waits for records without end.
+    pub fn for_background(
+        consume: &ConsumeOptions,
+        member_id: impl FnOnce() -> String,
+    ) -> AnyConsumer {
+        let options = ConsumerOptions {
+            read_committed: consume.read_committed,
+            rack: consume.rack.clone(),
+            follows: true,
+            ..ConsumerOptions::default()
+        };
+        AnyConsumer::new(&consume.topic, &consume.membership, options, member_id)
+    }
+
+    /// A consumer of a topic. In a group, `options.reset` does not count. `member_id` gives an id
+    /// that no other member has.
+    pub(crate) fn new(
+        topic: &str,
+        membership: &GroupMembershipArgs,
         options: ConsumerOptions,
         member_id: impl FnOnce() -> String,
     ) -> AnyConsumer {
-        let topics = [command.topic.clone()];
+        let topics = [topic.to_owned()];
         let GroupMembershipArgs { group, reset, instance_id, session_timeout, protocol } =
-            &command.membership;
+            membership;
         let Some(group) = group else {
             return AnyConsumer::Standalone(Box::new(Consumer::new(&topics, options)));
         };
         if *protocol == GroupProtocolArg::Share {
             return AnyConsumer::Share(Box::new(WorkloadShareConsumer::new(
-                command,
+                topic,
                 group,
                 member_id(),
                 options.max_wait_ms,
@@ -197,24 +213,22 @@ impl AnyConsumer {
         }
     }
 
-    /// Why it got nothing in time, if that is known: a member has to find its coordinator before it
-    /// reads a record.
-    pub fn stall_reason(&self, command: &ConsumeOptions) -> Option<String> {
-        let group = command.membership.group.as_ref()?;
+    /// What a member of `group` waits for before it can read a record.
+    pub(crate) fn group_wait(&self, group: &str) -> Option<JobFailure> {
         let has_coordinator = match self {
             AnyConsumer::Standalone(_) => return None,
             AnyConsumer::Group(consumer) => consumer.member().coordinator().is_some(),
             AnyConsumer::Share(member) => member.consumer().has_coordinator(),
         };
         if !has_coordinator {
-            return Some(format!("no coordinator of {group} answers (COORDINATOR_NOT_AVAILABLE)"));
+            return Some(JobFailure::NoCoordinator(group.to_owned()));
         }
         let AnyConsumer::Group(consumer) = self else { return None };
         consumer
             .member()
             .owned_partitions_generation()
             .is_none()
-            .then(|| format!("{group} still waits for its other members (REBALANCE_IN_PROGRESS)"))
+            .then(|| JobFailure::Rebalancing(group.to_owned()))
     }
 
     /// Commits what was processed and leaves the group. It has left when

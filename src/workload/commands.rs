@@ -7,8 +7,6 @@
 use super::demo::DemoScope;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::Acks;
-use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, DisplayRecord,
     LoadControlAction, ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply,
@@ -94,16 +92,6 @@ pub fn audit_printed_records(
     }
 }
 
-/// The reply to a `produce` whose records were not acknowledged in its time.
-pub fn unacknowledged_reply(
-    produce: &ProduceRecordsCommandArgs,
-    last_error: Option<&str>,
-) -> Reply {
-    let time = produce.within.map_or_else(|| "time".to_owned(), format_duration_arg);
-    let cause = last_error.map(|error| format!(" ({error})")).unwrap_or_default();
-    Reply::timed_out(format!("{}: not acknowledged in {time}{cause}", produce.topic))
-}
-
 /// Says that writing has created a topic.
 pub fn format_auto_created(topic: &str) -> String {
     format!("There was no topic {topic}: the cluster has created it (auto.create.topics.enable).")
@@ -161,16 +149,17 @@ pub fn execute_produce(
             if let Err(reason) = produce.check_limits() {
                 return Reply::failed(reason);
             }
-            let is_idempotent =
-                produce.records.acks == Acks::All && !produce.records.no_idempotence;
-            if is_idempotent && produce.records.max_in_flight > Some(1) {
-                return Reply::failed(
-                    "--max-in-flight needs --no-idempotence or --acks 1: our idempotent producer \
-                     sends one request at a time",
-                );
+            if let Err(reason) = produce.records.check_max_in_flight() {
+                return Reply::failed(reason);
             }
 
             let Some(rate) = produce.records.rate else { return clients.produce_once(produce) };
+            if produce.within.is_some() {
+                let reason =
+                    "--within has no effect with --rate here: a load runs in the background";
+                return Reply::failed_with_exit_code(Reply::USAGE, reason);
+            }
+
             let name = produce.workload_name();
             let topic = &produce.topic;
             if !clients.start_load(produce) {

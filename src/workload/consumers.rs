@@ -43,6 +43,7 @@ impl LedgerConsumer {
         client_id: String,
     ) -> LedgerConsumer {
         let options = ConsumerOptions {
+            follows: true,
             start,
             partitions,
             max_wait_ms: MAX_WAIT_MS,

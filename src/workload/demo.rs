@@ -112,7 +112,7 @@ pub fn new_consumer(scope: &DemoScope, session_timeout_ms: u32, is_new: bool) ->
     let reset = if is_new { OffsetResetStrategy::Earliest } else { OffsetResetStrategy::Latest };
     AnyConsumer::Group(Box::new(GroupConsumer::new(
         member,
-        ConsumerOptions { reset, ..ConsumerOptions::default() },
+        ConsumerOptions { reset, follows: true, ..ConsumerOptions::default() },
     )))
 }
 

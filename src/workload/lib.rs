@@ -1,5 +1,5 @@
-//! Clients that the program runs itself: the demo workload, loads, single reads and writes, and
-//! live tails.
+//! Clients that the program runs itself: the demo workload, loads, the jobs that write and read
+//! records, and live tails.
 //!
 //! They are state machines. The simulator drives them, and the crate `tasks` runs them on sockets.
 //! The [`ledger`](kafkarium_view::ledger) tracks the records of loads.
@@ -17,22 +17,20 @@ pub mod any_consumer;
 pub mod commands;
 pub mod consumers;
 pub mod demo;
+mod display_record;
+pub mod job;
 pub mod load;
-pub mod one_shot;
-mod open_transaction;
 mod pacer;
 pub mod scan;
 mod share_member;
 pub mod source;
 
-pub use one_shot::{
-    OneShotConsumer, OneShotProduceSpec, OneShotProducer, records_reply, to_display_record,
-    to_start_offset,
-};
+pub use display_record::{copy_record_bytes, to_display_record};
 pub use pacer::{ClockSpeed, RecordPacer};
 pub use source::LoadRecordSource;
 
-use kafkarium_command::Acks;
+use kafkarium_client::producer::ProducerOptions;
+use kafkarium_command::{Acks, ProduceRecordOptions};
 use std::time::Duration;
 
 /// The name of the demo workload among the loads.
@@ -40,7 +38,7 @@ pub const DEMO: &str = "demo";
 /// After this long without success a command that writes or reads gives up.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The most records that a producer has in flight, and the most bytes.
+/// The most records that a load has in flight, and the most bytes.
 const IN_FLIGHT_MAX: u64 = 5_000;
 const IN_FLIGHT_BYTES_MAX: u64 = 64 << 20;
 
@@ -49,11 +47,19 @@ pub(crate) fn in_flight_limit(record_bytes: u64) -> u64 {
     (IN_FLIGHT_BYTES_MAX / record_bytes).clamp(1, IN_FLIGHT_MAX)
 }
 
-/// Kafka's number for `acks`.
-pub(crate) fn acks_number(acks: Acks) -> i16 {
-    match acks {
+/// The producer that the options of `produce` describe.
+pub(crate) fn producer_options(options: &ProduceRecordOptions) -> ProducerOptions {
+    let acks = match options.acks {
         Acks::All => -1,
         Acks::Leader => 1,
         Acks::None => 0,
+    };
+    ProducerOptions {
+        acks,
+        is_idempotent: !options.no_idempotence,
+        retries: options.retries,
+        max_in_flight: options.max_in_flight.map_or(1, |count| count as usize),
+        compression: options.compression.into(),
+        ..ProducerOptions::default()
     }
 }

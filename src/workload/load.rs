@@ -7,7 +7,7 @@
 //! Not here: the records (`source`), the ledger (`ledger`), and the runtime: `tasks/load.rs` over
 //! TCP, or the clients of a simulated cluster.
 
-use crate::{ClockSpeed, LoadRecordSource, RecordPacer, acks_number, in_flight_limit};
+use crate::{ClockSpeed, LoadRecordSource, RecordPacer, in_flight_limit, producer_options};
 use bytes::Bytes;
 use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
@@ -90,18 +90,11 @@ impl LoadProducer {
     ) -> LoadProducer {
         let is_demo = matches!(source, LoadRecordSource::Demo(_));
         let options = ProducerOptions {
-            acks: acks_number(source.acks()),
-            is_idempotent: source.command().is_none_or(|produce| !produce.records.no_idempotence),
-            retries: source.command().and_then(|produce| produce.records.retries),
-            max_in_flight: source
-                .command()
-                .and_then(|produce| produce.records.max_in_flight)
-                .map_or(1, |count| count as usize),
             delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
             metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
             creates_topics: !is_demo,
             pins_topic_ids: is_demo,
-            ..ProducerOptions::default()
+            ..source.command().map(|produce| producer_options(&produce.records)).unwrap_or_default()
         };
         LoadProducer {
             name: name.to_owned(),

@@ -11,7 +11,7 @@ use kafkarium_client::share::{
     AcknowledgeType, AcquiredOffsetRange, ShareAckOutcome, ShareConsumer, ShareConsumerOptions,
 };
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
-use kafkarium_command::{AcknowledgeTypeArg, ConsumeOptions};
+use kafkarium_command::AcknowledgeTypeArg;
 
 /// About how many records it gets at once (`max.poll.records`).
 const MAX_RECORDS: i32 = 500;
@@ -30,9 +30,9 @@ pub struct WorkloadShareConsumer {
 }
 
 impl WorkloadShareConsumer {
-    /// Creates the member for the options of a `consume` command.
+    /// Creates a member that reads one topic.
     pub fn new(
-        command: &ConsumeOptions,
+        topic: &str,
         group: &str,
         member_id: String,
         max_wait_ms: u32,
@@ -40,7 +40,7 @@ impl WorkloadShareConsumer {
         let options = ShareConsumerOptions {
             group: group.to_owned(),
             member_id,
-            topics: vec![command.topic.clone()],
+            topics: vec![topic.to_owned()],
             max_wait_ms,
             request_timeout_ms: REQUEST_TIMEOUT_MS,
             max_records: MAX_RECORDS,
@@ -82,12 +82,22 @@ impl WorkloadShareConsumer {
             ))
         });
         for range in held {
+            // A range stays unacknowledged after it is taken.
+            let taken = self.taken.iter().filter(|taken| {
+                taken.partition == range.partition
+                    && (range.first..=range.last).contains(&taken.last)
+            });
+            let first = taken.map(|taken| taken.last + 1).max().unwrap_or(range.first);
+            if first > range.last {
+                continue;
+            }
+
             let left = i64::try_from(limit - records.len()).unwrap_or(i64::MAX);
             if left == 0 {
                 break;
             }
-            let last = range.last.min(range.first.saturating_add(left - 1));
-            let part = AcquiredOffsetRange { last, ..range };
+            let last = range.last.min(first.saturating_add(left - 1));
+            let part = AcquiredOffsetRange { first, last, ..range };
             records.extend(self.consumer.take_records(&part));
             self.taken.push(part);
         }

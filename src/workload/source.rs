@@ -6,9 +6,9 @@
 //! Not here: when records are written (`load`).
 
 use super::demo::{self, DemoScope};
-use super::one_shot::generate_record;
+use super::job::RecordTemplate;
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_command::{Acks, ProduceRecordsCommandArgs};
+use kafkarium_command::{Acks, Entrance, ProduceRecordsCommandArgs};
 use std::time::Duration;
 
 /// The records of a background producer.
@@ -26,7 +26,8 @@ impl LoadRecordSource {
             LoadRecordSource::Demo(scope) => Some(demo::generate_record(number, timestamp_ms))
                 .filter(|record| scope.topics.contains(&record.topic)),
             LoadRecordSource::Command(produce) => {
-                Some(generate_record(produce, number, timestamp_ms))
+                let template = RecordTemplate::new(produce, Entrance::Language);
+                Some(template.generate(number - 1, timestamp_ms).with_topic(&produce.topic))
             }
         }
     }

@@ -59,6 +59,7 @@ pub fn run_line(backend: &mut AttachedBackend, line: &str) -> Result<String, Str
         ConsoleCommandOutcome::Done { summary, output } => {
             Ok(format!("{summary}{}", output.join("\n")))
         }
-        ConsoleCommandOutcome::Failed { reason, .. } => Err(reason),
+        ConsoleCommandOutcome::Failed { reason, .. }
+        | ConsoleCommandOutcome::Incomplete { reason, .. } => Err(reason),
     }
 }

@@ -110,7 +110,10 @@ impl ConsoleArgs {
             is_interactive,
         );
         has_ended.store(true, Ordering::Release);
-        let has_failed = ended.map_err(CliError::from)?;
+        let has_failed = ended.map_err(|error| match error.kind() {
+            std::io::ErrorKind::Interrupted => CliError::failed(error),
+            _ => CliError::from(error),
+        })?;
         // The failure was reported already.
         if has_failed && !is_interactive { Err(CliError::failed("")) } else { Ok(()) }
     }

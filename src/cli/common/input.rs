@@ -9,8 +9,11 @@ use kafkarium_text::{FileSizeLimit, TextFile, escape, read_whole, read_whole_utf
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
+use std::io::{self, BufRead, BufReader, IsTerminal, Read, Seek, Write};
+use std::os::fd::AsFd;
+use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
+use std::time::Duration;
 
 /// The name of standard input in errors.
 pub(crate) const STDIN_NAME: &str = "standard input";
@@ -87,6 +90,40 @@ pub(crate) fn read_answer(is_cancelled: impl Fn() -> bool) -> io::Result<Option<
     let mut line = String::new();
     BufReader::new(TerminalInput(is_cancelled).take(LINE_BYTES_MAX as u64)).read_line(&mut line)?;
     Ok(Some(line).filter(|line| !line.is_empty()))
+}
+
+/// What a read of standard input would find.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum StdinState {
+    /// A pipe or a file with at least one byte.
+    HasInput,
+    /// An open pipe to which nothing was written yet.
+    Silent,
+    /// The end of a pipe or file, or a device such as a terminal.
+    NoInput,
+}
+
+/// Looks at standard input without taking a byte. It waits up to `timeout` for a silent pipe.
+pub(crate) fn peek_stdin(timeout: Duration) -> StdinState {
+    let stdin = io::stdin().as_fd().try_clone_to_owned();
+    stdin.and_then(|stdin| peek(File::from(stdin), timeout)).unwrap_or(StdinState::NoInput)
+}
+
+fn peek(mut input: File, timeout: Duration) -> io::Result<StdinState> {
+    let metadata = input.metadata()?;
+    let kind = metadata.file_type();
+
+    // Node.js and some shells use a socket in place of a pipe.
+    let has_input = if kind.is_fifo() || kind.is_socket() {
+        let timeout = Timespec::try_from(timeout).map_err(io::Error::other)?;
+        if poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&timeout))? == 0 {
+            return Ok(StdinState::Silent);
+        }
+        rustix::io::ioctl_fionread(&input)? > 0
+    } else {
+        kind.is_file() && input.stream_position()? < metadata.len()
+    };
+    Ok(if has_input { StdinState::HasInput } else { StdinState::NoInput })
 }
 
 /// Whether reading from the terminal would stop the process: `kafkarium up > log &`.

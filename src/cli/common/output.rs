@@ -1,8 +1,8 @@
 //! Results go to standard output, messages to standard error.
 //!
 //! Invariants: a terminal and a pipe get the same output, except that control characters are
-//! escaped for a terminal. A closed pipe ends the program without an error. JSON has one object per
-//! line.
+//! escaped for a terminal. A closed pipe is no error; it ends a command that has nothing to do but
+//! print. JSON has one object per line.
 //!
 //! Not here: the texts.
 
@@ -11,11 +11,18 @@ use indicatif::{ProgressBar, ProgressStyle};
 use kafkarium_text::escape;
 use serde::Serialize;
 use std::io::{self, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use textwrap::{Options, WordSplitter};
 
+/// The beginning of a warning.
+const WARNING_NOTICE: &str = "kafkarium: warning: ";
+
 /// The progress line that the terminal shows. Any thread that prints a message clears it.
 static PROGRESS_LINE: Mutex<Option<ProgressBar>> = Mutex::new(None);
+
+/// See [`ignore_closed_pipe`].
+static IGNORES_CLOSED_PIPE: AtomicBool = AtomicBool::new(false);
 
 /// In which form data are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -32,6 +39,12 @@ pub(crate) fn wrapping_options(width: usize) -> Options<'static> {
     Options::new(width).word_splitter(WordSplitter::NoHyphenation)
 }
 
+/// From now on [`print_text`] and [`print_json`] discard their output if the pipe is closed, and do
+/// not end the command.
+pub(crate) fn ignore_closed_pipe() {
+    IGNORES_CLOSED_PIPE.store(true, Ordering::Relaxed);
+}
+
 /// Writes text and a newline, unless there is nothing to write.
 pub(crate) fn print_text(text: &str) -> Result<(), CliError> {
     if text.is_empty() {
@@ -39,8 +52,16 @@ pub(crate) fn print_text(text: &str) -> Result<(), CliError> {
     }
     let mut out = escape::sanitized_stdout();
     // One write, so that the lines of several threads do not mix.
-    out.write_all(format!("{}\n", text.strip_suffix('\n').unwrap_or(text)).as_bytes())?;
-    out.flush().map_err(CliError::from)
+    let line = format!("{}\n", text.strip_suffix('\n').unwrap_or(text));
+    match out.write_all(line.as_bytes()).and_then(|()| out.flush()) {
+        Err(error)
+            if error.kind() == io::ErrorKind::BrokenPipe
+                && IGNORES_CLOSED_PIPE.load(Ordering::Relaxed) =>
+        {
+            Ok(())
+        }
+        written => Ok(written?),
+    }
 }
 
 /// Writes one line of JSON.
@@ -53,6 +74,11 @@ pub(crate) fn print_notice(message: &str) {
     clear_progress();
     // Standard error may be closed.
     let _ = escape::sanitized_stderr().write_all(format!("{message}\n").as_bytes());
+}
+
+/// Prints a warning to standard error.
+pub(crate) fn print_warning(warning: &str) {
+    print_notice(&format!("{WARNING_NOTICE}{warning}"));
 }
 
 /// Names the zone of each time that was given without one.

@@ -195,8 +195,8 @@ impl InitFile {
         shutdown: &AtomicBool,
     ) -> bool {
         let CliCommand::Produce(produce) = &command.parsed else { return false };
-        let args =
-            ["consume", &produce.topic, "--max", SEARCHED_RECORDS].map(str::to_owned).to_vec();
+        let Some(topic) = produce.topic() else { return false };
+        let args = ["consume", topic, "--max", SEARCHED_RECORDS].map(str::to_owned).to_vec();
         let Ok(Cli { verb: parsed }) = parse_command(&args) else { return false };
         let consume = InitCommand { line: command.line, args, input: String::new(), parsed };
         let Ok(Some((_, values))) = self.run_command(&consume, target, cluster, shutdown) else {

@@ -125,6 +125,11 @@ pub(crate) struct PlayLessonArgs {
 }
 
 impl PlayLessonArgs {
+    /// Whether it checks or updates lessons on clusters of its own.
+    pub(crate) fn checks_or_updates(&self) -> bool {
+        (self.check || self.update) && !self.attached
+    }
+
     /// Plays the lessons.
     pub(crate) fn run(&self) -> CliResult {
         let mut lessons = self

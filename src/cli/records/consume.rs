@@ -1,55 +1,54 @@
-//! `kafkarium consume TOPIC`: prints the records of any Kafka-compatible cluster, one per line.
+//! `kafkarium consume`: the options for its output, and the sink that prints the records, one per
+//! line.
 //!
-//! Invariants: records of a partition are printed in the order of their offsets. Without `--follow`
-//! the command ends at the log end offsets that the leaders reported at the start. A closed pipe
-//! ends it without an error. A group member commits only offsets of records that were printed, and
-//! leaves its group unless it is killed.
+//! Invariants: the exit code is 0 only if the job is complete or at its limit. Ending `--follow` and
+//! closing the pipe are such limits.
 //!
-//! Not here: the consumer and the group member (`client`), and the output format (`records`).
+//! Not here: the verb's own options (`command`), the job (`workload`), and the format (`format`).
 
-use super::format::{PrintedRecordField, record_to_text};
+use super::format::{PrintedRecordField, write_record_text};
+use super::shared_verb::SharedVerb;
 use crate::cli::common::output::{self, OutputFormat};
 use crate::cli::common::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
 use crate::cli::common::runtime::new_runtime;
 use crate::cli::common::schema_files::SchemaFileArgs;
-use crate::cli::exit::{CliError, CliResult};
-use crate::cli::remote::connection::ConnectionArgs;
+use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::remote::name_hints::UsedName;
 use crate::cli::remote::registry_url::RegistryUrlArgs;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
 use kafkarium_admin::permissions::RequiredAcl;
-use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
+use kafkarium_base::time::Instant;
+use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::member::GroupMemberClientEvent;
-use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
-use kafkarium_command::values::{ConsumeStartPosition, unescape};
-use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocolArg};
-use kafkarium_net::{TcpClientDriver, wall_ms};
+use kafkarium_command::values::unescape;
+use kafkarium_command::{
+    Command, ConsumeCommand, ConsumeOptions, DisplayRecord, Entrance, GroupMembershipArgs,
+    GroupProtocolArg, Reply,
+};
+use kafkarium_net::wall_ms;
 use kafkarium_protocol::codec::Request;
-use kafkarium_schemas::{TopicSchemaFile, TopicSchemas};
-use kafkarium_tasks::record_to_json;
-use kafkarium_tasks::to_decoded_record;
-use kafkarium_text::escape;
-use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
-use kafkarium_workload::to_start_offset;
-use std::io::{self, BufWriter, IsTerminal, Write};
-use std::time::{Duration, Instant};
+use kafkarium_schemas::TopicSchemas;
+use kafkarium_tasks::jobs::{ConsumeDriver, connect_consume, step_consume};
+use kafkarium_tasks::{record_to_json, to_decoded_record};
+use kafkarium_text::escape::{self, TerminalSanitizingWriter};
+use kafkarium_workload::job::{ConsumeJobOptions, JobFailure, JobOutcome, RecordSink};
+use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::signal::unix::{SignalKind, signal};
 
-/// How long one poll may wait.
-const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 /// After this time without a record a message explains what the command waits for.
 const PROGRESS_DELAY: Duration = Duration::from_secs(2);
-/// A member without partitions waits this long for some, unless it follows.
-const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Arguments of `consume`.
+pub(crate) type ConsumeArgs = SharedVerb<ConsumeCommand, ConsumeOutputOptions>;
+
+/// The options that the shell adds to `consume`.
 #[derive(Debug, Args)]
 #[group(skip)]
-pub(crate) struct ConsumeArgs {
-    #[command(flatten)]
-    wanted: ConsumeOptions,
-    #[command(flatten)]
-    cluster: ConnectionArgs,
+pub(crate) struct ConsumeOutputOptions {
     #[command(flatten)]
     schemas: RegistryUrlArgs,
     #[command(flatten)]
@@ -58,240 +57,275 @@ pub(crate) struct ConsumeArgs {
     #[arg(long, value_enum, value_name = "PARTS", value_delimiter = ',', help_heading = "Output")]
     with: Vec<PrintedRecordField>,
     /// The separator between the parts [default: a tab]
-    #[arg(
-        long,
-        value_name = "TEXT",
-        default_value = "\t",
-        hide_default_value = true,
-        help_heading = "Output"
-    )]
-    separator: String,
+    #[arg(long, value_name = "TEXT", help_heading = "Output")]
+    separator: Option<String>,
     /// The format of the records; `produce --format json` reads json
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
     output: OutputFormat,
 }
 
 impl ConsumeArgs {
-    /// Reads records until the end, the limit, or an interrupt.
-    pub(crate) fn run(&self) -> CliResult {
-        let filter = self.wanted.parse_filter(wall_ms()).unwrap_or_default();
-        output::print_assumed_zone(self.wanted.from.time().into_iter().chain(filter.times()));
-
-        let ConsumeOptions { topic, membership, .. } = &self.wanted;
-        let explained = |failure| {
-            self.cluster.explain_missing_acl(
-                failure,
-                RequiredAcl::topic_read(topic),
-                membership.group.as_deref(),
-            )
-        };
-        self.validate_and_consume().map_err(explained)
+    /// The entrance whose defaults the line has.
+    pub(crate) fn entrance(&self) -> Entrance {
+        match &self.verb {
+            ConsumeCommand::Records(consume) if self.needs_this_process(consume) => Entrance::Shell,
+            ConsumeCommand::Records(_) => self.cluster.entrance(),
+            _ => Entrance::ShellToHost,
+        }
     }
 
-    fn validate_and_consume(&self) -> CliResult {
-        self.wanted.validate().map_err(CliError::usage)?;
-        let files = self.schema_files.load_for_topic(&self.wanted.topic)?;
-        if self.wanted.membership.group.is_some() {
-            // A member changes what the others of its group get.
-            self.cluster.check_writable()?;
+    /// Whether a host cannot run the read: it has no files and no login, and sends one reply.
+    fn needs_this_process(&self, consume: &ConsumeOptions) -> bool {
+        let is_endless = consume.follow && consume.max.is_none();
+        is_endless || self.shell_option.is_some() || self.cluster.has_client_settings()
+    }
+
+    /// Prints records until the end, the limit or an interrupt, or controls a background reader.
+    pub(crate) fn run(&self) -> CliResult {
+        let ConsumeCommand::Records(consume) = &self.verb else {
+            self.refuse_shell_option("--name")?;
+            return self.run_on_host();
+        };
+        if !self.entrance().defaults().prints_values_only {
+            return self.run_on_host();
         }
 
-        self.cluster.require_topic(&self.wanted.topic, false)?;
-        let GroupMembershipArgs { group, protocol, .. } = &self.wanted.membership;
-        match protocol {
-            GroupProtocolArg::Consumer if group.is_some() => {
-                self.cluster.check_request_supported(Request::ConsumerGroupDescribe(
-                    ConsumerGroupDescribeRequest::default(),
-                ))?;
-            }
-            GroupProtocolArg::Share if group.is_some() => {
-                self.cluster.check_request_supported(Request::ShareGroupDescribe(
-                    ShareGroupDescribeRequest::default(),
-                ))?;
-            }
-            _ => {}
-        }
+        self.run_here(consume).map_err(|failure| {
+            let group = consume.membership.group.as_deref();
+            self.cluster.explain_missing_acl(
+                failure,
+                RequiredAcl::topic_read(&consume.topic),
+                group,
+            )
+        })
+    }
+
+    fn run_on_host(&self) -> CliResult {
+        self.cluster.execute_on_host(&Command::Consume(self.verb.clone()), self.options.output)
+    }
+
+    /// Runs the job in this process.
+    fn run_here(&self, consume: &ConsumeOptions) -> CliResult {
+        consume.validate().map_err(CliError::usage)?;
+        let job = ConsumeJobOptions::from_command(consume, Entrance::Shell, wall_ms())
+            .map_err(CliError::usage)?;
+        output::print_assumed_zone(consume.from.time().into_iter().chain(job.filter.times()));
+        self.warn_of_ignored_options();
+
+        let options = &self.options;
+        let files = options.schema_files.load_for_topic(&consume.topic)?;
+        self.check_cluster(consume)?;
+        let printer = RecordPrinter {
+            out: BufWriter::with_capacity(1 << 16, escape::sanitized_stdout()),
+            is_terminal: io::stdout().is_terminal(),
+            format: options.output,
+            parts: options.with.clone(),
+            separator: unescape(options.separator.as_deref().unwrap_or("\t")),
+            schemas: options.schemas.build_topic_schemas(&self.cluster, files)?,
+            has_failed: false,
+        };
 
         let runtime = new_runtime().map_err(CliError::internal)?;
-        let group = match protocol {
+        let mut driver =
+            runtime.block_on(connect_consume(self.cluster.connection_config()?, job, printer));
+        runtime.block_on(drive(&mut driver, consume))?;
+
+        let GroupMembershipArgs { group, protocol, .. } = &consume.membership;
+        let consumer_group = match protocol {
             GroupProtocolArg::Share => None,
             _ => group.as_deref().map(UsedName::ConsumerGroup),
         };
-        runtime
-            .block_on(self.connect_and_consume(files))
-            .map_err(|failure| self.cluster.explain_names(failure, group.as_slice()))
+        print_outcome(&driver, consume)
+            .map_err(|failure| self.cluster.explain_names(failure, consumer_group.as_slice()))
     }
 
-    async fn connect_and_consume(&self, files: Vec<TopicSchemaFile>) -> CliResult {
-        let options = ConsumerOptions {
-            start: to_start_offset(self.wanted.from, wall_ms()),
-            partitions: self.wanted.partition.clone(),
-            read_committed: self.wanted.read_committed,
-            rack: self.wanted.rack.clone(),
-            metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
-            ..ConsumerOptions::default()
-        };
-
-        let mut driver = TcpClientDriver::from_config(
-            AnyConsumer::new(&self.wanted, options, new_member_id),
-            self.cluster.connection_config()?.with_current_broker_first(&self.wanted.topic).await,
-        );
-        let schemas = self.schemas.build_topic_schemas(&self.cluster, files)?;
-
-        let mut out = BufWriter::with_capacity(1 << 16, escape::sanitized_stdout());
-        let mut read = 0;
-        let ended = self.read_loop(&mut driver, schemas.as_deref(), &mut out, &mut read).await;
-        self.leave_group(&mut driver).await;
-        if io::stderr().is_terminal() {
-            output::print_notice(&format!("{read} records of {}", self.wanted.topic));
+    fn warn_of_ignored_options(&self) {
+        let ConsumeOutputOptions { with, separator, output, .. } = &self.options;
+        if *output == OutputFormat::Json && !with.is_empty() {
+            output::print_warning("--with has no effect, because JSON has every part of a record");
+        } else if with.is_empty() && separator.is_some() {
+            output::print_warning("--separator has no effect without --with");
         }
-        ended
     }
 
-    /// Commits and leaves the group, unless an interrupt cancels this.
-    async fn leave_group(&self, driver: &mut TcpClientDriver<AnyConsumer>) {
-        let now_ms = driver.now_ms();
-        driver.client.leave(now_ms);
-        let interrupted = tokio::signal::ctrl_c();
-        tokio::pin!(interrupted);
-        while !driver.client.has_left() {
-            tokio::select! {
-                biased;
-                _ = &mut interrupted => break,
-                () = driver.step(POLL_TIMEOUT) => {}
+    /// Fails unless the cluster answers, has the topic, and can have such a member.
+    fn check_cluster(&self, consume: &ConsumeOptions) -> CliResult {
+        self.require_ports("--follow without --max")?;
+        if consume.membership.group.is_some() {
+            // A member changes what the others of its group get.
+            self.cluster.check_writable()?;
+        }
+        self.cluster.require_topic(&consume.topic, false)?;
+
+        let probe = match consume.membership.protocol {
+            GroupProtocolArg::Consumer => {
+                Request::ConsumerGroupDescribe(ConsumerGroupDescribeRequest::default())
             }
-        }
-        if !driver.client.all_offsets_committed() {
-            let group = self.wanted.membership.group.as_deref().unwrap_or_default();
-            output::print_notice(&format!(
-                "{group}: the last offsets are not committed, so their records may be read again"
-            ));
-        }
-    }
-
-    async fn read_loop(
-        &self,
-        driver: &mut TcpClientDriver<AnyConsumer>,
-        schemas: Option<&TopicSchemas>,
-        out: &mut impl Write,
-        read: &mut usize,
-    ) -> CliResult {
-        let ConsumeOptions { from, follow, max, membership, .. } = &self.wanted;
-        // Records after the end do not exist yet.
-        let follows = *follow
-            || *from == ConsumeStartPosition::Latest
-            || membership.reset == AutoOffsetReset::Latest;
-        let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
-        let filter = self.wanted.parse_filter(wall_ms()).map_err(CliError::usage)?;
-        let is_selected = |record: &_| {
-            filter.is_match_all() || filter.matches(&to_decoded_record(record, schemas))
-        };
-
-        let mut last_record = Instant::now();
-        let mut last_assigned = Instant::now();
-        let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
-        let interrupted = tokio::signal::ctrl_c();
-        tokio::pin!(interrupted);
-        while *read < max_records {
-            tokio::select! {
-                biased;
-                _ = &mut interrupted => break,
-                () = driver.step(POLL_TIMEOUT) => {}
+            GroupProtocolArg::Share => {
+                Request::ShareGroupDescribe(ShareGroupDescribeRequest::default())
             }
-            loop {
-                let records =
-                    driver.client.take_records(self.wanted.records_to_take(max_records - *read));
-                if records.is_empty() {
+            GroupProtocolArg::Classic | GroupProtocolArg::Cooperative => return Ok(()),
+        };
+        self.cluster.check_request_supported(probe)
+    }
+}
+
+/// Runs the job until it is done. An interrupt ends the read, and one after that the wait for the
+/// group.
+async fn drive(
+    driver: &mut ConsumeDriver<RecordPrinter>,
+    consume: &ConsumeOptions,
+) -> io::Result<()> {
+    let mut interrupts = signal(SignalKind::interrupt())?;
+    let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
+    let mut last_record_at = Instant::ZERO;
+
+    while !driver.client.is_done() {
+        let scanned = driver.client.scanned_count();
+        tokio::select! {
+            biased;
+            _ = interrupts.recv() => {
+                if driver.client.outcome().is_some() {
                     break;
                 }
-                last_record = Instant::now();
-                output::clear_progress();
-                for record in records.into_iter().filter(is_selected).take(max_records - *read) {
-                    self.print_record(record, schemas, out)?;
-                    *read += 1;
-                }
+                driver.client.interrupt(Instant::from_millis(driver.now_ms()));
             }
-
-            out.flush()?;
-            driver.client.mark_processed();
-            self.print_group_events(driver.client.take_group_events());
-
-            if let Some(error) = driver.client.take_errors().into_iter().next() {
-                return Err(CliError::failed(&error.message).with_code(error.code()));
-            }
-            if let Some(error) = driver.other_cluster_error() {
-                return Err(CliError::failed(error));
-            }
-
-            if !driver.client.has_empty_assignment() {
-                last_assigned = Instant::now();
-            }
-            if !follows
-                && (driver.client.is_at_end() || last_assigned.elapsed() > NO_ASSIGNMENT_TIMEOUT)
-            {
-                break;
-            }
-
-            let received = driver.received_bytes();
-            // If the records go to the same terminal, progress is only shown while more are due and
-            // none arrive.
-            let is_waiting = last_record.elapsed() > PROGRESS_DELAY && !driver.client.is_at_end();
-            if !io::stdout().is_terminal() || is_waiting {
-                progress.print_if_due(|elapsed| {
-                    let rate = format_rate(*read as f64 / elapsed.as_secs_f64());
-                    format!("{read} records, {rate}; {} received", bytesize::ByteSize(received))
-                });
-            }
+            now = step_consume(driver) => driver.client.deliver_records(now),
         }
-        output::clear_progress();
-        Ok(())
-    }
+        print_group_events(driver.client.take_group_events(), consume);
 
-    /// Prints the events of the group to standard error.
-    fn print_group_events(&self, events: Vec<GroupMemberClientEvent>) {
-        let group = self.wanted.membership.group.as_deref().unwrap_or_default();
-        for event in events {
-            let sentence = match event {
-                GroupMemberClientEvent::Joined { generation, partitions } => {
-                    format!(
-                        "{group}: generation {generation}, {partitions} partitions of {} are \
-                         assigned",
-                        self.wanted.topic
-                    )
-                }
-                GroupMemberClientEvent::Lost(partitions) => {
-                    format!(
-                        "{group}: the group removed this member; it has lost {} partitions",
-                        partitions.len()
-                    )
-                }
-                GroupMemberClientEvent::Warning(reason) => format!("{group}: {reason}"),
-                GroupMemberClientEvent::Assigned(_) | GroupMemberClientEvent::Revoked(_) => {
-                    continue;
-                }
-            };
-            if io::stderr().is_terminal() {
-                output::print_notice(&sentence);
-            }
+        let job = &driver.client;
+        let now = Instant::from_millis(driver.now_ms());
+        if job.scanned_count() > scanned {
+            last_record_at = now;
+        }
+        // If the records go to the same terminal, progress is only shown while more are due and
+        // none arrive.
+        let is_waiting = now.duration_since(last_record_at) > PROGRESS_DELAY && !job.is_at_end();
+        if !job.sink.is_terminal || is_waiting {
+            progress.print_if_due(|elapsed| {
+                let read = job.selected_count();
+                let rate = format_rate(read as f64 / elapsed.as_secs_f64());
+                let received = bytesize::ByteSize(driver.received_bytes());
+                format!("{read} records, {rate}; {received} received")
+            });
         }
     }
+    output::clear_progress();
+    Ok(())
+}
 
-    fn print_record(
-        &self,
-        mut record: ConsumerRecord,
-        schemas: Option<&TopicSchemas>,
-        out: &mut impl Write,
-    ) -> CliResult {
-        match self.output {
-            OutputFormat::Text => {
-                schemas.map(|schemas| schemas.decode_in_place(&mut record));
-                out.write_all(&record_to_text(&record, &self.with, &unescape(&self.separator)))?;
+fn print_outcome(driver: &ConsumeDriver<RecordPrinter>, consume: &ConsumeOptions) -> CliResult {
+    let job = &driver.client;
+    if !job.all_offsets_committed() {
+        let group = consume.membership.group.as_deref().unwrap_or_default();
+        output::print_notice(&format!(
+            "{group}: the last offsets are not committed, so their records may be read again"
+        ));
+    }
+
+    // The records are printed already.
+    if let Reply::Failed { reason, error_code, .. } = job.to_reply(&[], driver.last_error()) {
+        let status = if job.sink.has_failed { ExitStatus::Io } else { ExitStatus::Failed };
+        return Err(CliError::new(status, reason).with_code(error_code));
+    }
+    if io::stderr().is_terminal() {
+        output::print_notice(&format!("{} records of {}", job.selected_count(), consume.topic));
+    }
+    Ok(())
+}
+
+/// Prints the events of the group to standard error.
+fn print_group_events(events: Vec<GroupMemberClientEvent>, consume: &ConsumeOptions) {
+    let group = consume.membership.group.as_deref().unwrap_or_default();
+    for event in events {
+        let sentence = match event {
+            GroupMemberClientEvent::Joined { generation, partitions } => {
+                format!(
+                    "{group}: generation {generation}, {partitions} partitions of {} are \
+                     assigned",
+                    consume.topic
+                )
             }
-            OutputFormat::Json => {
-                serde_json::to_writer(&mut *out, &record_to_json(&record, schemas))
-                    .map_err(io::Error::from)?
+            GroupMemberClientEvent::Lost(partitions) => {
+                format!(
+                    "{group}: the group removed this member; it has lost {} partitions",
+                    partitions.len()
+                )
+            }
+            GroupMemberClientEvent::Warning(reason) => format!("{group}: {reason}"),
+            GroupMemberClientEvent::Assigned(_) | GroupMemberClientEvent::Revoked(_) => {
+                continue;
+            }
+        };
+        if io::stderr().is_terminal() {
+            output::print_notice(&sentence);
+        }
+    }
+}
+
+/// The sink that prints records to standard output.
+struct RecordPrinter {
+    out: BufWriter<TerminalSanitizingWriter<Stdout>>,
+    is_terminal: bool,
+    format: OutputFormat,
+    parts: Vec<PrintedRecordField>,
+    separator: String,
+    schemas: Option<Arc<TopicSchemas>>,
+    /// Whether the output has failed, other than by a closed pipe.
+    has_failed: bool,
+}
+
+impl RecordPrinter {
+    fn print(&mut self, record: &ConsumerRecord) -> io::Result<()> {
+        // A pipe may end at the terminal too.
+        if self.out.buffer().is_empty() {
+            output::clear_progress();
+        }
+
+        match (self.format, self.schemas.as_deref()) {
+            (OutputFormat::Text, None) => {
+                write_record_text(&mut self.out, record, &self.parts, &self.separator)?
+            }
+            (OutputFormat::Text, Some(schemas)) => {
+                let mut decoded = record.clone();
+                schemas.decode_in_place(&mut decoded);
+                write_record_text(&mut self.out, &decoded, &self.parts, &self.separator)?;
+            }
+            (OutputFormat::Json, schemas) => {
+                serde_json::to_writer(&mut self.out, &record_to_json(record, schemas))?
             }
         }
-        out.write_all(b"\n").map_err(CliError::from)
+        self.out.write_all(b"\n")
+    }
+
+    fn end_on_error(&mut self, result: io::Result<()>) -> ControlFlow<JobOutcome> {
+        match result {
+            Ok(()) => ControlFlow::Continue(()),
+            // The reader has all that it wants, as in `consume | head`.
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
+                ControlFlow::Break(JobOutcome::AtLimit)
+            }
+            Err(error) => {
+                self.has_failed = true;
+                ControlFlow::Break(JobFailure::External(format!("standard output: {error}")).into())
+            }
+        }
+    }
+}
+
+impl RecordSink for RecordPrinter {
+    fn write(&mut self, record: &ConsumerRecord) -> ControlFlow<JobOutcome> {
+        let printed = self.print(record);
+        self.end_on_error(printed)
+    }
+
+    fn flush(&mut self) -> ControlFlow<JobOutcome> {
+        let flushed = self.out.flush();
+        self.end_on_error(flushed)
+    }
+
+    fn decode(&self, record: &ConsumerRecord) -> DisplayRecord {
+        to_decoded_record(record, self.schemas.as_deref())
     }
 }

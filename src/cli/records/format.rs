@@ -8,16 +8,18 @@
 //! Not here: tables (`csv_input`), encodings (`input`), sending and fetching.
 
 use crate::cli::common::input;
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use clap::ValueEnum;
 use kafkarium_client::consumer::ConsumerRecord;
-use kafkarium_client::producer::ProducerRecord;
+use kafkarium_client::producer::OutgoingRecord;
 use kafkarium_command::values::parse_timestamp;
 use kafkarium_protocol::batch;
 use kafkarium_schemas::{KeyOrValue, SchemaSerializer};
 use kafkarium_text::{OrderedJsonFields, decode_hex};
+use kafkarium_workload::job::RecordTemplate;
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use std::io::{self, Write};
 use std::time::Duration;
 
 /// How input is read.
@@ -52,12 +54,10 @@ pub(crate) struct InputRecordParser {
     pub format: ProduceInputFormat,
     /// In text, the separator between key and value.
     pub key_separator: Option<String>,
-    /// The key of records without one; `%n` is the record's number.
-    pub key: Option<String>,
-    /// Headers of every record.
-    pub headers: Vec<(String, Option<Bytes>)>,
-    /// The partition of records without one.
-    pub partition: Option<i32>,
+    /// The key and the partition of records without one, and the headers of every record.
+    pub template: RecordTemplate,
+    /// In text, whether every value is null.
+    pub writes_tombstones: bool,
     /// In text and tables, the text that means null.
     pub null: Option<String>,
     /// In a table, the separator of cells; by default that of the header.
@@ -90,7 +90,7 @@ impl KeyValueSerializers {
     ///
     /// # Errors
     /// Which of them does not fit, and why.
-    pub(crate) fn encode(&self, record: &mut ProducerRecord) -> Result<(), String> {
+    fn encode(&self, record: &mut OutgoingRecord) -> Result<(), String> {
         let parts = [
             (KeyOrValue::Key, &self.key, &mut record.key),
             (KeyOrValue::Value, &self.value, &mut record.value),
@@ -103,52 +103,36 @@ impl KeyValueSerializers {
     }
 }
 
-/// Replaces `%n` in a text by the number of its record.
-pub(crate) fn substitute_record_number(text: &str, number: u64) -> Bytes {
-    Bytes::from(text.replace("%n", &number.to_string()))
-}
-
 impl InputRecordParser {
-    /// The defaults for the record with this number. `timestamp_ms` is the time of records without
-    /// a timestamp.
-    pub(crate) fn default_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
-        ProducerRecord {
-            topic: self.topic.clone(),
-            partition: self.partition,
-            key: self.key.as_deref().map(|key| substitute_record_number(key, number)),
-            value: None,
-            headers: self.headers.clone(),
-            timestamp_ms,
-        }
-    }
-
-    /// Parses a line as the record with this number.
+    /// Parses a line as the record with this number, from 0. `timestamp_ms` is the time of a record
+    /// without a timestamp.
     ///
     /// # Errors
     /// Why the line is not a record.
     pub(crate) fn parse_line(
         &self,
-        line: &[u8],
+        line: Bytes,
         number: u64,
         timestamp_ms: i64,
-    ) -> Result<ProducerRecord, String> {
-        let mut record = self.default_record(number, timestamp_ms);
+    ) -> Result<OutgoingRecord, String> {
+        let mut record = self.template.without_value(number, timestamp_ms);
         match self.format {
-            ProduceInputFormat::Json => parse_json_line(line, &mut record)?,
+            ProduceInputFormat::Json => parse_json_line(&line, &mut record)?,
             ProduceInputFormat::Text | ProduceInputFormat::Csv => {
                 self.parse_text_line(line, &mut record)?
             }
         }
-        self.encoders.encode(&mut record)?;
-        self.check_size(&record)?;
+        self.encode(&mut record)?;
         Ok(record)
     }
 
-    /// Whether the topic takes a record of this size.
+    /// Encodes a record with its schemas, and checks that the topic takes a record of that size.
     ///
     /// # Errors
-    /// If it is too large for any batch: with its size, the limit and the setting.
-    pub(crate) fn check_size(&self, record: &ProducerRecord) -> Result<(), String> {
+    /// If it does not fit a schema, or is too large for any batch.
+    pub(crate) fn encode(&self, record: &mut OutgoingRecord) -> Result<(), String> {
+        self.encoders.encode(record)?;
+
         let size = min_batch_size(record);
         match self.bytes_max.filter(|limit| size > *limit) {
             None => Ok(()),
@@ -159,29 +143,30 @@ impl InputRecordParser {
         }
     }
 
-    fn parse_text_line(&self, line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
-        let mut value = line;
+    fn parse_text_line(&self, mut line: Bytes, record: &mut OutgoingRecord) -> Result<(), String> {
         if let Some(separator) =
             self.key_separator.as_ref().map(String::as_bytes).filter(|between| !between.is_empty())
         {
             let at = line.windows(separator.len()).position(|window| window == separator);
             let at = at.ok_or_else(|| "no separator between key and value".to_owned())?;
-            record.key = self.bytes_unless_null(&line[..at]);
-            value = &line[at + separator.len()..];
+            record.key = self.bytes_unless_null(line.split_to(at));
+            line.advance(separator.len());
         }
-        record.value = self.bytes_unless_null(value);
+        if !self.writes_tombstones {
+            record.value = self.bytes_unless_null(line);
+        }
         Ok(())
     }
 
     /// The bytes, unless they mean null.
-    pub(crate) fn bytes_unless_null(&self, bytes: &[u8]) -> Option<Bytes> {
+    pub(crate) fn bytes_unless_null(&self, bytes: Bytes) -> Option<Bytes> {
         let is_null = self.null.as_ref().is_some_and(|null| null.as_bytes() == bytes);
-        (!is_null).then(|| Bytes::copy_from_slice(bytes))
+        (!is_null).then_some(bytes)
     }
 }
 
 /// The smallest size of a batch with only this record, in bytes.
-fn min_batch_size(record: &ProducerRecord) -> usize {
+fn min_batch_size(record: &OutgoingRecord) -> usize {
     /// Lengths and times take one byte or more each.
     const RECORD_LEAST: usize = 7;
     let of = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
@@ -204,7 +189,7 @@ fn deserialize_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> 
     serde_json::from_str(text).map_err(|error| format_json_error(&error))
 }
 
-fn parse_json_line(line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
+fn parse_json_line(line: &[u8], record: &mut OutgoingRecord) -> Result<(), String> {
     let OrderedJsonFields(fields) = deserialize_json(input::decode_utf8(line)?)?;
     for (name, field) in fields {
         match name.as_str() {
@@ -313,42 +298,43 @@ pub(crate) enum PrintedRecordField {
     Headers,
 }
 
-/// A record as a line of text: the parts asked for, in that order, and the value. Without its
-/// newline.
-pub(crate) fn record_to_text(
-    record: &ConsumerRecord,
+/// Writes a record as text: the parts asked for, in that order, and the value. No newline follows.
+pub(crate) fn write_record_text(
+    out: &mut impl Write,
+    read: &ConsumerRecord,
     parts: &[PrintedRecordField],
     separator: &str,
-) -> Vec<u8> {
-    let mut line = Vec::new();
+) -> io::Result<()> {
+    let record = &read.record;
     for part in parts {
         match part {
-            PrintedRecordField::Partition => {
-                line.extend_from_slice(record.partition.partition.to_string().as_bytes())
-            }
-            PrintedRecordField::Offset => {
-                line.extend_from_slice(record.record.offset.to_string().as_bytes())
-            }
-            PrintedRecordField::Timestamp => {
-                line.extend_from_slice(record.record.timestamp.to_string().as_bytes())
-            }
-            PrintedRecordField::Key => {
-                line.extend_from_slice(record.record.key.as_deref().unwrap_or_default())
-            }
+            PrintedRecordField::Partition => write!(out, "{}", read.partition.partition)?,
+            PrintedRecordField::Offset => write!(out, "{}", record.offset)?,
+            PrintedRecordField::Timestamp => write!(out, "{}", record.timestamp)?,
+            PrintedRecordField::Key => out.write_all(record.key.as_deref().unwrap_or_default())?,
             PrintedRecordField::Headers => {
-                for (index, (name, value)) in record.record.headers.iter().enumerate() {
-                    line.extend_from_slice(if index == 0 { b"" } else { b"," });
-                    line.extend_from_slice(name.as_bytes());
-                    line.push(b'=');
-                    line.extend_from_slice(value.as_deref().unwrap_or_default());
+                for (index, (name, value)) in record.headers.iter().enumerate() {
+                    write!(out, "{}{name}=", if index == 0 { "" } else { "," })?;
+                    out.write_all(value.as_deref().unwrap_or_default())?;
                 }
             }
         }
-        line.extend_from_slice(separator.as_bytes());
+        out.write_all(separator.as_bytes())?;
     }
+    out.write_all(record.value.as_deref().unwrap_or_default())
+}
 
-    line.extend_from_slice(record.record.value.as_deref().unwrap_or_default());
-    line
+/// The template of `produce` with these options.
+#[cfg(test)]
+pub(super) fn template_of(options: &str) -> RecordTemplate {
+    use kafkarium_command::{Command, Entrance, ProduceOrStopCommand};
+
+    match format!("produce orders {options}").parse() {
+        Ok(Command::Produce(ProduceOrStopCommand::Records(produce))) => {
+            RecordTemplate::new(&produce, Entrance::Shell)
+        }
+        other => panic!("{other:?}"),
+    }
 }
 
 #[cfg(test)]
@@ -363,6 +349,22 @@ mod tests {
         InputRecordParser { topic: "orders".to_owned(), format, ..InputRecordParser::default() }
     }
 
+    impl InputRecordParser {
+        fn parse(&self, line: &[u8], number: u64, at_ms: i64) -> Result<OutgoingRecord, String> {
+            self.parse_line(Bytes::copy_from_slice(line), number, at_ms)
+        }
+    }
+
+    fn record_to_text(
+        record: &ConsumerRecord,
+        parts: &[PrintedRecordField],
+        separator: &str,
+    ) -> Vec<u8> {
+        let mut line = Vec::new();
+        write_record_text(&mut line, record, parts, separator).unwrap();
+        line
+    }
+
     fn bytes(text: &str) -> Option<Bytes> {
         Some(Bytes::copy_from_slice(text.as_bytes()))
     }
@@ -370,9 +372,9 @@ mod tests {
     #[test]
     fn a_record_that_no_batch_takes_is_refused_with_size_and_setting() {
         let parser = InputRecordParser { bytes_max: Some(100), ..parser(ProduceInputFormat::Text) };
-        assert!(parser.parse_line(&[b'x'; 32], 0, 0).is_ok());
+        assert!(parser.parse(&[b'x'; 32], 0, 0).is_ok());
         assert_eq!(
-            parser.parse_line(&[b'x'; 33], 0, 0),
+            parser.parse(&[b'x'; 33], 0, 0),
             Err("the record has 101 bytes, and orders takes 100 at most: its setting max.message.bytes".to_owned())
         );
     }
@@ -381,25 +383,21 @@ mod tests {
     fn text_is_a_value_or_key_and_value() {
         let plain = parser(ProduceInputFormat::Text);
         assert_eq!(
-            plain.parse_line(b"a:b", 0, 5).map(|record| (
-                record.key,
-                record.value,
-                record.timestamp_ms
-            )),
+            plain.parse(b"a:b", 0, 5).map(|record| (record.key, record.value, record.timestamp_ms)),
             Ok((None, bytes("a:b"), 5))
         );
         let keyed = InputRecordParser { key_separator: Some("::".to_owned()), ..plain };
         assert_eq!(
-            keyed.parse_line(b"k::v::w", 0, 5).map(|record| (record.key, record.value)),
+            keyed.parse(b"k::v::w", 0, 5).map(|record| (record.key, record.value)),
             Ok((bytes("k"), bytes("v::w")))
         );
-        assert!(keyed.parse_line(b"no key", 0, 5).is_err());
+        assert!(keyed.parse(b"no key", 0, 5).is_err());
     }
 
     #[test]
     fn json_is_an_object_with_nothing_unknown() {
         let json = parser(ProduceInputFormat::Json);
-        let record = json.parse_line(
+        let record = json.parse(
             br#"{"key":"k","value":{"a":1},"headers":{"h":"x"},"partition":2,"timestamp":9}"#,
             0,
             5,
@@ -421,7 +419,7 @@ mod tests {
             r#"{"value_hex":"é"}"#,
             r#"{"timestamp":"now"}"#,
         ] {
-            assert!(json.parse_line(wrong.as_bytes(), 0, 5).is_err(), "{wrong}");
+            assert!(json.parse(wrong.as_bytes(), 0, 5).is_err(), "{wrong}");
         }
     }
 
@@ -439,7 +437,7 @@ mod tests {
             let line =
                 format!(r#"{{"key": {value} ,"headers":{{"h":{value},"a":"é"}},"value":{value}}}"#);
             let record = json
-                .parse_line(line.as_bytes(), 0, 5)
+                .parse(line.as_bytes(), 0, 5)
                 .unwrap_or_else(|reason| panic!("{value}: {reason}"));
             assert_eq!((record.key, record.value), (bytes(value), bytes(value)));
             assert_eq!(
@@ -447,7 +445,7 @@ mod tests {
                 [("h".to_owned(), bytes(value)), ("a".to_owned(), bytes("é"))]
             );
         }
-        let record = json.parse_line(
+        let record = json.parse(
             br#"{"key":null,"value":null,"timestamp":"1970-01-01T01:00:01+01:00"}"#,
             0,
             5,
@@ -459,7 +457,7 @@ mod tests {
     #[test]
     fn errors_name_their_position() {
         let reason = |line: &[u8]| {
-            parser(ProduceInputFormat::Json).parse_line(line, 0, 5).expect_err("no record")
+            parser(ProduceInputFormat::Json).parse(line, 0, 5).expect_err("no record")
         };
         assert_eq!(
             reason(b"[1]"),
@@ -471,17 +469,18 @@ mod tests {
 
     #[test]
     fn keys_are_numbered_and_the_null_marker_means_null() {
-        let expand_template =
-            InputRecordParser { key: Some("k%n".to_owned()), ..parser(ProduceInputFormat::Text) };
+        let expand_template = InputRecordParser {
+            template: template_of("--key k%n"),
+            ..parser(ProduceInputFormat::Text)
+        };
         assert_eq!(
-            expand_template.parse_line(b"%n", 7, 5).map(|record| (record.key, record.value)),
+            expand_template.parse(b"%n", 7, 5).map(|record| (record.key, record.value)),
             Ok((bytes("k7"), bytes("%n")))
         );
         let null = Some("NULL".to_owned());
         let key_separator = Some(":".to_owned());
         let marked = InputRecordParser { null, key_separator, ..parser(ProduceInputFormat::Text) };
-        let read =
-            |line: &[u8]| marked.parse_line(line, 0, 5).map(|record| (record.key, record.value));
+        let read = |line: &[u8]| marked.parse(line, 0, 5).map(|record| (record.key, record.value));
         assert_eq!(read(b"alice:NULL"), Ok((bytes("alice"), None)));
         assert_eq!(read(b"NULL:"), Ok((None, bytes(""))));
     }
@@ -530,7 +529,7 @@ mod tests {
             let partition = TopicPartition::new("orders", partition);
             let written = ConsumerRecord { partition: partition.clone(), record: record.clone(), leader_epoch: 2 };
             let line = record_to_json(&written, None);
-            let read = parser(ProduceInputFormat::Json).parse_line(line.to_string().as_bytes(), 0, 0).expect("a record");
+            let read = parser(ProduceInputFormat::Json).parse(line.to_string().as_bytes(), 0, 0).expect("a record");
             prop_assert_eq!((read.key, read.value, read.headers), (record.key, record.value, record.headers));
             prop_assert_eq!((read.partition, read.timestamp_ms), (Some(partition.partition), timestamp));
         }

@@ -1,75 +1,38 @@
-//! `kafkarium produce TOPIC`: writes records from a file, standard input or a generator to any
-//! Kafka-compatible cluster.
+//! `kafkarium produce`: the options for its input, and the choice of its records and of the process
+//! that writes them.
 //!
-//! Invariants: with acks=all the producer is idempotent, so no record is written twice. The number
-//! of records in memory is bounded, however fast the input is. The exit code is 0 only if every
-//! record was acknowledged.
+//! Invariants: a line that generates records does not read standard input, because shell loops rely
+//! on that. It warns if input is waiting there.
 //!
-//! Not here: the producer (`client::producer`) and the input format (`records`).
+//! Not here: the verb's own options (`command`), the job (`workload`), reading the input
+//! (`produce_input`), and the output (`produce_run`).
 
-use super::csv_input;
-use super::format::{
-    DecimalSign, InputRecordParser, KeyValueSerializers, ProduceInputFormat,
-    substitute_record_number,
-};
-use super::send_window::ProduceInFlightLimit;
-use crate::cli::common::input;
+use super::format::{DecimalSign, InputRecordParser, KeyValueSerializers, ProduceInputFormat};
+use super::produce_input::{InputRecords, ShellRecordSource};
+use super::produce_run::ProduceRun;
+use super::shared_verb::SharedVerb;
+use crate::cli::common::input::{self, StdinState};
 use crate::cli::common::output::{self, OutputFormat};
-use crate::cli::common::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
-use crate::cli::common::runtime::new_runtime;
 use crate::cli::common::schema_files::SchemaFileArgs;
-use crate::cli::exit::{CliError, CliResult, ExitStatus};
-use crate::cli::remote::connection::ConnectionArgs;
+use crate::cli::exit::{CliError, CliResult};
 use crate::cli::remote::registry_url::RegistryUrlArgs;
-use bytes::Bytes;
-use clap::{Arg, Args, ValueEnum};
+use clap::Args;
 use kafkarium_admin::permissions::RequiredAcl;
-use kafkarium_admin::topic_copy;
-use kafkarium_client::producer::{
-    DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord,
+use kafkarium_admin::{Transport, topic_copy};
+use kafkarium_command::values::unescape;
+use kafkarium_command::{
+    Command, CompressionArg, Entrance, ProduceOrStopCommand, ProduceRecordsCommandArgs,
 };
-use kafkarium_command::limits;
-use kafkarium_command::values::{KeyValueArg, unescape};
-use kafkarium_command::{Acks, ProduceRecordOptions};
-use kafkarium_net::config::ConnectionConfig;
-use kafkarium_net::{TcpClientDriver, wall_ms};
-use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::records::Compression;
 use kafkarium_schemas::{KeyOrValue, TopicSchemas};
-use serde_json::json;
-use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, BufRead, BufReader, IsTerminal, Read};
+use kafkarium_workload::job::{GeneratedRecords, RecordTemplate};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
-use tokio::sync::mpsc;
+use std::time::Duration;
 
-/// The most records in flight.
-const IN_FLIGHT_MAX: usize = 20_000;
-/// How long in-flight records may take after an interrupt.
-const DRAIN_TIMEOUT: Duration = Duration::from_millis(800);
-/// After this time without an acknowledgement a message gives the reason.
-const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a row of CSV from a pipe waits for the rows that show its decimal sign.
 const LOOKAHEAD_TIMEOUT: Duration = Duration::from_secs(2);
-/// The longest line that is read, in bytes; no topic takes such a record unless its own limit was
-/// raised, and the limit bounds memory.
-const LINE_BYTES_MAX: u64 = 64 << 20;
-
-/// `--compression`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum CompressionArg {
-    /// None
-    None,
-    /// Gzip
-    Gzip,
-    /// Snappy
-    Snappy,
-    /// LZ4
-    Lz4,
-    /// Zstandard
-    Zstd,
-}
+/// How long a line that can both read and generate records waits for the first byte of a pipe. A
+/// program may have left its pipe open without any input.
+const FIRST_INPUT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The text below the options in `--help`.
 const LONG_HELP: &str = "\
@@ -95,39 +58,25 @@ With semicolons or tabs, a column has decimal commas if its cells show that, as 
                          12,5 the cell 1.200 is 1200. A number that can be read in two ways is \
                          refused, and --decimal-sign decides it.";
 
-/// The options that generate records instead of reading them.
-const GENERATOR_OPTIONS: [&str; 4] = ["value", "tombstone", "size", "count"];
-
-/// Unlike a load, this command has no ledger, reads keys from its input, and may write no record.
-fn adapt_shared_option(option: Arg) -> Arg {
-    match option.get_id().as_str() {
-        "rate" => option.help("The highest rate"),
-        "key" => option.help("The key of records without one; %n is the record's number"),
-        "count" => option.value_parser(limits::RECORD_COUNT.count_parser::<u64>(0)),
-        _ => option,
-    }
-}
-
 /// Arguments of `produce`.
+pub(crate) type ProduceArgs = SharedVerb<ProduceOrStopCommand, ProduceFileOptions>;
+
+/// The options that the shell adds to `produce`.
 #[derive(Debug, Args)]
 #[command(after_long_help = LONG_HELP)]
-#[command(mut_args = adapt_shared_option)]
-pub(crate) struct ProduceArgs {
-    /// The topic
-    pub(crate) topic: String,
-    #[command(flatten)]
-    cluster: ConnectionArgs,
+pub(crate) struct ProduceFileOptions {
     #[command(flatten)]
     schemas: RegistryUrlArgs,
     #[command(flatten)]
     schema_files: SchemaFileArgs,
     /// Read records from this file, one per line; - reads standard input
-    #[arg(long, value_name = "FILE", conflicts_with_all = GENERATOR_OPTIONS, help_heading = "Input")]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["value", "size", "count"], help_heading = "Input")]
     file: Option<PathBuf>,
     /// The format of the input
     #[arg(long, value_enum, default_value_t = ProduceInputFormat::Text, help_heading = "Input")]
     format: ProduceInputFormat,
-    /// The separator between key and value in text; \t is a tab
+    /// The separator between key and value in text; \t is a tab. With --tombstone, the keys of the
+    /// input are deleted
     #[arg(long, value_name = "TEXT", value_parser = parse_escaped, help_heading = "Input")]
     key_separator: Option<String>,
     /// The text that means null in text and CSV: a null value is a tombstone
@@ -143,64 +92,20 @@ pub(crate) struct ProduceArgs {
     /// Treat the CSV column `value` as a field of the JSON object, like other columns
     #[arg(long, help_heading = "Input")]
     object: bool,
-    #[command(flatten, next_help_heading = "Records")]
-    records: ProduceRecordOptions,
     /// Encode values, which have to be JSON, with the latest schema of this subject
-    #[arg(long, value_name = "SUBJECT", conflicts_with = "schema_file", help_heading = "Records")]
+    #[arg(long, value_name = "SUBJECT", conflicts_with = "schema_file", help_heading = "Input")]
     schema: Option<String>,
     /// Encode keys with the latest schema of this subject
     #[arg(
         long,
         value_name = "SUBJECT",
         conflicts_with = "key_schema_file",
-        help_heading = "Records"
+        help_heading = "Input"
     )]
     key_schema: Option<String>,
-    /// The compression of record batches
-    #[arg(long, value_enum, value_name = "CODEC", default_value_t = CompressionArg::None, help_heading = "Records")]
-    compression: CompressionArg,
-    /// The timeout for the acknowledgement of a record
-    #[arg(long = "within", value_name = "DURATION", default_value = "30s", value_parser = limits::DURATION.duration_parser())]
-    #[arg(help_heading = "Records")]
-    timeout: Duration,
     /// json prints the partition and offset of each record
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
     output: OutputFormat,
-}
-
-/// Where records come from.
-enum ProduceInputSource {
-    /// Lines of an input, read by a thread of their own.
-    Lines(mpsc::Receiver<Result<ProducerRecord, CliError>>),
-    /// Generated records, with the number that remain; `None`: unlimited.
-    Generated { left: Option<u64>, parser: Box<InputRecordParser> },
-}
-
-/// The counters and in-flight records of a `produce` command.
-#[derive(Default)]
-struct ProduceCommandProgress {
-    sent: u64,
-    written: u64,
-    written_bytes: u64,
-    failed: u64,
-    /// The failed records that may be in the log all the same.
-    unconfirmed: u64,
-    first_failure: Option<(String, Option<ErrorCode>)>,
-    input_failure: Option<CliError>,
-    window: ProduceInFlightLimit,
-    /// The size and the send time of each in-flight record.
-    in_flight: BTreeMap<u64, (usize, Instant)>,
-    /// The current stall was reported.
-    is_stall_reported: bool,
-}
-
-impl ProduceCommandProgress {
-    /// Whether the oldest record has waited too long, and that was not reported yet.
-    fn take_unreported_stall(&mut self) -> bool {
-        let oldest = self.in_flight.first_key_value();
-        let waits = oldest.is_some_and(|(_, (_, since))| since.elapsed() > STALL_TIMEOUT);
-        waits && !std::mem::replace(&mut self.is_stall_reported, true)
-    }
 }
 
 fn parse_escaped(text: &str) -> Result<String, String> {
@@ -214,110 +119,10 @@ fn parse_separator(text: &str) -> Result<u8, String> {
     }
 }
 
-fn record_size(record: &ProducerRecord) -> usize {
-    record.key.as_ref().map_or(0, Bytes::len) + record.value.as_ref().map_or(0, Bytes::len)
-}
-
-impl ProduceArgs {
-    /// Writes everything, and prints the result.
-    pub(crate) fn run(&self) -> CliResult {
-        if self.topic == "stop" {
-            output::print_notice(
-                "This writes to the topic stop. `kafkarium ctl produce stop` stops all loads.",
-            );
-        }
-        let explained = |failure| {
-            self.cluster.explain_missing_acl(failure, RequiredAcl::topic_write(&self.topic), None)
-        };
-        self.produce_all().map_err(explained)
-    }
-
-    fn produce_all(&self) -> CliResult {
-        self.validate()?;
-        self.cluster.check_writable()?;
-        // Before the metadata request, which creates the topic.
-        let file = self.input_file().map(input::open).transpose()?;
-        let encoders = self.load_schema_encoders()?;
-        self.cluster.require_topic(&self.topic, true)?;
-        let parser = self.build_record_parser(encoders, self.fetch_max_message_bytes()?);
-        let runtime = new_runtime().map_err(CliError::internal)?;
-        let source = self.open_input_source(file, parser)?;
-        let outcome = runtime.block_on(self.produce_loop(source));
-        // A thread that still waits for a line would keep an orderly end waiting.
-        runtime.shutdown_background();
-        outcome
-    }
-
+impl ProduceFileOptions {
     /// The file of `--file`, unless that is standard input.
     fn input_file(&self) -> Option<&Path> {
         self.file.as_deref().filter(|path| path.as_os_str() != "-")
-    }
-
-    /// The largest batch that the topic accepts, if it is known and limits the size of a record:
-    /// compression makes batches smaller.
-    fn fetch_max_message_bytes(&self) -> Result<Option<usize>, CliError> {
-        if self.compression != CompressionArg::None {
-            return Ok(None);
-        }
-        let settings = topic_copy::fetch_topic_configs(
-            std::slice::from_ref(&self.topic),
-            &mut self.cluster.open_transport()?,
-        );
-        // A producer need not have the right to read settings. Then the leader reports records that
-        // are too large.
-        Ok(settings.ok().and_then(|settings| {
-            settings.get(&self.topic).map(|settings| settings.max_message_bytes)
-        }))
-    }
-
-    /// The encoders for records with schemas.
-    fn load_schema_encoders(&self) -> Result<KeyValueSerializers, CliError> {
-        let files =
-            TopicSchemas { registry: None, files: self.schema_files.load_for_topic(&self.topic)? };
-
-        let serializer = |part, subject: &Option<String>| {
-            let Some(subject) = subject else {
-                return Ok(files.file_serializer(&self.topic, part).cloned());
-            };
-            let cache = self.schemas.build_schema_cache(&self.cluster)?.ok_or_else(|| {
-                CliError::usage(
-                    "the schema registry is missing: use --schema-registry, or \
-                     schema.registry.url in the cluster's entry; without a registry use \
-                     --schema-file",
-                )
-            })?;
-            cache.fetch_serializer(subject).map(Some).map_err(CliError::failed)
-        };
-
-        Ok(KeyValueSerializers {
-            key: serializer(KeyOrValue::Key, &self.key_schema)?,
-            value: serializer(KeyOrValue::Value, &self.schema)?,
-        })
-    }
-
-    fn build_record_parser(
-        &self,
-        encoders: KeyValueSerializers,
-        bytes_max: Option<usize>,
-    ) -> InputRecordParser {
-        let header =
-            |header: &KeyValueArg| (header.key.clone(), Some(Bytes::from(header.value.clone())));
-        InputRecordParser {
-            encoders,
-            bytes_max,
-            topic: self.topic.clone(),
-            format: self.format,
-            key_separator: self.key_separator.clone(),
-            key: self.records.key.clone(),
-            headers: self.records.header.iter().map(header).collect(),
-            partition: self.records.partition,
-            null: self.null.clone(),
-            separator: self.separator,
-            decimal_sign: self.decimal_sign,
-            lookahead_timeout: (!self.input_file().is_some_and(Path::is_file))
-                .then_some(LOOKAHEAD_TIMEOUT),
-            is_object: self.object,
-        }
     }
 
     /// Fails if an option has no effect with the other options.
@@ -348,489 +153,260 @@ impl ProduceArgs {
             None => Ok(()),
         }
     }
+}
 
-    fn open_input_source(
-        &self,
-        file: Option<File>,
-        parser: InputRecordParser,
-    ) -> Result<ProduceInputSource, CliError> {
-        if self.records.value.is_some()
-            || self.records.tombstone
-            || self.records.size.is_some()
-            || self.records.count.is_some()
-        {
-            let left =
-                self.records.count.or(if self.records.rate.is_some() { None } else { Some(1) });
-            return Ok(ProduceInputSource::Generated { left, parser: Box::new(parser) });
-        }
+/// Whether the options are made for a kafkarium cluster, and so have the defaults of `ctl`.
+fn has_host_option(produce: &ProduceRecordsCommandArgs) -> bool {
+    produce.name.is_some() || produce.escapes || produce.open_transaction.is_some()
+}
 
-        let input: Box<dyn Read + Send> = match file {
-            Some(file) => Box::new(file),
-            None => {
-                if io::stdin().is_terminal() {
-                    output::print_notice("A line is a record. Ctrl-D ends.");
-                }
-                Box::new(io::stdin())
+impl ProduceArgs {
+    /// The topic that it writes to, if it writes.
+    pub(crate) fn topic(&self) -> Option<&str> {
+        let ProduceOrStopCommand::Records(produce) = &self.verb else { return None };
+        Some(&produce.topic)
+    }
+
+    /// The entrance whose defaults the line has.
+    pub(crate) fn entrance(&self) -> Entrance {
+        match &self.verb {
+            _ if self.shell_option.is_some() => Entrance::Shell,
+            ProduceOrStopCommand::Records(produce) if !has_host_option(produce) => {
+                self.cluster.entrance()
             }
+            _ => Entrance::ShellToHost,
+        }
+    }
+
+    /// Writes the records or controls a load, and prints the result.
+    pub(crate) fn run(&self) -> CliResult {
+        let ProduceOrStopCommand::Records(produce) = &self.verb else {
+            self.refuse_shell_option("a command for a load")?;
+            return self.run_on_host();
         };
+        self.validate(produce)?;
 
-        let (send, receive) = mpsc::channel(1_024);
-        std::thread::Builder::new()
-            .name("input".to_owned())
-            .spawn(move || read_records(input::BomDecodingReader::new(input), &parser, &send))
-            .map_err(CliError::internal)?;
-        Ok(ProduceInputSource::Lines(receive))
-    }
-
-    fn generate_record(
-        &self,
-        number: u64,
-        parser: &InputRecordParser,
-    ) -> Result<ProducerRecord, CliError> {
-        let value = match (&self.records.value, self.records.size) {
-            (Some(value), _) => substitute_record_number(value, number),
-            (None, Some(size)) => {
-                let size = usize::try_from(size.0).unwrap_or(usize::MAX);
-                // The number comes first, so that records differ.
-                let mut value = format!("record {number} ").into_bytes();
-                value.resize(size, b'x');
-                Bytes::from(value)
-            }
-            (None, None) => Bytes::from(format!("record {number}")),
-        };
-
-        let mut record = parser.default_record(number, wall_ms());
-        record.value = (!self.records.tombstone).then_some(value);
-        let written = parser.encoders.encode(&mut record).and_then(|()| parser.check_size(&record));
-        written.map_err(|reason| CliError::failed(format!("record {number}: {reason}")))?;
-        Ok(record)
-    }
-
-    fn producer_options(&self) -> ProducerOptions {
-        let acks = match self.records.acks {
-            Acks::All => -1,
-            Acks::Leader => 1,
-            Acks::None => 0,
-        };
-        let compression = match self.compression {
-            CompressionArg::None => Compression::None,
-            CompressionArg::Gzip => Compression::Gzip,
-            CompressionArg::Snappy => Compression::Snappy,
-            CompressionArg::Lz4 => Compression::Lz4,
-            CompressionArg::Zstd => Compression::Zstd,
-        };
-
-        let delivery_timeout_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX / 2);
-        ProducerOptions {
-            acks,
-            compression,
-            is_idempotent: !self.records.no_idempotence,
-            retries: self.records.retries,
-            delivery_timeout_ms,
-            ..ProducerOptions::default()
-        }
-    }
-
-    async fn produce_loop(&self, mut source: ProduceInputSource) -> CliResult {
-        // This command reports a stall itself, together with its timeout.
-        let config = ConnectionConfig { on_stall: None, ..self.cluster.connection_config()? };
-        let mut driver =
-            TcpClientDriver::from_config(Producer::new(self.producer_options()), config);
-
-        let mut stats = ProduceCommandProgress::default();
-        let started_at = Instant::now();
-        let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
-        // The progress line would erase what a person types.
-        let is_typed = matches!(source, ProduceInputSource::Lines(_))
-            && self.input_file().is_none()
-            && io::stdin().is_terminal();
-        let mut next_at = tokio::time::Instant::now();
-        let mut ended = None;
-
-        let interrupted = tokio::signal::ctrl_c();
-        tokio::pin!(interrupted);
-        // After an interrupt, the records in flight get a short time to be acknowledged.
-        let mut leave_at: Option<Instant> = None;
-
-        loop {
-            let has_capacity =
-                driver.client.pending_count() < IN_FLIGHT_MAX && stats.window.has_capacity();
-            let is_over = leave_at.is_some_and(|at| Instant::now() >= at);
-            if ended.is_some() && (driver.client.pending_count() == 0 || is_over) {
-                break;
-            }
-            tokio::select! {
-                biased;
-                _ = &mut interrupted, if leave_at.is_none() => {
-                    leave_at = Some(Instant::now() + DRAIN_TIMEOUT);
-                    ended.get_or_insert(Ok(()));
-                }
-                next = next_record(self, &mut source, stats.sent, next_at), if has_capacity && ended.is_none() => match next {
-                    Some(Ok(record)) => {
-                        self.send_record(&mut driver, record, &mut stats);
-                        if let Some(rate) = self.records.rate {
-                            next_at += rate.interval();
-                        }
-                        // Waiting records go into the same batches; one record per turn would fill
-                        // none.
-                        self.send_available_records(&mut driver, &mut source, &mut stats);
-                    }
-                    Some(Err(failure)) => ended = Some(Err(failure)),
-                    None => ended = Some(Ok(())),
-                },
-                () = driver.step(Duration::from_millis(100)) => {}
-            }
-
-            // With waiting input, each further window would take another timeout. A steady load
-            // outlasts an outage.
-            if self.collect_results(&mut driver, &mut stats)?
-                && !has_capacity
-                && self.records.rate.is_none()
-                && ended.is_none()
-            {
-                output::print_notice(
-                    "Records have timed out, so the rest of the input is not sent.",
-                );
-                ended = Some(Ok(()));
-            }
-
-            if let Some(error) = driver.other_cluster_error() {
-                ended = Some(Err(CliError::failed(error)));
-                break;
-            }
-            if !is_typed {
-                progress.print_if_due(|elapsed| {
-                    let rate = format_rate(stats.written as f64 / elapsed.as_secs_f64());
-                    format!(
-                        "{} records ({}), {rate}",
-                        stats.written,
-                        bytesize::ByteSize(stats.written_bytes)
-                    )
-                });
-            }
+        if self.reads_input(produce) {
+            warn_of_unused_name(produce);
+            return self.run_here(produce, true);
         }
 
-        if self.records.acks == Acks::None && leave_at.is_none() {
-            driver.flush_and_close().await;
-        }
-        let ended = stats.input_failure.take().map_or(ended.unwrap_or(Ok(())), Err);
-        self.print_summary(&stats, started_at, driver.last_error(), ended)
-    }
-
-    /// Counts the delivery reports, and reports a stall. Returns whether a record has timed out.
-    fn collect_results(
-        &self,
-        driver: &mut TcpClientDriver<Producer>,
-        stats: &mut ProduceCommandProgress,
-    ) -> Result<bool, CliError> {
-        let deliveries = driver.client.take_delivery_reports();
-        deliveries.iter().try_for_each(|delivery| self.on_delivery(delivery, stats))?;
-        if stats.take_unreported_stall() {
-            let last_error = driver.client.last_error().map(|error| error.to_string());
-            self.report_stall(last_error.as_deref().or(driver.last_error()));
-        }
-        Ok(deliveries
-            .iter()
-            .any(|delivery| matches!(delivery.outcome, Err(DeliveryError::TimedOut(_)))))
-    }
-
-    fn send_record(
-        &self,
-        driver: &mut TcpClientDriver<Producer>,
-        record: ProducerRecord,
-        stats: &mut ProduceCommandProgress,
-    ) {
-        let size = record_size(&record);
-        let now_ms = driver.now_ms();
-        let number = driver.client.send(now_ms, record);
-        stats.sent += 1;
-        stats.window.on_sent(size);
-        stats.in_flight.insert(number, (size, Instant::now()));
-    }
-
-    /// Takes waiting records, unless the rate limit has a later time for the next one.
-    fn send_available_records(
-        &self,
-        driver: &mut TcpClientDriver<Producer>,
-        source: &mut ProduceInputSource,
-        stats: &mut ProduceCommandProgress,
-    ) {
-        while self.records.rate.is_none()
-            && driver.client.pending_count() < IN_FLIGHT_MAX
-            && stats.window.has_capacity()
-        {
-            let record = match source {
-                ProduceInputSource::Lines(lines) => match lines.try_recv() {
-                    Ok(Ok(record)) => record,
-                    // The input has ended with this; what was read before it still goes out.
-                    Ok(Err(failure)) => {
-                        stats.input_failure = Some(failure);
-                        return;
-                    }
-                    Err(_) => return,
-                },
-                ProduceInputSource::Generated { left: Some(0), .. } => return,
-                ProduceInputSource::Generated { left, parser } => {
-                    // The next call returns the error.
-                    let Ok(record) = self.generate_record(stats.sent, parser) else { return };
-                    *left = left.map(|left| left - 1);
-                    record
-                }
-            };
-            self.send_record(driver, record, stats);
-        }
-    }
-
-    fn on_delivery(
-        &self,
-        delivery: &DeliveryReport,
-        stats: &mut ProduceCommandProgress,
-    ) -> Result<(), CliError> {
-        let (size, since) =
-            stats.in_flight.remove(&delivery.record).unwrap_or_else(|| (0, Instant::now()));
-        stats.window.on_completed(size, since.elapsed());
-        let partition = delivery.partition.as_ref().map(|partition| partition.partition);
-
-        match &delivery.outcome {
-            Ok(offset) => {
-                stats.written += 1;
-                stats.is_stall_reported = false;
-                stats.written_bytes += size as u64;
-                if self.output == OutputFormat::Json {
-                    let offset = Some(*offset).filter(|offset| *offset >= 0);
-                    output::print_json(
-                        &json!({"record": delivery.record, "partition": partition, "offset": offset}),
-                    )?;
-                }
+        self.warn_of_input_options();
+        with_generator_warnings(produce, || {
+            if self.generates_on_host(produce) {
+                self.run_on_host()
+            } else {
+                self.run_here(produce, false)
             }
-            Err(reason) => {
-                stats.failed += 1;
-                stats.unconfirmed += u64::from(delivery.may_be_written);
-                let at =
-                    delivery.partition.as_ref().map(|at| format!("{at}: ")).unwrap_or_default();
-                let message = || match reason {
-                    DeliveryError::Rejected(ErrorCode::MessageTooLarge) => {
-                        format!(
-                            "{at}{reason}: a record of {size} bytes, and the topic's \
-                             max.message.bytes is less"
-                        )
-                    }
-                    _ => format!("{at}{reason}"),
-                };
-                stats.first_failure.get_or_insert_with(|| (message(), reason.code()));
-                if self.output == OutputFormat::Json {
-                    output::print_json(
-                        &json!({"record": delivery.record, "partition": partition, "error": reason.to_string(), "may_be_written": delivery.may_be_written}),
-                    )?;
-                }
-            }
+        })
+    }
+
+    fn validate(&self, produce: &ProduceRecordsCommandArgs) -> CliResult {
+        let options = &self.options;
+        options.validate()?;
+        if produce.records.tombstone && options.file.is_some() && options.key_separator.is_none() {
+            return Err(CliError::usage(
+                "--tombstone with --file needs --key-separator, to find the keys to delete",
+            ));
+        }
+        if produce.name.is_some() && produce.records.rate.is_some() {
+            self.refuse_shell_option("--name")?;
         }
         Ok(())
     }
 
-    fn report_stall(&self, cause: Option<&str>) {
-        let cause = cause.map(|reason| format!(" ({reason})")).unwrap_or_default();
-        let waited = STALL_TIMEOUT.as_secs();
-        let limit = humantime::format_duration(self.timeout);
-        output::print_notice(&format!(
-            "Not acknowledged for {waited} s{cause}. A record is tried again for {limit}: --within"
-        ));
+    /// Whether the records come from a file or from standard input. If not, they are generated.
+    fn reads_input(&self, produce: &ProduceRecordsCommandArgs) -> bool {
+        let records = &produce.records;
+        if self.options.file.is_some() {
+            true
+        } else if records.value.is_some() || records.size.is_some() || records.count.is_some() {
+            false
+        } else if records.tombstone {
+            self.options.key_separator.is_some() && wait_for_input()
+        } else {
+            self.entrance() == Entrance::Shell || (!has_host_option(produce) && wait_for_input())
+        }
     }
 
-    fn print_summary(
-        &self,
-        stats: &ProduceCommandProgress,
-        started_at: Instant,
-        last_error: Option<&str>,
-        ended: CliResult,
-    ) -> CliResult {
-        let seconds = started_at.elapsed().as_secs_f64();
-        let size = bytesize::ByteSize(stats.written_bytes);
-        output::print_notice(&format!(
-            "{} of {} records written to {} ({size}) in {seconds:.1} s",
-            stats.written, stats.sent, self.topic
-        ));
-
-        if self.records.acks == Acks::None && stats.written > 0 {
-            output::print_notice(
-                "With --acks 0 that means sent: no broker confirms that it has them",
-            );
-        }
-        if stats.unconfirmed > 0 {
-            output::print_notice(&format!(
-                "{} more were sent and not acknowledged: they may be there, too",
-                stats.unconfirmed
+    fn warn_of_input_options(&self) {
+        let ProduceFileOptions { format, key_separator, null, .. } = &self.options;
+        let options = [
+            ("--format", *format != ProduceInputFormat::Text),
+            ("--key-separator", key_separator.is_some()),
+            ("--null", null.is_some()),
+        ];
+        for (option, _) in options.into_iter().filter(|(_, is_set)| *is_set) {
+            output::print_warning(&format!(
+                "{option} has no effect, because the records are generated"
             ));
         }
+    }
 
-        ended?;
-        let unknown = stats.sent - stats.written - stats.failed;
-        if unknown > 0 {
-            return Err(CliError::failed(format!(
-                "{unknown} records were not acknowledged when it was interrupted"
-            )));
+    /// Whether generated records are written by the process of a kafkarium cluster.
+    fn generates_on_host(&self, produce: &ProduceRecordsCommandArgs) -> bool {
+        let entrance = self.entrance();
+        if produce.records.rate.is_some() {
+            return entrance.defaults().runs_rate_in_background;
         }
-        if stats.failed == 0 {
-            return Ok(());
+        // The control socket has every right, so it would ignore a login.
+        entrance != Entrance::Shell
+            && self.cluster.has_host()
+            && !self.cluster.has_client_settings()
+    }
+
+    fn run_on_host(&self) -> CliResult {
+        self.cluster.execute_on_host(&Command::Produce(self.verb.clone()), self.options.output)
+    }
+
+    /// Runs the job in this process.
+    fn run_here(&self, produce: &ProduceRecordsCommandArgs, reads_input: bool) -> CliResult {
+        if produce.topic == "stop" {
+            output::print_notice(
+                "This writes to the topic stop. `kafkarium ctl produce stop` stops all loads.",
+            );
+        }
+        if let Err(warning) = produce.records.check_max_in_flight() {
+            output::print_warning(warning);
         }
 
-        let (reason, code) = stats
-            .first_failure
-            .as_ref()
-            .map_or(("unknown", None), |(reason, code)| (reason, *code));
-        let last_error = match last_error {
-            Some(reason) if code.is_none() => format!(" (last: {reason})"),
-            _ => String::new(),
+        self.require_ports(if reads_input { "writing standard input" } else { "a login" })?;
+        self.cluster.check_writable()?;
+
+        let run = ProduceRun { produce, entrance: self.entrance(), format: self.options.output };
+        self.open_source(produce, reads_input)
+            .and_then(|source| run.write_all(source, self.cluster.connection_config()?))
+            .map_err(|failure| {
+                self.cluster.explain_missing_acl(
+                    failure,
+                    RequiredAcl::topic_write(&produce.topic),
+                    None,
+                )
+            })
+    }
+
+    /// Opens the input, and creates the topic if the cluster does that for a producer.
+    fn open_source(
+        &self,
+        produce: &ProduceRecordsCommandArgs,
+        reads_input: bool,
+    ) -> Result<ShellRecordSource, CliError> {
+        let options = &self.options;
+        // A mistake in these must not leave a new topic.
+        let file = options.input_file().map(input::open).transpose()?;
+        let encoders = self.load_schema_encoders(&produce.topic)?;
+        self.cluster.require_topic(&produce.topic, true)?;
+
+        let is_regular_file = options.input_file().is_some_and(Path::is_file);
+        let parser = InputRecordParser {
+            encoders,
+            bytes_max: self.fetch_max_message_bytes(produce)?,
+            topic: produce.topic.clone(),
+            template: RecordTemplate::new(produce, self.entrance()),
+            writes_tombstones: produce.records.tombstone,
+            format: options.format,
+            key_separator: options.key_separator.clone(),
+            null: options.null.clone(),
+            separator: options.separator,
+            decimal_sign: options.decimal_sign,
+            lookahead_timeout: (!is_regular_file).then_some(LOOKAHEAD_TIMEOUT),
+            is_object: options.object,
         };
-        Err(CliError::failed(format!(
-            "{} records failed; the first: {reason}{last_error}",
-            stats.failed
-        ))
-        .with_code(code))
-    }
-}
 
-/// The next record, once it is due. `None`: there are no more.
-async fn next_record(
-    produce: &ProduceArgs,
-    source: &mut ProduceInputSource,
-    number: u64,
-    due: tokio::time::Instant,
-) -> Option<Result<ProducerRecord, CliError>> {
-    if produce.records.rate.is_some() {
-        tokio::time::sleep_until(due).await;
-    }
-    match source {
-        ProduceInputSource::Lines(lines) => lines.recv().await,
-        ProduceInputSource::Generated { left: Some(0), .. } => None,
-        ProduceInputSource::Generated { left, parser } => {
-            *left = left.map(|left| left - 1);
-            Some(produce.generate_record(number, parser))
-        }
-    }
-}
-
-type RecordChannel = mpsc::Sender<Result<ProducerRecord, CliError>>;
-
-/// Reads records until the input ends, a record is invalid, or the receiver has closed.
-fn read_records(
-    input: impl Read + Send + 'static,
-    parser: &InputRecordParser,
-    send: &RecordChannel,
-) {
-    let read = match parser.format {
-        ProduceInputFormat::Csv => {
-            let take = |record| send.blocking_send(Ok(record)).is_ok();
-            csv_input::read_records(input, parser, wall_ms, take).map_err(CliError::failed)
-        }
-        ProduceInputFormat::Text | ProduceInputFormat::Json => read_lines(input, parser, send),
-    };
-    if let Err(failure) = read {
-        // The receiver may be closed.
-        let _ = send.blocking_send(Err(failure));
-    }
-}
-
-fn read_lines(input: impl Read, parser: &InputRecordParser, send: &RecordChannel) -> CliResult {
-    let mut input = BufReader::with_capacity(1 << 16, input);
-    let mut line = Vec::new();
-    let mut record = 0;
-    let mut early = 0_u64;
-
-    for number in 1_u64.. {
-        line.clear();
-        let wrong = |reason| CliError::failed(format!("line {number}: {reason}"));
-        let read = input.by_ref().take(LINE_BYTES_MAX + 1).read_until(b'\n', &mut line);
-        if read.map_err(|error| CliError::new(ExitStatus::Io, format!("line {number}: {error}")))?
-            == 0
-        {
-            break;
-        }
-        if line.len() as u64 > LINE_BYTES_MAX {
-            return Err(wrong(format!(
-                "it has more than {LINE_BYTES_MAX} bytes, and a line is a record"
-            )));
-        }
-
-        let end = line
-            .strip_suffix(b"\n")
-            .map_or(line.len(), |line| line.strip_suffix(b"\r").unwrap_or(line).len());
-        let line = &line[..end];
-        // JSON has no empty records. In text, an empty line is an empty value.
-        if parser.format == ProduceInputFormat::Json && line.trim_ascii().is_empty() {
-            continue;
-        }
-        let next = parser.parse_line(line, record, wall_ms()).map_err(wrong)?;
-        record += 1;
-
-        if looks_like_epoch_seconds(next.timestamp_ms) {
-            early += 1;
-            if early == 1 {
-                let at = next.timestamp_ms;
-                output::print_notice(&format!(
-                    "Line {number}: the timestamp {at} is in the first months of 1970, so \
-                     retention deletes the record. If it is in seconds, write {at}000: a \
-                     timestamp has milliseconds"
-                ));
-            }
-        }
-
-        if send.blocking_send(Ok(next)).is_err() {
-            break;
-        }
+        Ok(if reads_input {
+            ShellRecordSource::Input(InputRecords::open(file, parser)?)
+        } else {
+            ShellRecordSource::Generated(GeneratedRecords::new(produce, self.entrance()), parser)
+        })
     }
 
-    if early > 1 {
-        output::print_notice(&format!("{early} records have such timestamps"));
+    /// The largest batch that the topic accepts, if it is known and limits the size of a record:
+    /// compression makes batches smaller. Without it, the leader reports records that are too large.
+    fn fetch_max_message_bytes(
+        &self,
+        produce: &ProduceRecordsCommandArgs,
+    ) -> Result<Option<usize>, CliError> {
+        let mut transport = self.cluster.open_transport()?;
+        // While ZooKeeper is down, the request would block a thread of the broker.
+        if produce.records.compression != CompressionArg::None || transport.may_use_zookeeper() {
+            return Ok(None);
+        }
+
+        // A producer need not have the right to read settings.
+        let topics = std::slice::from_ref(&produce.topic);
+        let settings = topic_copy::fetch_topic_configs(topics, &mut transport).unwrap_or_default();
+        Ok(settings.get(&produce.topic).map(|settings| settings.max_message_bytes))
     }
-    Ok(())
-}
 
-/// Whether a time looks like seconds since 1970: as milliseconds it is in the first months of that
-/// year, as seconds between 2001 and 2286.
-fn looks_like_epoch_seconds(timestamp_ms: i64) -> bool {
-    (1_000_000_000..10_000_000_000).contains(&timestamp_ms)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    #[ignore = "slow"]
-    fn a_line_is_one_record_or_none() {
-        let read = |input: Box<dyn Read + Send>| {
-            let (send, mut receive) = mpsc::channel(10);
-            std::thread::scope(|scope| {
-                let parser =
-                    scope.spawn(|| read_lines(input, &InputRecordParser::default(), &send));
-                parser.join().expect("it does not panic").map_err(|failure| failure.reason)
-            })?;
-            let next = receive.try_recv().expect("a record").expect("one that is read");
-            Ok::<_, String>(next.value.map(|value| value.len()))
+    /// The encoders for records with schemas.
+    fn load_schema_encoders(&self, topic: &str) -> Result<KeyValueSerializers, CliError> {
+        let files = TopicSchemas {
+            registry: None,
+            files: self.options.schema_files.load_for_topic(topic)?,
         };
-        let line = |length| Box::new(io::repeat(b'x').take(length)) as Box<dyn Read + Send>;
-        assert_eq!(read(line(LINE_BYTES_MAX)), Ok(usize::try_from(LINE_BYTES_MAX).ok()));
-        let refused = read(line(LINE_BYTES_MAX + 1)).expect_err("too long");
-        assert_eq!(refused, "line 1: it has more than 67108864 bytes, and a line is a record");
-        assert!(
-            looks_like_epoch_seconds(1_767_225_600)
-                && !looks_like_epoch_seconds(1_767_225_600_000)
-                && !looks_like_epoch_seconds(5)
-        );
-    }
 
-    #[test]
-    fn a_stall_is_reported_once_however_many_records_fail() {
-        let mut stats = ProduceCommandProgress::default();
-        let long_ago = Instant::now()
-            .checked_sub(STALL_TIMEOUT * 2)
-            .expect("the machine has run for some seconds");
-        stats.in_flight.insert(1, (1, long_ago));
-        assert!(stats.take_unreported_stall());
-        stats.in_flight.clear();
-        assert!(!stats.take_unreported_stall());
-        stats.in_flight.insert(2, (1, long_ago));
-        assert!(!stats.take_unreported_stall(), "none was written since");
+        let serializer = |part, subject: &Option<String>| {
+            let Some(subject) = subject else {
+                return Ok(files.file_serializer(topic, part).cloned());
+            };
+            let cache =
+                self.options.schemas.build_schema_cache(&self.cluster)?.ok_or_else(|| {
+                    CliError::usage(
+                        "the schema registry is missing: use --schema-registry, or \
+                     schema.registry.url in the cluster's entry; without a registry use \
+                     --schema-file",
+                    )
+                })?;
+            cache.fetch_serializer(subject).map(Some).map_err(CliError::failed)
+        };
+
+        Ok(KeyValueSerializers {
+            key: serializer(KeyOrValue::Key, &self.options.key_schema)?,
+            value: serializer(KeyOrValue::Value, &self.options.schema)?,
+        })
     }
+}
+
+/// Whether standard input is a pipe or a file that has input.
+fn wait_for_input() -> bool {
+    let state = input::peek_stdin(FIRST_INPUT_TIMEOUT);
+    if state == StdinState::Silent {
+        output::print_warning(&format!(
+            "standard input has sent nothing for {} s, so the records are generated: `--file -` \
+             waits for it, and `-n 1` does not",
+            FIRST_INPUT_TIMEOUT.as_secs()
+        ));
+    }
+    state == StdinState::HasInput
+}
+
+/// Runs a `produce` that generates its records, and warns of the input and options that it ignores.
+pub(crate) fn with_generator_warnings(
+    produce: &ProduceRecordsCommandArgs,
+    run: impl FnOnce() -> CliResult,
+) -> CliResult {
+    warn_of_unused_name(produce);
+    let has_warned = warn_of_unread_input();
+    let result = run();
+
+    // The program before the pipe may have started after this one.
+    if !has_warned {
+        warn_of_unread_input();
+    }
+    result
+}
+
+fn warn_of_unused_name(produce: &ProduceRecordsCommandArgs) {
+    if produce.name.is_some() && produce.records.rate.is_none() {
+        output::print_warning("--name has no effect without --rate");
+    }
+}
+
+/// Warns if standard input has input. Returns whether it has.
+fn warn_of_unread_input() -> bool {
+    let has_input = input::peek_stdin(Duration::ZERO) == StdinState::HasInput;
+    if has_input {
+        output::print_warning("standard input is not read, because the records are generated");
+    }
+    has_input
 }

@@ -240,7 +240,10 @@ impl DeadLetterResendArgs {
             )) {
                 CopyOrResendOutcome::Done => break,
                 CopyOrResendOutcome::Interrupted => {
-                    let message = "interrupted: the same command sends the others".to_owned();
+                    let message = format!(
+                        "interrupted: the same command sends the others; {} are sent",
+                        stats.sent
+                    );
                     return Err(closed.take().unwrap_or_else(|| CliError::failed(message)));
                 }
                 CopyOrResendOutcome::Replaced => {

@@ -336,7 +336,7 @@ impl ConnectionArgs {
     }
 
     /// Whether the options have client settings, which may include a login.
-    pub(super) fn has_client_settings(&self) -> bool {
+    pub(crate) fn has_client_settings(&self) -> bool {
         self.options.cluster.is_some() || self.options.command_config.is_some()
     }
 

@@ -31,7 +31,10 @@ impl ReplyPrinter {
             OutputFormat::Json if self.entrance.defaults().wraps_json => {
                 output::print_json(&reply)?
             }
-            _ if !reply.ok => return Err(CliError::new(status, reply.text)),
+            _ if !reply.ok => {
+                output::print_text(&reply.partial_text)?;
+                return Err(CliError::new(status, reply.text));
+            }
             OutputFormat::Json => output::print_json(&reply.data)?,
             OutputFormat::Text => output::print_text(&reply.text)?,
         }

@@ -3,10 +3,11 @@
 //! Not here: its way to the cluster (`remote::execute`).
 
 use crate::cli::exit::CliResult;
+use crate::cli::records::produce::with_generator_warnings;
 use crate::cli::remote::connection::ConnectionArgs;
 use crate::cli::remote::reply::{OutputArgs, ReplyPrinter};
 use clap::Args;
-use kafkarium_command::{Command, Entrance};
+use kafkarium_command::{Command, Entrance, ProduceOrStopCommand};
 
 /// Arguments of `ctl`. It means the user's own cluster, whatever `KAFKARIUM_BOOTSTRAP` names.
 #[derive(Debug, Args)]
@@ -27,6 +28,13 @@ impl CtlArgs {
         let mut command = self.command.clone();
         command.split_setting_lists();
         let printer = ReplyPrinter { entrance: Entrance::Language, format: self.output.output };
-        self.cluster.execute(&command, printer)
+
+        let execute = || self.cluster.execute(&command, printer);
+        match &command {
+            Command::Produce(ProduceOrStopCommand::Records(produce)) => {
+                with_generator_warnings(produce, execute)
+            }
+            _ => execute(),
+        }
     }
 }

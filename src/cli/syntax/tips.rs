@@ -77,33 +77,3 @@ pub(crate) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error 
     );
     error
 }
-
-/// The error for a command that also exists in `ctl`, if each of the two forms refuses an option
-/// that the other has.
-pub(crate) fn conflict_of_forms(
-    own: &clap::Error,
-    of_ctl: &clap::Error,
-    command: &clap::Command,
-) -> Option<clap::Error> {
-    let unknown = |error: &clap::Error| match error.kind() {
-        ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg).map(ToString::to_string),
-        _ => None,
-    };
-    let (of_cluster, of_process) = unknown(own).zip(unknown(of_ctl))?;
-
-    let has = |command: &clap::Command, option: &str| {
-        command.get_arguments().any(|known| {
-            known.get_long().is_some_and(|long| option.strip_prefix("--") == Some(long))
-        })
-    };
-    let is_conflict = has(command, &of_process)
-        && has(
-            kafkarium_command::build_grammar().find_subcommand(command.get_name())?,
-            &of_cluster,
-        );
-    let text = format!(
-        "{of_cluster} runs a client inside the cluster, which has no {of_process}: leave out one \
-         of the two"
-    );
-    is_conflict.then(|| clap::Error::raw(ErrorKind::ArgumentConflict, text))
-}

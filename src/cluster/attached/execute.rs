@@ -321,10 +321,10 @@ impl AttachedCluster {
         group: Option<&str>,
     ) -> Reply {
         match reply {
-            Reply::Failed { reason, exit_code, error_code } => {
+            Reply::Failed { reason, exit_code, error_code, partial } => {
                 let reason =
                     self.inner.options.config.explain_denial(reason, error_code, topic_acl, group);
-                Reply::Failed { reason, exit_code, error_code }
+                Reply::Failed { reason, exit_code, error_code, partial }
             }
             done => done,
         }

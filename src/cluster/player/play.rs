@@ -379,22 +379,15 @@ impl LessonPlayer {
             return Ok(ShownLessonPart::Command { line: line.clone(), output });
         };
         let execute = |host: &mut dyn LessonHost| {
-            let output = reply_text(host.execute((**command).clone()));
-            if !line.must_fail {
-                return output;
-            }
-            match output {
-                Err(reason) => Ok(reason),
-                Ok(output) => Err(format!("it was not refused: {output}")),
-            }
+            LineOutput::from_reply(host.execute((**command).clone()), command, line.must_fail)
         };
         let mut output = execute(host);
         let end = host.elapsed() + host.output_match_timeout();
-        let is_expected = |output: &Result<String, String>, host: &dyn LessonHost| {
+        let is_expected = |output: &Result<LineOutput, String>, host: &dyn LessonHost| {
             let agrees = |output: &str| {
                 expected.is_none_or(|expected| host.output_matches(line, output, &expected.text))
             };
-            output.as_ref().is_ok_and(|output| agrees(output))
+            output.as_ref().is_ok_and(|output| agrees(&output.compared))
         };
         while !host.is_deterministic()
             && command.is_query()
@@ -410,13 +403,15 @@ impl LessonPlayer {
                 Err(self.build_mismatch(line.number, line.text.clone(), reason, host))
             }
             (Ok(output), Some(expected)) if self.records_outputs => {
-                self.outputs.push((expected.range.clone(), output.clone()));
-                Ok(ShownLessonPart::Command { line: line.clone(), output })
+                self.outputs.push((expected.range.clone(), output.compared));
+                Ok(ShownLessonPart::Command { line: line.clone(), output: output.shown })
             }
             (Ok(output), Some(expected)) if !is_right => {
-                Err(self.build_mismatch(expected.line, expected.text.clone(), output, host))
+                Err(self.build_mismatch(expected.line, expected.text.clone(), output.shown, host))
             }
-            (Ok(output), _) => Ok(ShownLessonPart::Command { line: line.clone(), output }),
+            (Ok(output), _) => {
+                Ok(ShownLessonPart::Command { line: line.clone(), output: output.shown })
+            }
         }
     }
 }
@@ -426,15 +421,50 @@ fn is_read_only(line: &LessonScriptLine) -> bool {
     matches!(&line.action, LessonScriptAction::Command(command) if command.is_query() || matches!(**command, Command::Wait { .. }))
 }
 
-/// A reply's text without trailing spaces, or its reason.
-fn reply_text(reply: Reply) -> Result<String, String> {
-    match reply {
-        Reply::Done { text, .. } => {
-            let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
-            Ok(lines.join("\n").trim_end().to_owned())
+/// The output of a line that the lesson accepts.
+struct LineOutput {
+    /// What is compared with the lesson's text.
+    compared: String,
+    /// What the reader sees. It also names the partitions that the command could not finish.
+    shown: String,
+}
+
+impl LineOutput {
+    /// The output in a reply. A lesson continues after a read that lacks some partitions, because
+    /// it often reads while brokers are down.
+    ///
+    /// # Errors
+    /// If the command has failed, or has succeeded although it `must_fail`.
+    fn from_reply(reply: Reply, command: &Command, must_fail: bool) -> Result<LineOutput, String> {
+        match reply {
+            Reply::Done { text, .. } if must_fail => {
+                Err(format!("it was not refused: {}", trim_lines(&text)))
+            }
+            Reply::Done { text, .. } => {
+                let shown = trim_lines(&text);
+                Ok(LineOutput { compared: shown.clone(), shown })
+            }
+            Reply::Failed { reason, partial, .. } if must_fail => {
+                let compared = partial.map_or_else(|| reason.clone(), |partial| partial.cause);
+                Ok(LineOutput { compared, shown: reason })
+            }
+            Reply::Failed { reason, partial: Some(partial), .. }
+                if matches!(command, Command::Consume(_))
+                    && !partial.missing_partitions.is_empty() =>
+            {
+                let compared = trim_lines(&partial.text);
+                let shown = format!("{compared}\n{reason}").trim_start().to_owned();
+                Ok(LineOutput { compared, shown })
+            }
+            Reply::Failed { reason, .. } => Err(reason),
         }
-        Reply::Failed { reason, .. } => Err(reason),
     }
+}
+
+/// A text without trailing spaces.
+fn trim_lines(text: &str) -> String {
+    let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
+    lines.join("\n").trim_end().to_owned()
 }
 
 fn line_number(shown: &ShownLessonPart) -> usize {
@@ -472,6 +502,26 @@ mod tests {
             }
         }
         (parts, None, player)
+    }
+
+    #[test]
+    fn a_lesson_names_the_partitions_that_it_could_not_read_and_goes_on() {
+        let (shown, mismatch, _) = play(
+            "---\ntitle: Offline\nteaches: leaders\nneeds: 3 brokers\nseed: 7\n---\n\
+             One partition is offline.\n\n```kafkarium\ntopic create orders --assignment 1,3\n\
+             produce orders --partition 0 --value tea\nkill 3\nconsume orders\n----\n\
+             orders-0@0 tea\n```\n```kafkarium\n! consume orders --partition 1\n----\n\
+             orders: no leader answers\n```\n",
+        );
+        assert_eq!(mismatch, None);
+
+        let expected = "orders-0@0 tea\norders: no leader answers; read 1 record, but could not \
+                        finish orders-1";
+        let read = &shown[shown.len() - 2];
+        assert!(
+            matches!(read, ShownLessonPart::Command { output, .. } if output == expected),
+            "{read:?}"
+        );
     }
 
     #[test]

@@ -293,6 +293,9 @@ pub(crate) fn format_reply(reply: &ConsoleCommandReply) -> Vec<String> {
                 .chain(output.iter().cloned())
                 .collect()
         }
+        ConsoleCommandOutcome::Incomplete { reason, output } => {
+            output.iter().cloned().chain([format!("Failed: {reason}")]).collect()
+        }
         ConsoleCommandOutcome::Failed { reason, hint } => {
             let hint = Some(hint.clone()).filter(|hint| !hint.is_empty());
             std::iter::once(format!("Failed: {reason}")).chain(hint).collect()

@@ -81,12 +81,24 @@ pub fn run_plain_mode(
         reported_at: None,
         has_quit: false,
         has_failed: false,
+        line_count: 0,
     };
     if let Some(path) = record {
         session.start_recording(path)?;
     }
     let result = session.run(&lines, is_ending);
     session.out.finish_recording();
+
+    // A signal or a closed output in the middle of a script must not look like its end.
+    let is_script = !is_interactive && !session.has_quit;
+    if is_script
+        && (session.pending_command.is_some() || lines.try_iter().any(|line| !line.is_empty()))
+    {
+        let cause = result.map_or_else(|error| error.to_string(), |()| "interrupted".to_owned());
+        let begun = session.line_count;
+        let reason = format!("{cause} before the end of the input; commands begun: {begun}");
+        return Err(io::Error::new(io::ErrorKind::Interrupted, reason));
+    }
     result.map(|()| session.has_failed)
 }
 
@@ -188,6 +200,8 @@ struct PlainModeSession<'a, P, W> {
     reported_at: Option<Instant>,
     has_quit: bool,
     has_failed: bool,
+    /// The lines of the input that it has begun, without empty ones.
+    line_count: u64,
 }
 
 impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
@@ -205,6 +219,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 match lines.recv_timeout(POLL_INTERVAL) {
                     Ok(line) => {
                         had_lines = true;
+                        self.line_count += u64::from(!line.is_empty());
                         self.on_line(&line)?;
                     }
                     Err(RecvTimeoutError::Timeout) => {}
@@ -332,7 +347,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             // Earlier changes are printed before the reply.
             self.print_changes(true)?;
             self.out.print_lines(&sentences::format_reply(&reply))?;
-            self.has_failed |= matches!(reply.outcome, ConsoleCommandOutcome::Failed { .. });
+            self.has_failed |= !matches!(reply.outcome, ConsoleCommandOutcome::Done { .. });
             if self.pending_command == Some(reply.id) {
                 self.pending_command = None;
             }
@@ -472,12 +487,13 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         let command = parse_line(line).ok();
         let destructive = command.as_ref().filter(|command| command.is_destructive());
         let mut preview = self.backend.preview_deletion(line);
-        let needs_confirmation =
+        let mut needs_confirmation =
             destructive.is_some() || (self.is_interactive && preview.is_some());
         let is_read_only = self.await_preview(command.as_ref().filter(|_| needs_confirmation));
         if needs_confirmation && preview.is_some() {
             // The users of the topic or group are known by now.
             preview = self.backend.preview_deletion(line);
+            needs_confirmation = destructive.is_some() || preview.is_some();
         }
         let effect = self
             .backend
@@ -521,6 +537,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         };
         // It belongs to an attached cluster.
         let mut lines = preview.users;
+        if !preview.effect.is_empty() {
+            lines.insert(0, preview.effect);
+        }
         lines.push(format!("Sends {} to {}.", preview.request, preview.to));
         lines.extend(
             Some(format!("Same as {}", preview.same_as)).filter(|_| !preview.same_as.is_empty()),

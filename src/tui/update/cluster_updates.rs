@@ -176,6 +176,17 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
                 }));
             }
         }
+        ConsoleCommandOutcome::Incomplete { reason, output } => {
+            model.toasts.retain(|old| old.title != reply.line);
+            // The reason comes first, because the output may be longer than the dialog.
+            let lines =
+                [format!("Failed: {reason}"), String::new()].into_iter().chain(output).collect();
+            model.overlays.push(Dialog::Output(CommandOutputDialog {
+                line: reply.line,
+                lines,
+                scroll: 0,
+            }));
+        }
         ConsoleCommandOutcome::Failed { reason, hint } => {
             model.toasts.retain(|old| old.title != reply.line);
             show_toast(model, HeadlineSeverity::Bad, reason, hint);

@@ -4,6 +4,7 @@ mod files;
 mod habits;
 mod node_command;
 mod node_command_exits;
+mod records;
 mod stories;
 mod teaching;
 mod waits;

@@ -27,7 +27,8 @@ fn run(learner: &mut LessonConsole, line: &str) -> Result<String, String> {
     learner.stage.submit_command(line);
     match learner.stage.take_replies().pop().expect("a reply").outcome {
         ConsoleCommandOutcome::Done { summary, output } => Ok(summary + &output.join("\n")),
-        ConsoleCommandOutcome::Failed { reason, .. } => Err(reason),
+        ConsoleCommandOutcome::Failed { reason, .. }
+        | ConsoleCommandOutcome::Incomplete { reason, .. } => Err(reason),
     }
 }
 

@@ -19,7 +19,7 @@ use crate::cli::common::output;
 use crate::cli::records::format::{InputRecordParser, parse_headers_cell};
 use bytes::Bytes;
 use cells::{CellConverter, quote_json};
-use kafkarium_client::producer::ProducerRecord;
+use kafkarium_client::producer::OutgoingRecord;
 use kafkarium_command::values::parse_timestamp;
 use kafkarium_schemas::{SchemaSerializer, ValueTypes};
 use kafkarium_text::{ByteRecord, CsvRowReader, MixedCsvSeparatorPolicy, column_name};
@@ -82,7 +82,7 @@ pub(crate) fn read_records(
     input: impl Read + Send + 'static,
     parser: &InputRecordParser,
     now_ms: impl Fn() -> i64,
-    mut on_record: impl FnMut(ProducerRecord) -> bool,
+    mut on_record: impl FnMut(OutgoingRecord) -> bool,
 ) -> Result<(), String> {
     let mut rows = CsvRowReader::open(input, parser.separator, MixedCsvSeparatorPolicy::Reject)?;
     let mut row = ByteRecord::new();
@@ -285,12 +285,12 @@ impl<'a> CsvRecordBuilder<'a> {
         line: u64,
         row: &ByteRecord,
         now_ms: i64,
-    ) -> Result<Option<ProducerRecord>, String> {
+    ) -> Result<Option<OutgoingRecord>, String> {
         if row.iter().all(<[u8]>::is_empty) {
             return Ok(None);
         }
 
-        let mut record = self.parser.default_record(self.number, now_ms);
+        let mut record = self.parser.template.without_value(self.number, now_ms);
         let has_commas = self.columns.iter().any(|column| column.cells.has_decimal_commas());
         let mut object = String::new();
         for index in 0..row.len().max(self.columns.len()) {
@@ -309,8 +309,7 @@ impl<'a> CsvRecordBuilder<'a> {
             record.value = Some(Bytes::from(format!("{{{object}}}")));
         }
 
-        let checked =
-            self.parser.encoders.encode(&mut record).and_then(|()| self.parser.check_size(&record));
+        let checked = self.parser.encode(&mut record);
         checked.map_err(|message| format!("line {line}: {message}"))?;
         self.number += 1;
         self.report_assumed_point(line, row);
@@ -323,7 +322,7 @@ impl<'a> CsvRecordBuilder<'a> {
         index: usize,
         cell: &[u8],
         has_commas: bool,
-        record: &mut ProducerRecord,
+        record: &mut OutgoingRecord,
         object: &mut String,
     ) -> Result<(), String> {
         let parser = self.parser;
@@ -354,7 +353,7 @@ impl<'a> CsvRecordBuilder<'a> {
 
         // With a schema, a whole key or value can be a number too.
         let mut whole = || {
-            let bytes = parser.bytes_unless_null(cell);
+            let bytes = parser.bytes_unless_null(Bytes::copy_from_slice(cell));
             let text = match text() {
                 Ok(text) if bytes.is_some() && column.field.is_none() => text,
                 _ => return Ok(bytes),

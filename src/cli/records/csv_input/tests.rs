@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::cli::records::format::DecimalSign;
-use crate::cli::records::format::KeyValueSerializers;
+use crate::cli::records::format::{KeyValueSerializers, template_of};
 use kafkarium_schemas::local::LocalSchema;
 use kafkarium_schemas::{KeyOrValue, TopicSchemaFile, TopicSchemas};
 use std::io::{Cursor, Write};
@@ -11,7 +11,7 @@ use std::time::Duration;
 /// Key and value of each record, as text.
 type KeyValues = Vec<(Option<String>, Option<String>)>;
 
-fn records_of(table: &str, parser: &InputRecordParser) -> Result<Vec<ProducerRecord>, String> {
+fn records_of(table: &str, parser: &InputRecordParser) -> Result<Vec<OutgoingRecord>, String> {
     let mut records = Vec::new();
     read_records(
         Cursor::new(table.to_owned()),
@@ -28,7 +28,7 @@ fn records_of(table: &str, parser: &InputRecordParser) -> Result<Vec<ProducerRec
 fn key_values_with(table: &str, parser: &InputRecordParser) -> Result<KeyValues, String> {
     let text =
         |bytes: Option<Bytes>| bytes.map(|bytes| String::from_utf8(bytes.to_vec()).expect("text"));
-    let pair = |record: ProducerRecord| (text(record.key), text(record.value));
+    let pair = |record: OutgoingRecord| (text(record.key), text(record.value));
     Ok(records_of(table, parser)?.into_iter().map(pair).collect())
 }
 
@@ -73,7 +73,10 @@ fn a_row_sets_partition_timestamp_and_headers() {
     let table = "value;headers;partition;timestamp\na;x=1,y=;2;1604188800000\nb;\"{\"\"z\"\":[1, 2]}\";;2020-11-01 02:00:00+02:00\nc;;;\n";
     let records = records_of(
         table,
-        &InputRecordParser { partition: Some(7), ..InputRecordParser::default() },
+        &InputRecordParser {
+            template: template_of("--partition 7"),
+            ..InputRecordParser::default()
+        },
     )
     .expect("records");
     let with_line: Vec<_> =
@@ -87,7 +90,7 @@ fn a_row_sets_partition_timestamp_and_headers() {
     assert_eq!(records[1].headers, [header("z", "[1, 2]")]);
     let null = InputRecordParser {
         null: Some(String::new()),
-        key: Some("k%n".to_owned()),
+        template: template_of("--key k%n"),
         ..InputRecordParser::default()
     };
     assert_eq!(
@@ -221,7 +224,7 @@ fn read_with_schema(
     };
     let records =
         records_of(table, &InputRecordParser { encoders, ..InputRecordParser::default() })?;
-    let decode = |record: ProducerRecord| {
+    let decode = |record: OutgoingRecord| {
         let bytes = if part == KeyOrValue::Key { record.key } else { record.value };
         schemas
             .decode("t", part, &bytes.expect("not null"), None)

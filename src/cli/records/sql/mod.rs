@@ -162,7 +162,10 @@ impl SqlArgs {
                 "{some} could not be decoded, and stays in bytes; the first: {message}"
             ));
         }
-        result
+
+        result?;
+        // The warnings have said how far it got.
+        if monitor.is_result_partial() { Err(CliError::failed("")) } else { Ok(()) }
     }
 
     fn run_follow(&self, session: &mut SqlSession, sql: &str) -> CliResult {

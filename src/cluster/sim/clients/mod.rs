@@ -22,7 +22,7 @@ mod share_member;
 mod topic_creator;
 mod transfer_producer;
 
-pub(crate) use commanded::{SimOneShotProducer, SimWorkloadClient};
+pub(crate) use commanded::SimWorkloadClient;
 pub(crate) use consumer::{SimConsumer, SimConsumerConfig, SimTxnTestRecord};
 pub(crate) use group_member::{
     OwnedPartitions, RebalanceProtocol, SimGroupMember, SimMemberCommittedOffset, SimMemberConfig,

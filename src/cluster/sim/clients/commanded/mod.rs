@@ -9,18 +9,15 @@
 //! Not here: when clients start and how long commands wait for them (`execute`), and the clients
 //! that a seed chooses (`clients`).
 
-mod once;
-
-pub(crate) use once::SimOneShotProducer;
-
 use crate::clients::ClientContext;
 use kafkarium_admin::reassignment::ReassignmentRunner;
 use kafkarium_base::time::Instant;
 use kafkarium_client::Client;
 use kafkarium_view::OwnClient;
+use kafkarium_workload::ClockSpeed;
 use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
+use kafkarium_workload::job::{ConsumeJob, GeneratedRecords, ProduceJob, RecordCollector};
 use kafkarium_workload::load::LoadProducer;
-use kafkarium_workload::{ClockSpeed, OneShotConsumer};
 use std::fmt::Arguments;
 
 /// A simulated client that a command has started.
@@ -33,9 +30,9 @@ pub enum SimWorkloadClient {
     /// Is a member of a group until a command ends it.
     GroupMember(Box<RateLimitedConsumer>),
     /// Writes some records.
-    Writer(Box<SimOneShotProducer>),
+    Writer(Box<ProduceJob<GeneratedRecords>>),
     /// Reads some records.
-    Reader(Box<OneShotConsumer>),
+    Reader(Box<ConsumeJob<RecordCollector>>),
     /// Continues moves of partitions.
     Reassignment(Box<ReassignmentRunner>),
 }
@@ -77,7 +74,7 @@ impl SimWorkloadClient {
             SimWorkloadClient::Load(load) => &mut **load,
             SimWorkloadClient::LedgerReader(following) => &mut **following,
             SimWorkloadClient::GroupMember(steady) => &mut **steady,
-            SimWorkloadClient::Writer(writer) => &mut writer.client,
+            SimWorkloadClient::Writer(writer) => &mut **writer,
             SimWorkloadClient::Reader(reader) => &mut **reader,
             SimWorkloadClient::Reassignment(machine) => &mut **machine,
         })
@@ -90,7 +87,11 @@ impl SimWorkloadClient {
                 let partitions = cx.ledger.positioned_partition_count(&load.topics());
                 load.send_due_records(cx.now, cx.wall.0, ClockSpeed::default(), partitions);
             }
-            SimWorkloadClient::Writer(writer) => writer.feed_client(cx),
+            SimWorkloadClient::Writer(writer) => {
+                // The last results make room for new records.
+                writer.collect_reports(cx.now);
+                writer.send_records(cx.now, cx.wall.0);
+            }
             SimWorkloadClient::LedgerReader(_)
             | SimWorkloadClient::GroupMember(_)
             | SimWorkloadClient::Reader(_)
@@ -112,8 +113,8 @@ impl SimWorkloadClient {
             SimWorkloadClient::GroupMember(steady) => {
                 steady.process_due_records(cx.now, cx.ledger, trace)
             }
-            SimWorkloadClient::Writer(writer) => writer.collect_results(cx.now),
-            SimWorkloadClient::Reader(reader) => reader.collect_records(cx.now, None),
+            SimWorkloadClient::Writer(writer) => drop(writer.collect_reports(cx.now)),
+            SimWorkloadClient::Reader(reader) => reader.deliver_records(cx.now),
             SimWorkloadClient::Reassignment(_) => {}
         }
     }
@@ -122,9 +123,8 @@ impl SimWorkloadClient {
     pub(in crate::clients) fn next_wake(&self) -> Option<Instant> {
         match self {
             SimWorkloadClient::Load(load) => Some(load.next_poll_at()),
-            SimWorkloadClient::LedgerReader(_) => None,
+            SimWorkloadClient::LedgerReader(_) | SimWorkloadClient::Writer(_) => None,
             SimWorkloadClient::GroupMember(steady) => steady.next_poll_at(),
-            SimWorkloadClient::Writer(writer) => writer.next_wake(),
             SimWorkloadClient::Reader(reader) => Some(reader.next_poll_at()),
             SimWorkloadClient::Reassignment(machine) => {
                 machine.next_poll_ms().map(Instant::from_millis)
@@ -138,7 +138,7 @@ impl SimWorkloadClient {
             SimWorkloadClient::Load(load) => load.is_done(now),
             SimWorkloadClient::LedgerReader(_) => false,
             SimWorkloadClient::GroupMember(steady) => steady.is_done(),
-            SimWorkloadClient::Writer(writer) => writer.outcome.is_some(),
+            SimWorkloadClient::Writer(writer) => writer.outcome().is_some(),
             SimWorkloadClient::Reader(reader) => reader.is_done(),
             SimWorkloadClient::Reassignment(machine) => machine.is_done(),
         }

@@ -5,39 +5,37 @@
 
 use super::advance_until;
 use super::query::newest_image;
-use crate::clients::{
-    SimClient, SimClientId, SimClientRole, SimOneShotProducer, SimTopicCreator, SimWorkloadClient,
-};
+use crate::clients::{SimClient, SimClientId, SimClientRole, SimTopicCreator, SimWorkloadClient};
 use crate::run::timeline::SimTimeline;
 use crate::world::{World, wall_time};
 use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
 use kafkarium_base::time::Instant;
-use kafkarium_client::consumer::{ConsumerOptions, StartOffset};
+use kafkarium_client::consumer::StartOffset;
 use kafkarium_command::{
-    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, LoadControlAction,
-    ProduceRecordsCommandArgs, Reply,
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, Entrance,
+    LoadControlAction, ProduceRecordsCommandArgs, Reply,
 };
-use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::inventory::{ClusterInventory, WorkloadInventory};
 use kafkarium_view::ledger::WorkloadId;
 use kafkarium_workload::any_consumer::AnyConsumer;
 use kafkarium_workload::commands::{
-    ConsumerControlAction, WorkloadLauncher, audit_printed_records, unacknowledged_reply,
+    ConsumerControlAction, WorkloadLauncher, audit_printed_records,
 };
 use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::demo::{self, DemoScope};
-use kafkarium_workload::load::LoadProducer;
-use kafkarium_workload::{
-    COMMAND_TIMEOUT, DEMO, LoadRecordSource, OneShotConsumer, OneShotProduceSpec, OneShotProducer,
-    records_reply, to_display_record, to_start_offset,
+use kafkarium_workload::job::{
+    CollectorLimit, ConsumeJob, ConsumeJobOptions, GeneratedRecords, ProduceJob, ProduceJobOptions,
+    RecordCollector,
 };
+use kafkarium_workload::load::LoadProducer;
+use kafkarium_workload::{DEMO, LoadRecordSource};
 use std::time::Duration;
 
 /// How often a load writes a batch of records.
 const LOAD_INTERVAL: Duration = Duration::from_millis(20);
 /// How long a command that writes or reads can take at most, in milliseconds.
-const ONE_SHOT_TIMEOUT_MS: u64 = 24 * 60 * 60 * 1_000;
+const JOB_TIMEOUT_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// The clients that commands start in a simulated cluster.
 pub(super) struct SimWorkloadControl<'a>(pub &'a mut SimTimeline);
@@ -127,30 +125,15 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
     }
 
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {
-        let writer = SimOneShotProducer::new(OneShotProducer::new(
-            OneShotProduceSpec::from_command(produce),
-        ));
-        let id = add_client(
-            &mut self.0.run_mut().world,
-            SimClientRole::Command(SimWorkloadClient::Writer(Box::new(writer))),
-        );
-        let topic = &produce.topic;
-        let timeout_ms = produce.within.and_then(|within| u64::try_from(within.as_millis()).ok());
-        let timeout_ms = timeout_ms.unwrap_or(ONE_SHOT_TIMEOUT_MS).min(ONE_SHOT_TIMEOUT_MS);
-        let Some(SimWorkloadClient::Writer(writer)) = run_until_client_done(self.0, id, timeout_ms)
-        else {
-            return unacknowledged_reply(produce, None);
-        };
-        match (writer.outcome.clone(), writer.client().summary()) {
-            (Some(Ok(())), Some(written)) => written.to_reply(topic),
-            (Some(Err(reason)), _) => Reply::failed(format!("{topic}: {reason}")),
-            _ if produce.within.is_some() => {
-                unacknowledged_reply(produce, writer.client().last_error().map(ErrorCode::name))
-            }
-            _ => Reply::timed_out(format!(
-                "{topic}: not acknowledged in {} s",
-                COMMAND_TIMEOUT.as_secs()
-            )),
+        let options = ProduceJobOptions::from_command(produce, Entrance::Language);
+        let records = GeneratedRecords::new(produce, Entrance::Language);
+        let job = ProduceJob::new(options, records, self.0.now());
+
+        let role = SimClientRole::Command(SimWorkloadClient::Writer(Box::new(job)));
+        let id = add_client(&mut self.0.run_mut().world, role);
+        match run_until_client_done(self.0, id) {
+            Some(SimWorkloadClient::Writer(job)) => job.to_reply(None),
+            _ => Reply::failed("the producer ended without a result"),
         }
     }
 
@@ -161,13 +144,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         }
         let now = self.0.now();
         let world = &mut self.0.run_mut().world;
-        let ConsumeOptions { read_committed, rack, .. } = &join.consume;
-        let options = ConsumerOptions {
-            read_committed: *read_committed,
-            rack: rack.clone(),
-            ..ConsumerOptions::default()
-        };
-        let inner = AnyConsumer::new(&join.consume, options, || world.rng().uuid().to_string());
+        let inner = AnyConsumer::for_background(&join.consume, || world.rng().uuid().to_string());
         let reader = RateLimitedConsumer::from_command(join, inner, now);
         add_client(world, SimClientRole::Command(SimWorkloadClient::GroupMember(Box::new(reader))));
         true
@@ -221,36 +198,23 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let now = self.0.now();
         let current_broker = super::find_current_broker(self.0, &consume.topic);
         let world = &mut self.0.run_mut().world;
-        let start = to_start_offset(consume.from, wall_time(now).0);
-        let options = ConsumerOptions {
-            start,
-            partitions: consume.partition.clone(),
-            read_committed: consume.read_committed,
-            rack: consume.rack.clone(),
-            ..ConsumerOptions::default()
-        };
-        let inner = AnyConsumer::new(consume, options, || world.rng().uuid().to_string());
-        let reader = OneShotConsumer::new(inner, consume.clone(), now, wall_time(now).0);
-        let role = SimClientRole::Command(SimWorkloadClient::Reader(Box::new(reader)));
+        let options =
+            match ConsumeJobOptions::from_command(consume, Entrance::Language, wall_time(now).0) {
+                Ok(options) => options,
+                Err(reason) => return Reply::failed(reason),
+            };
+        let sink = RecordCollector::new(CollectorLimit::REPLY);
+        let job = ConsumeJob::new(options, sink, || world.rng().uuid().to_string(), now);
+
+        let role = SimClientRole::Command(SimWorkloadClient::Reader(Box::new(job)));
         let id = add_client_with_first_broker(world, role, current_broker);
-        let Some(SimWorkloadClient::Reader(reader)) =
-            run_until_client_done(self.0, id, ONE_SHOT_TIMEOUT_MS)
-        else {
+        let Some(SimWorkloadClient::Reader(job)) = run_until_client_done(self.0, id) else {
             return Reply::failed("the reader ended without a result");
         };
-        match reader.outcome() {
-            Some(Ok(records)) => {
-                let records: Vec<_> = records.iter().map(to_display_record).collect();
-                audit_printed_records(
-                    &mut self.0.run_mut().world.command_ledger,
-                    consume,
-                    &records,
-                );
-                records_reply(&consume.topic, &records)
-            }
-            Some(Err(error)) => error.to_reply(&consume.topic),
-            None => Reply::timed_out(format!("{}: nothing more comes", consume.topic)),
-        }
+
+        let records = &job.sink.records;
+        audit_printed_records(&mut self.0.run_mut().world.command_ledger, consume, records);
+        job.to_reply(records, None)
     }
 
     fn start_reassigner(&mut self, mover: ReassignmentStateMachine) {
@@ -438,17 +402,13 @@ fn group_members(world: &World) -> impl Iterator<Item = (SimClientId, &RateLimit
 }
 
 /// Advances virtual time until a client is done or the time is over, and removes the client.
-fn run_until_client_done(
-    timeline: &mut SimTimeline,
-    id: SimClientId,
-    timeout_ms: u64,
-) -> Option<SimWorkloadClient> {
+fn run_until_client_done(timeline: &mut SimTimeline, id: SimClientId) -> Option<SimWorkloadClient> {
     let is_done = |world: &World| {
         world.clients.get(&id).is_none_or(|client| {
             client.is_done(world.now) && !client.connections.has_calls_awaiting_versions()
         })
     };
-    advance_until(timeline, timeout_ms, is_done);
+    advance_until(timeline, JOB_TIMEOUT_MS, is_done);
     match timeline.run_mut().world.remove_client(id)?.role {
         SimClientRole::Command(command_client) => Some(command_client),
         _ => None,

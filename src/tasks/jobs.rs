@@ -1,0 +1,194 @@
+//! Runs the jobs that write and read records over TCP, and adds schemas to their sources and sinks.
+//!
+//! Not here: when a job ends, and its reply (`workload`).
+
+use kafkarium_base::time::Instant;
+use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_client::producer::BatchDeliveryReport;
+use kafkarium_command::{DisplayRecord, Entrance, ProduceRecordsCommandArgs, Reply};
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::{TcpClientDriver, wall_ms};
+use kafkarium_schemas::{KeyOrValue, TopicSchemas};
+use kafkarium_workload::any_consumer::new_member_id;
+use kafkarium_workload::job::{
+    CollectorLimit, ConsumeJob, ConsumeJobOptions, GeneratedRecords, JobFailure, JobOutcome,
+    NextRecord, ProduceJob, ProduceJobOptions, RecordCollector, RecordSink, RecordSource,
+};
+use kafkarium_workload::{copy_record_bytes, to_display_record};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The name of our clients for brokers.
+pub(super) const CLIENT_ID: &str = "kafkarium";
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// A job that writes, with its connections.
+pub type ProduceDriver<S> = TcpClientDriver<ProduceJob<S>>;
+/// A job that reads, with its connections.
+pub type ConsumeDriver<K> = TcpClientDriver<ConsumeJob<K>>;
+
+/// Advances a job that writes: sends its records, and waits for the cluster or for `wake`. Returns
+/// the new results of records.
+pub async fn step_produce<S: RecordSource>(
+    driver: &mut ProduceDriver<S>,
+    wake: impl Future<Output = ()>,
+) -> Vec<BatchDeliveryReport> {
+    let now = Instant::from_millis(driver.now_ms());
+    driver.client.send_records(now, wall_ms());
+    tokio::select! {
+        biased;
+        () = wake => {}
+        () = driver.step(POLL_TIMEOUT) => {}
+    }
+
+    let now = Instant::from_millis(driver.now_ms());
+    let reports = driver.client.collect_reports(now);
+    if let Some(error) = driver.other_cluster_error().map(ToString::to_string) {
+        driver.client.abort(JobFailure::External(error));
+    }
+    if driver.client.outcome().is_some() && !driver.client.expects_acknowledgements() {
+        driver.flush_and_close().await;
+    }
+    reports
+}
+
+/// Creates a job that reads. It begins at a broker with current metadata.
+pub async fn connect_consume<K: RecordSink>(
+    config: ConnectionConfig,
+    options: ConsumeJobOptions,
+    sink: K,
+) -> ConsumeDriver<K> {
+    let config = config.with_current_broker_first(&options.topic).await;
+    TcpClientDriver::from_config(
+        ConsumeJob::new(options, sink, new_member_id, Instant::ZERO),
+        config,
+    )
+}
+
+/// Waits for the cluster, and returns the time for [`ConsumeJob::deliver_records`]. The future is
+/// cancel-safe.
+pub async fn step_consume<K: RecordSink>(driver: &mut ConsumeDriver<K>) -> Instant {
+    let now = Instant::from_millis(driver.now_ms());
+    driver.step(driver.client.next_poll_at().duration_since(now)).await;
+
+    let now = Instant::from_millis(driver.now_ms());
+    if let Some(error) = driver.other_cluster_error().map(ToString::to_string) {
+        driver.client.abort(now, JobFailure::External(error));
+    }
+    now
+}
+
+/// Generated records, of which the schema files of their topic encode some parts.
+struct EncodedRecords {
+    records: GeneratedRecords,
+    topic: String,
+    schemas: Option<Arc<TopicSchemas>>,
+    parts: Vec<KeyOrValue>,
+}
+
+impl RecordSource for EncodedRecords {
+    fn next_record(&mut self, wall_ms: i64) -> Result<NextRecord, String> {
+        let mut next = self.records.next_record(wall_ms)?;
+        if let (NextRecord::Ready(record), Some(schemas)) = (&mut next, &self.schemas) {
+            for &part in &self.parts {
+                let bytes = match part {
+                    KeyOrValue::Key => &mut record.key,
+                    KeyOrValue::Value => &mut record.value,
+                };
+                schemas.encode_in_place(&self.topic, part, bytes)?;
+            }
+        }
+        Ok(next)
+    }
+
+    fn total(&self) -> Option<u64> {
+        self.records.total()
+    }
+}
+
+/// Writes the records of a command. The schema files of `schemas` encode their `parts`.
+pub(super) async fn produce_generated(
+    config: ConnectionConfig,
+    produce: ProduceRecordsCommandArgs,
+    schemas: Option<Arc<TopicSchemas>>,
+    parts: Vec<KeyOrValue>,
+) -> Reply {
+    let options = ProduceJobOptions::from_command(&produce, Entrance::Language);
+    let records = GeneratedRecords::new(&produce, Entrance::Language);
+    let source = EncodedRecords { records, topic: produce.topic, schemas, parts };
+
+    let mut driver =
+        TcpClientDriver::from_config(ProduceJob::new(options, source, Instant::ZERO), config);
+    while driver.client.outcome().is_none() {
+        step_produce(&mut driver, std::future::pending()).await;
+    }
+    driver.client.to_reply(driver.last_error())
+}
+
+/// A sink that decodes records with their schemas, and keeps them.
+pub(super) struct DecodingCollector {
+    collector: RecordCollector,
+    schemas: Option<Arc<TopicSchemas>>,
+}
+
+impl RecordSink for DecodingCollector {
+    fn write(&mut self, record: &ConsumerRecord) -> ControlFlow<JobOutcome> {
+        self.collector.push(record, self.decode(record));
+        ControlFlow::Continue(())
+    }
+
+    fn decode(&self, record: &ConsumerRecord) -> DisplayRecord {
+        to_decoded_record(record, self.schemas.as_deref())
+    }
+
+    fn is_full(&self) -> bool {
+        self.collector.is_full()
+    }
+}
+
+/// A read that has ended.
+pub(super) struct CollectedRecords {
+    pub(super) records: Vec<DisplayRecord>,
+    pub(super) driver: ConsumeDriver<DecodingCollector>,
+}
+
+/// Runs a job that reads into memory to its end. `None` if the runtime shuts down.
+pub(super) async fn collect_records(
+    config: ConnectionConfig,
+    options: ConsumeJobOptions,
+    limit: CollectorLimit,
+    schemas: Option<Arc<TopicSchemas>>,
+) -> Option<CollectedRecords> {
+    let has_schemas = schemas.is_some();
+    let sink = DecodingCollector { collector: RecordCollector::new(limit), schemas };
+    let mut driver = connect_consume(config, options, sink).await;
+
+    while !driver.client.is_done() {
+        let now = step_consume(&mut driver).await;
+        let deliver = move || {
+            driver.client.deliver_records(now);
+            driver
+        };
+        // Decoding may send a request to a registry, which would block other tasks here.
+        driver =
+            if has_schemas { tokio::task::spawn_blocking(deliver).await.ok()? } else { deliver() };
+    }
+
+    let records = std::mem::take(&mut driver.client.sink.collector.records);
+    Some(CollectedRecords { records, driver })
+}
+
+/// A record as the console shows it, with key and value decoded by their schemas. Decoding may send
+/// a request to a registry.
+pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&TopicSchemas>) -> DisplayRecord {
+    let mut decoded = read.clone();
+    if !schemas.is_some_and(|schemas| schemas.decode_in_place(&mut decoded)) {
+        return to_display_record(read);
+    }
+    DisplayRecord {
+        original: Some(Box::new(copy_record_bytes(read))),
+        ..to_display_record(&decoded)
+    }
+}

@@ -1,0 +1,488 @@
+//! The job that reads the records of a topic into a sink.
+//!
+//! Invariants: the records of a partition arrive in the order of their offsets. A member commits
+//! only records that the sink has flushed, and leaves its group before the job is done. It joins
+//! only once the topic is found, so a misspelt name causes no rebalance. Without a group, one record
+//! at a time is decoded, and its key and value are not copied.
+//!
+//! Not here: fetching and the group protocols (`client`).
+
+use super::stall::StallTimer;
+use super::topic_lookup::TopicLookup;
+use super::{CHECK_INTERVAL_MS, JobFailure, JobOutcome, RecordSink};
+use crate::COMMAND_TIMEOUT;
+use crate::any_consumer::AnyConsumer;
+use kafkarium_base::time::Instant;
+use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, FetchedBatch, StartOffset};
+use kafkarium_client::member::GroupMemberClientEvent;
+use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
+use kafkarium_command::record_filter::RecordFilter;
+use kafkarium_command::values::ConsumeStartPosition;
+use kafkarium_command::{AutoOffsetReset, ConsumeOptions, Entrance, GroupMembershipArgs};
+use kafkarium_protocol::records::{self, Record};
+use std::ops::ControlFlow::{self, Break, Continue};
+use std::time::Duration;
+
+/// How long a member without partitions waits for some.
+const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
+/// [`ReadUntil::Count`] has this long to reach the end once, also with a shorter timeout.
+const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// `fetch.max.bytes`. A job holds one response of each broker.
+const FETCH_BYTES_MAX: u32 = 4 << 20;
+/// The same for a member of a group, which decodes a whole response at once.
+const GROUP_FETCH_BYTES_MAX: u32 = 1 << 20;
+
+/// When a read ends, unless it reaches its largest number of records first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReadUntil {
+    /// At the end of every partition.
+    End,
+    /// When no record has arrived for [`ConsumeJobOptions::stall_timeout`].
+    Idle,
+    /// When it is interrupted. It outlasts any outage.
+    Interrupted,
+    /// At the end of every partition, once at least `count` records match. It also waits for the
+    /// topic. At the timeout, the count is enough.
+    Count { count: u64, timeout: Duration },
+}
+
+/// What a [`ConsumeJob`] reads.
+#[derive(Debug, Clone)]
+pub struct ConsumeJobOptions {
+    pub topic: String,
+    pub consumer: ConsumerOptions,
+    pub membership: GroupMembershipArgs,
+    /// Selects the records for the sink.
+    pub filter: RecordFilter,
+    /// The most records for the sink.
+    pub max_records: u64,
+    pub until: ReadUntil,
+    /// The job is incomplete after this long without progress in its unfinished partitions.
+    pub stall_timeout: Duration,
+    /// Whether a rebalance of its group may take longer than that.
+    pub waits_for_rebalance: bool,
+}
+
+impl ConsumeJobOptions {
+    /// The options for reading a topic to its end, without a group.
+    pub fn new(topic: &str, consumer: ConsumerOptions) -> ConsumeJobOptions {
+        ConsumeJobOptions {
+            topic: topic.to_owned(),
+            consumer,
+            membership: GroupMembershipArgs::default(),
+            filter: RecordFilter::default(),
+            max_records: u64::MAX,
+            until: ReadUntil::End,
+            stall_timeout: COMMAND_TIMEOUT,
+            waits_for_rebalance: false,
+        }
+    }
+
+    /// The options of a command, with the defaults of its entrance. Times such as `5m` refer to
+    /// `wall_ms`, in milliseconds since 1970.
+    ///
+    /// # Errors
+    /// If its condition is invalid.
+    pub fn from_command(
+        consume: &ConsumeOptions,
+        entrance: Entrance,
+        wall_ms: i64,
+    ) -> Result<ConsumeJobOptions, String> {
+        let consumer = ConsumerOptions {
+            start: to_start_offset(consume.from, wall_ms),
+            partitions: consume.partition.clone(),
+            read_committed: consume.read_committed,
+            rack: consume.rack.clone(),
+            ..ConsumerOptions::default()
+        };
+
+        let can_wait = entrance.defaults().waits_until_interrupted;
+        let starts_at_end = consume.from == ConsumeStartPosition::Latest
+            || consume.membership.reset == AutoOffsetReset::Latest;
+        let until = if can_wait && (consume.follow || starts_at_end) {
+            ReadUntil::Interrupted
+        } else if consume.follow {
+            ReadUntil::Idle
+        } else {
+            ReadUntil::End
+        };
+
+        Ok(ConsumeJobOptions {
+            membership: consume.membership.clone(),
+            filter: consume.parse_filter(wall_ms)?,
+            max_records: consume.max.unwrap_or(u64::MAX),
+            until,
+            waits_for_rebalance: can_wait,
+            ..ConsumeJobOptions::new(&consume.topic, consumer)
+        })
+    }
+}
+
+/// Where a reader begins, at a wall time in milliseconds.
+fn to_start_offset(from: ConsumeStartPosition, wall_ms: i64) -> StartOffset {
+    match from {
+        ConsumeStartPosition::Earliest => StartOffset::Earliest,
+        ConsumeStartPosition::Latest => StartOffset::Latest,
+        ConsumeStartPosition::Offset(offset) => StartOffset::Offset(offset),
+        ConsumeStartPosition::Last(count) => StartOffset::LastRecords(count),
+        ConsumeStartPosition::Time(time) => {
+            StartOffset::Timestamp(time.to_epoch_ms_in_utc(wall_ms))
+        }
+    }
+}
+
+/// Reads the records of a topic into a sink.
+///
+/// Its driver runs it as a [`Client`] and calls [`deliver_records`](ConsumeJob::deliver_records) in
+/// turn, until it [`is_done`](ConsumeJob::is_done).
+#[derive(Debug, Clone)]
+pub struct ConsumeJob<K> {
+    pub sink: K,
+    options: ConsumeJobOptions,
+    consumer: AnyConsumer,
+    lookup: TopicLookup,
+    stall: StallTimer,
+    scanned: u64,
+    selected: u64,
+    /// The partitions that are not read to their ends, with their positions.
+    unfinished: Vec<(i32, Option<i64>)>,
+    has_reached_end: bool,
+    started_at: Instant,
+    /// Since when it has been a member without partitions.
+    unassigned_since: Option<Instant>,
+    check_at: Instant,
+    outcome: Option<JobOutcome>,
+}
+
+impl<K: RecordSink> ConsumeJob<K> {
+    /// A job that has read nothing. `member_id` returns an id that no other member has, and `now`
+    /// is the time on the driver's clock.
+    pub fn new(
+        options: ConsumeJobOptions,
+        sink: K,
+        member_id: impl FnOnce() -> String,
+        now: Instant,
+    ) -> ConsumeJob<K> {
+        let has_group = options.membership.group.is_some();
+        let consumer = ConsumerOptions {
+            raw_batches: !has_group,
+            follows: matches!(options.until, ReadUntil::Idle | ReadUntil::Interrupted),
+            max_bytes: if has_group { GROUP_FETCH_BYTES_MAX } else { FETCH_BYTES_MAX },
+            metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
+            ..options.consumer.clone()
+        };
+
+        ConsumeJob {
+            sink,
+            consumer: AnyConsumer::new(&options.topic, &options.membership, consumer, member_id),
+            lookup: TopicLookup::new(&options.topic),
+            options,
+            stall: StallTimer::default(),
+            scanned: 0,
+            selected: 0,
+            unfinished: Vec::new(),
+            has_reached_end: false,
+            started_at: now,
+            unassigned_since: None,
+            check_at: now,
+            outcome: None,
+        }
+    }
+
+    pub fn topic(&self) -> &str {
+        &self.options.topic
+    }
+
+    /// How many records it has read, whether or not they match its filter.
+    pub fn scanned_count(&self) -> u64 {
+        self.scanned
+    }
+
+    /// How many records it has given to its sink.
+    pub fn selected_count(&self) -> u64 {
+        self.selected
+    }
+
+    /// How it has ended; `None` while it reads.
+    pub fn outcome(&self) -> Option<&JobOutcome> {
+        self.outcome.as_ref()
+    }
+
+    /// Whether it has ended, and has left its group if it was in one.
+    pub fn is_done(&self) -> bool {
+        self.outcome.is_some() && (self.is_looking_for_topic() || self.consumer.has_left())
+    }
+
+    /// Whether every partition is read to its last known end.
+    pub fn is_at_end(&self) -> bool {
+        self.consumer.is_at_end() && self.unfinished.is_empty()
+    }
+
+    /// When its driver has to run it next.
+    pub fn next_poll_at(&self) -> Instant {
+        self.check_at
+    }
+
+    /// What has happened in its group since the last call.
+    pub fn take_group_events(&mut self) -> Vec<GroupMemberClientEvent> {
+        self.consumer.take_group_events()
+    }
+
+    /// Whether its group, if it has one, has the offsets of all delivered records.
+    pub fn all_offsets_committed(&self) -> bool {
+        self.consumer.all_offsets_committed()
+    }
+
+    /// Stops reading. That is a success only if the job waits for new records.
+    pub fn interrupt(&mut self, now: Instant) {
+        let outcome = match self.options.until {
+            ReadUntil::Idle | ReadUntil::Interrupted => JobOutcome::AtLimit,
+            ReadUntil::End | ReadUntil::Count { .. } => self.incomplete(JobFailure::Interrupted),
+        };
+        self.end(now, outcome);
+    }
+
+    /// Ends it as incomplete, unless it has ended.
+    pub fn abort(&mut self, now: Instant, cause: JobFailure) {
+        self.end(now, self.incomplete(cause));
+    }
+
+    /// Gives the fetched records to the sink, and ends the job if it is done.
+    pub fn deliver_records(&mut self, now: Instant) {
+        self.check_at = now.plus_millis(CHECK_INTERVAL_MS);
+        if self.outcome.is_none()
+            && let Break(outcome) = self.advance(now)
+        {
+            self.end(now, outcome);
+        }
+    }
+
+    fn end(&mut self, now: Instant, outcome: JobOutcome) {
+        if self.outcome.is_none() {
+            self.outcome = Some(outcome);
+            self.consumer.leave(now.as_millis());
+            self.check_at = now.plus_millis(1);
+        }
+    }
+
+    fn incomplete(&self, cause: JobFailure) -> JobOutcome {
+        let partitions = self.unfinished.iter().map(|(partition, _)| *partition).collect();
+        JobOutcome::Incomplete { partitions, cause }
+    }
+
+    fn is_looking_for_topic(&self) -> bool {
+        self.options.membership.group.is_some() && !self.lookup.was_found
+    }
+
+    fn advance(&mut self, now: Instant) -> ControlFlow<JobOutcome> {
+        let scanned_before = self.scanned;
+        let written = self.write_fetched();
+        self.sink.flush()?;
+        written?;
+        self.consumer.mark_processed();
+
+        // New records in finished partitions must not hide that another one is stalled. A share
+        // group has no positions, so there each record counts.
+        let has_records = self.scanned > scanned_before;
+        let is_share_member = matches!(self.consumer, AnyConsumer::Share(_));
+        let unfinished = self.find_unfinished();
+        let has_progress = unfinished != self.unfinished
+            || (has_records && (is_share_member || self.options.until == ReadUntil::Idle));
+        self.unfinished = unfinished;
+        self.has_reached_end |= self.is_at_end();
+
+        self.check_errors_and_limits()?;
+        match self.options.until {
+            ReadUntil::End => {
+                self.check_end(now)?;
+                self.check_stall(now, has_progress)
+            }
+            ReadUntil::Idle => self.check_stall(now, has_progress),
+            ReadUntil::Interrupted => Continue(()),
+            ReadUntil::Count { count, timeout } => self.check_count(now, count, timeout),
+        }
+    }
+
+    /// How many more records the sink may get.
+    fn wanted_count(&self) -> u64 {
+        if self.sink.is_full() { 0 } else { self.options.max_records - self.selected }
+    }
+
+    fn write_fetched(&mut self) -> ControlFlow<JobOutcome> {
+        if let AnyConsumer::Standalone(consumer) = &mut self.consumer {
+            return consumer
+                .take_batches()
+                .into_iter()
+                .try_for_each(|batch| self.write_batch(batch));
+        }
+
+        // A member commits what it takes, so it takes no more than it needs.
+        loop {
+            let wanted = usize::try_from(self.wanted_count()).unwrap_or(usize::MAX);
+            let records = self.consumer.take_records(wanted);
+            if records.is_empty() {
+                return Continue(());
+            }
+            records.iter().try_for_each(|record| self.write_record(record))?;
+        }
+    }
+
+    fn write_batch(&mut self, fetched: FetchedBatch) -> ControlFlow<JobOutcome> {
+        let FetchedBatch { partition, batch, from } = fetched;
+        if self.wanted_count() == 0 {
+            return Continue(());
+        }
+
+        let corrupt = |error| {
+            let error = ConsumerError::corrupt_batch(&partition, batch.header.base_offset, error);
+            let partitions = vec![partition.partition];
+            Break(JobOutcome::Incomplete { partitions, cause: JobFailure::Consumer(error) })
+        };
+        let records = match records::iter_records(&batch) {
+            Ok(records) => records,
+            Err(error) => return corrupt(error),
+        };
+
+        let mut read = ConsumerRecord {
+            partition: partition.clone(),
+            record: Record::default(),
+            leader_epoch: batch.header.leader_epoch,
+        };
+        for record in records {
+            read.record = match record {
+                Ok(record) => record,
+                Err(error) => return corrupt(error),
+            };
+            if read.record.offset >= from && self.wanted_count() > 0 {
+                self.write_record(&read)?;
+            }
+        }
+        Continue(())
+    }
+
+    fn write_record(&mut self, record: &ConsumerRecord) -> ControlFlow<JobOutcome> {
+        self.scanned += 1;
+        let filter = &self.options.filter;
+        if filter.is_match_all() || filter.matches(&self.sink.decode(record)) {
+            self.sink.write(record)?;
+            self.selected += 1;
+        }
+        Continue(())
+    }
+
+    fn find_unfinished(&self) -> Vec<(i32, Option<i64>)> {
+        let positions: Vec<_> = match &self.consumer {
+            AnyConsumer::Standalone(consumer) => consumer.positions().collect(),
+            AnyConsumer::Group(consumer) => consumer.positions().collect(),
+            AnyConsumer::Share(_) => {
+                return self.lookup.leaderless.iter().map(|partition| (*partition, None)).collect();
+            }
+        };
+        positions
+            .into_iter()
+            .filter(|(_, next, end)| *end < 0 || next.is_none_or(|next| next < *end))
+            .map(|(partition, next, _)| (partition.partition, next))
+            .collect()
+    }
+
+    fn check_errors_and_limits(&mut self) -> ControlFlow<JobOutcome> {
+        if let Some(error) = self.consumer.take_errors().into_iter().next() {
+            return Break(self.incomplete(JobFailure::Consumer(error)));
+        }
+        if self.selected >= self.options.max_records {
+            return Break(JobOutcome::AtLimit);
+        }
+        if self.sink.is_full() {
+            // The next reader of a group continues where this one has committed.
+            let has_group = self.options.membership.group.is_some();
+            return Break(if has_group {
+                JobOutcome::AtLimit
+            } else {
+                JobFailure::SinkFull.into()
+            });
+        }
+
+        let waits_for_topic = match self.options.until {
+            ReadUntil::End => false,
+            ReadUntil::Idle | ReadUntil::Interrupted => self.lookup.was_found,
+            ReadUntil::Count { .. } => true,
+        };
+        if self.lookup.is_missing && !waits_for_topic {
+            return Break(self.incomplete(JobFailure::UnknownTopic));
+        }
+        Continue(())
+    }
+
+    fn check_end(&mut self, now: Instant) -> ControlFlow<JobOutcome> {
+        if self.is_at_end() {
+            return Break(JobOutcome::Complete);
+        }
+
+        if !self.consumer.has_empty_assignment() {
+            self.unassigned_since = None;
+        } else if now.duration_since(*self.unassigned_since.get_or_insert(now))
+            > NO_ASSIGNMENT_TIMEOUT
+        {
+            // The other members have all partitions.
+            return Break(JobOutcome::AtLimit);
+        }
+        Continue(())
+    }
+
+    fn check_stall(&mut self, now: Instant, has_progress: bool) -> ControlFlow<JobOutcome> {
+        let of_group = match &self.options.membership.group {
+            Some(group) => self.consumer.group_wait(group),
+            None => None,
+        };
+        let is_expected = self.options.waits_for_rebalance
+            && matches!(of_group, Some(JobFailure::Rebalancing(_)));
+        if self.stall.check(now.as_millis(), has_progress || is_expected)
+            <= self.options.stall_timeout
+        {
+            return Continue(());
+        }
+
+        if self.is_at_end() || self.consumer.has_empty_assignment() {
+            return Break(JobOutcome::AtLimit);
+        }
+        Break(self.incomplete(of_group.unwrap_or(JobFailure::NoLeader)))
+    }
+
+    fn check_count(&self, now: Instant, count: u64, timeout: Duration) -> ControlFlow<JobOutcome> {
+        let has_count = self.selected >= count;
+        let limit = if self.has_reached_end { timeout } else { timeout.max(FIRST_READ_TIMEOUT) };
+
+        if has_count && self.is_at_end() {
+            Break(JobOutcome::Complete)
+        } else if now.duration_since(self.started_at) < limit {
+            Continue(())
+        } else if has_count && count > 0 {
+            Break(JobOutcome::AtLimit)
+        } else {
+            Break(self.incomplete(JobFailure::TimedOut(timeout)))
+        }
+    }
+}
+
+impl<K: RecordSink> Client for ConsumeJob<K> {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let output = if self.is_looking_for_topic() {
+            self.lookup.poll(now_ms)
+        } else {
+            self.consumer.poll(now_ms)
+        };
+        output.requests.iter().for_each(|request| self.stall.on_request(now_ms, request));
+        output
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
+        self.stall.on_result(now_ms, call, &result);
+        if let ClientRequestResult::Response(response) = &result {
+            self.lookup.on_response(now_ms, response);
+        }
+        if !self.lookup.on_request_ended(now_ms, call) {
+            self.consumer.on_result(now_ms, call, result);
+        }
+    }
+}

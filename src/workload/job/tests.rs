@@ -1,0 +1,369 @@
+//! The outcomes of both jobs, with a scripted broker and a virtual clock.
+
+use super::*;
+use kafka_protocol::messages::find_coordinator_response::Coordinator;
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponsePartition, MetadataResponseTopic,
+};
+use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+use kafka_protocol::messages::{self, FetchRequest};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::time::Instant;
+use kafkarium_client::metadata::to_topic_name;
+use kafkarium_client::{Client, ClientRequestResult, OutgoingClientRequest};
+use kafkarium_command::{
+    Command, ConsumeCommand, Entrance, ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply,
+};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::consumer_protocol::encode_assignment;
+use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyPartition, FetchReplyTopic};
+use kafkarium_protocol::ids::TopicId;
+use kafkarium_protocol::records::BatchBuilder;
+
+/// Broker 1, with the topic `orders`. It returns one record of each partition at a time.
+struct Broker {
+    /// The leader of each partition, or −1. Without any, the topic does not exist.
+    leaders: Vec<i32>,
+    /// Whether each fetch finds a new record. If not, a partition has three.
+    has_load: bool,
+    throttle_time_ms: i32,
+    /// The partitions that it assigns to a member.
+    assigned: Vec<(String, i32)>,
+    /// From when on it answers a request, in milliseconds.
+    answers_from_ms: fn(&Request) -> u64,
+    pending: Vec<OutgoingClientRequest>,
+    was_joined: bool,
+    now_ms: u64,
+}
+
+impl Broker {
+    fn new(leaders: &[i32]) -> Broker {
+        Broker {
+            leaders: leaders.to_vec(),
+            has_load: false,
+            throttle_time_ms: 0,
+            assigned: Vec::new(),
+            answers_from_ms: |_| 0,
+            pending: Vec::new(),
+            was_joined: false,
+            now_ms: 0,
+        }
+    }
+
+    fn now(&self) -> Instant {
+        Instant::from_millis(self.now_ms)
+    }
+
+    /// Answers the requests of a client, and lets 100 ms pass.
+    fn step(&mut self, client: &mut impl Client) {
+        self.pending.extend(client.poll(self.now_ms).requests);
+        for call in std::mem::take(&mut self.pending) {
+            self.was_joined |= matches!(call.request, Request::JoinGroup(_));
+            match self.respond(&call.request) {
+                Some(response) if self.now_ms >= (self.answers_from_ms)(&call.request) => {
+                    client.on_result(
+                        self.now_ms,
+                        call.id,
+                        ClientRequestResult::Response(Box::new(response)),
+                    );
+                }
+                _ => self.pending.push(call),
+            }
+        }
+        self.now_ms += 100;
+    }
+
+    fn respond(&self, request: &Request) -> Option<Response> {
+        let text = StrBytes::from_static_str;
+        Some(match request {
+            Request::Metadata(_) => self.metadata(),
+            Request::Fetch(fetch) => self.fetch(fetch),
+            Request::InitProducerId(_) => messages::InitProducerIdResponse::default().into(),
+            Request::Heartbeat(_) => messages::HeartbeatResponse::default().into(),
+            Request::Produce(produce) => {
+                let parts = produce.topic_data[0].partition_data.iter();
+                let parts = parts.map(|part| {
+                    PartitionProduceResponse::default().with_index(part.index).with_base_offset(12)
+                });
+                let topic = TopicProduceResponse::default()
+                    .with_name(to_topic_name("orders"))
+                    .with_partition_responses(parts.collect());
+                messages::ProduceResponse::default().with_responses(vec![topic]).into()
+            }
+            Request::OffsetFetch(_) => {
+                use messages::offset_fetch_response::{
+                    OffsetFetchResponseGroup, OffsetFetchResponsePartitions,
+                    OffsetFetchResponseTopics,
+                };
+                let topic = OffsetFetchResponseTopics::default()
+                    .with_name(to_topic_name("orders"))
+                    .with_partitions(vec![OffsetFetchResponsePartitions::default()]);
+                let group = OffsetFetchResponseGroup::default()
+                    .with_group_id(text("mail").into())
+                    .with_topics(vec![topic]);
+                messages::OffsetFetchResponse::default().with_groups(vec![group]).into()
+            }
+            Request::FindCoordinator(_) => {
+                let found = Coordinator::default()
+                    .with_key(text("mail"))
+                    .with_node_id(messages::BrokerId(1));
+                let found = found.with_host(text("localhost")).with_port(9_092);
+                messages::FindCoordinatorResponse::default().with_coordinators(vec![found]).into()
+            }
+            Request::JoinGroup(_) => {
+                let joined = messages::JoinGroupResponse::default()
+                    .with_generation_id(4)
+                    .with_member_id(text("m-1"));
+                joined.with_protocol_name(Some(text("range"))).with_leader(text("another")).into()
+            }
+            Request::SyncGroup(_) => {
+                let assigned = encode_assignment(&self.assigned);
+                messages::SyncGroupResponse::default().with_assignment(assigned).into()
+            }
+            _ => return None,
+        })
+    }
+
+    fn metadata(&self) -> Response {
+        let partitions = (0..).zip(&self.leaders).map(|(index, leader)| {
+            MetadataResponsePartition::default()
+                .with_partition_index(index)
+                .with_leader_id(messages::BrokerId(*leader))
+        });
+        let error = if self.leaders.is_empty() {
+            ErrorCode::UnknownTopicOrPartition
+        } else {
+            ErrorCode::None
+        };
+        let topic = MetadataResponseTopic::default()
+            .with_name(Some(to_topic_name("orders")))
+            .with_error_code(error.code())
+            .with_partitions(partitions.collect());
+        messages::MetadataResponse::default().with_topics(vec![topic]).into()
+    }
+
+    fn fetch(&self, request: &FetchRequest) -> Response {
+        let mut partitions = Vec::new();
+        for part in &request.topics[0].partitions {
+            let mut reply = FetchReplyPartition::from_error(part.partition, ErrorCode::None);
+            reply.high_watermark = if self.has_load { part.fetch_offset + 1 } else { 3 };
+            if part.fetch_offset < reply.high_watermark {
+                let mut batch = BatchBuilder::new().with_base_offset(part.fetch_offset);
+                batch.push(7, None, None, &[]);
+                reply.records.push(batch.build().unwrap());
+            }
+            partitions.push(reply);
+        }
+
+        let topic = FetchReplyTopic {
+            name: "orders".to_owned(),
+            id: TopicId(uuid::Uuid::nil()),
+            partitions,
+        };
+        Response::Fetch(ClientFetchResponse {
+            topics: vec![topic],
+            throttle_time_ms: self.throttle_time_ms,
+            ..ClientFetchResponse::from_error(ErrorCode::None)
+        })
+    }
+
+    /// Runs a job until it ends, or until a time in seconds.
+    fn write(&mut self, job: &mut ProduceJob<GeneratedRecords>, until_s: u64) {
+        while job.outcome().is_none() && self.now_ms < until_s * 1_000 {
+            job.send_records(self.now(), 0);
+            self.step(job);
+            job.collect_reports(self.now());
+        }
+    }
+
+    /// Runs a job until it ends, or until a time in seconds.
+    fn read(&mut self, job: &mut ConsumeJob<RecordCollector>, until_s: u64) -> Option<JobOutcome> {
+        while job.outcome().is_none() && self.now_ms < until_s * 1_000 {
+            self.step(job);
+            job.deliver_records(self.now());
+        }
+        job.outcome().cloned()
+    }
+}
+
+fn parse_produce(options: &str) -> ProduceRecordsCommandArgs {
+    match format!("produce orders {options}").parse() {
+        Ok(Command::Produce(ProduceOrStopCommand::Records(produce))) => produce,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn produce(options: &str, entrance: Entrance) -> ProduceJob<GeneratedRecords> {
+    let produce = parse_produce(options);
+    let options = ProduceJobOptions::from_command(&produce, entrance);
+    ProduceJob::new(options, GeneratedRecords::new(&produce, entrance), Instant::ZERO)
+}
+
+fn consume(options: &str, entrance: Entrance) -> ConsumeJob<RecordCollector> {
+    let Ok(Command::Consume(ConsumeCommand::Records(consume))) =
+        format!("consume orders {options}").parse()
+    else {
+        panic!("{options}")
+    };
+    let options = ConsumeJobOptions::from_command(&consume, entrance, 0).unwrap();
+    ConsumeJob::new(
+        options,
+        RecordCollector::new(CollectorLimit::REPLY),
+        || "m-1".to_owned(),
+        Instant::ZERO,
+    )
+}
+
+fn text_of(reply: Reply) -> String {
+    let (Reply::Done { text, .. } | Reply::Failed { reason: text, .. }) = reply;
+    text
+}
+
+#[test]
+fn each_entrance_numbers_and_pads_records_in_its_way() {
+    let generate =
+        |options, entrance| RecordTemplate::new(&parse_produce(options), entrance).generate(6, 5);
+
+    let record =
+        generate("--key user-%n --value %n:%n --header a=b --partition 2", Entrance::Language);
+    assert_eq!((record.key, record.value), (Some("user-7".into()), Some("7:7".into())));
+    assert_eq!(
+        (record.headers, record.partition),
+        (vec![("a".to_owned(), Some("b".into()))], Some(2))
+    );
+
+    assert_eq!(generate("--size 11", Entrance::Language).value.unwrap(), "record 7...");
+    assert_eq!(generate("--size 11", Entrance::Shell).value.unwrap(), "record 6 xx");
+    assert_eq!(generate("--key a --tombstone", Entrance::Shell).value, None);
+}
+
+#[test]
+fn large_records_wait_until_earlier_ones_are_acknowledged() {
+    let mut job = produce("--size 300KiB --count 1000", Entrance::Language);
+    job.send_records(Instant::ZERO, 0);
+    assert_eq!(job.progress().taken, 2);
+}
+
+#[test]
+fn the_reply_to_a_write_says_how_far_it_got() {
+    let unfinished = "wrote 5 of 10 records, but could not finish orders-1";
+    for (leaders, options, expected) in [
+        ([1, 1], "--partition 1", "Sent 1 record to orders-1 at offset 12"),
+        ([1, 1], "-n 10", "Sent 10 records to 2 partitions of orders"),
+        ([1, 1], "--partition 2", "orders: orders has 2 partitions: there is no 2"),
+        ([1, -1], "-n 10", &format!("orders: not acknowledged in time; {unfinished}")),
+        ([1, -1], "-n 10 --within 2s", &format!("orders: not acknowledged in 2s; {unfinished}")),
+    ] {
+        let mut job = produce(options, Entrance::Language);
+        Broker::new(&leaders).write(&mut job, 60);
+        assert_eq!(text_of(job.to_reply(None)), expected);
+    }
+}
+
+#[test]
+fn an_interrupted_write_succeeds_only_if_it_has_no_end_and_nothing_in_flight() {
+    let in_flight = JobOutcome::Incomplete { partitions: vec![0], cause: JobFailure::Interrupted };
+    for (leader, options, expected) in [
+        (1, "--rate 5/s", JobOutcome::AtLimit),
+        (1, "--rate 5/s -n 100", JobFailure::Interrupted.into()),
+        (-1, "--rate 5/s", in_flight),
+    ] {
+        let mut broker = Broker::new(&[leader]);
+        let mut job = produce(options, Entrance::Shell);
+        broker.write(&mut job, 2);
+        job.interrupt(broker.now());
+        broker.write(&mut job, 4);
+        assert_eq!((job.outcome(), job.progress().taken), (Some(&expected), 10), "{options}");
+    }
+}
+
+#[test]
+fn a_read_is_complete_at_its_limit_or_incomplete() {
+    let offline = JobOutcome::Incomplete { partitions: vec![1], cause: JobFailure::NoLeader };
+    for entrance in [Entrance::Shell, Entrance::Language] {
+        for (leaders, options, outcome, count) in [
+            ([1, 1], "--from 0", JobOutcome::Complete, 6),
+            ([1, -1], "--from 0", offline.clone(), 3),
+            ([1, -1], "--from 0 --max 2", JobOutcome::AtLimit, 2),
+            ([1, -1], "--from 0 --partition 0", JobOutcome::Complete, 3),
+        ] {
+            let mut job = consume(options, entrance);
+            assert_eq!(Broker::new(&leaders).read(&mut job, 60), Some(outcome), "{options}");
+            assert_eq!(job.sink.records.len(), count, "{options}");
+        }
+    }
+
+    let mut busy = Broker { has_load: true, ..Broker::new(&[1, -1]) };
+    assert_eq!(busy.read(&mut consume("--from 0", Entrance::Shell), 60), Some(offline));
+}
+
+#[test]
+fn a_quota_and_a_blocked_sink_are_no_stall() {
+    let mut throttled = Broker { throttle_time_ms: 40_000, ..Broker::new(&[1]) };
+    assert_eq!(
+        throttled.read(&mut consume("--from 0", Entrance::Shell), 200),
+        Some(JobOutcome::Complete)
+    );
+
+    let mut broker = Broker::new(&[-1]);
+    let mut job = consume("--from 2", Entrance::Shell);
+    broker.read(&mut job, 1);
+    broker.now_ms += 100_000;
+    broker.leaders = vec![1];
+    assert_eq!(broker.read(&mut job, 200), Some(JobOutcome::Complete));
+    assert_eq!(text_of(job.to_reply(&job.sink.records, None)), "orders-0@2 (tombstone)");
+}
+
+#[test]
+fn only_a_read_that_follows_may_be_interrupted() {
+    for (options, until_s, is_success) in [("--from 0 --follow", 100, true), ("--from 0", 5, false)]
+    {
+        let mut broker = Broker::new(&[1, -1]);
+        let mut job = consume(options, Entrance::Shell);
+        assert_eq!(broker.read(&mut job, until_s), None);
+        job.interrupt(broker.now());
+        assert_eq!(job.to_reply(&[], None).is_success(), is_success, "{options}");
+    }
+}
+
+#[test]
+fn a_misspelt_topic_fails_soon_and_joins_no_group() {
+    for options in ["", "--group mail", "--follow --max 1", "--group mail --protocol share"] {
+        let mut broker = Broker::new(&[]);
+        let mut job = consume(options, Entrance::Language);
+        assert_eq!(broker.read(&mut job, 2), Some(JobFailure::UnknownTopic.into()), "{options}");
+        assert!(job.is_done() && !broker.was_joined, "{options}");
+    }
+}
+
+#[test]
+fn a_full_sink_fails_a_read_but_a_member_keeps_what_it_has_committed() {
+    for (options, expected) in
+        [("--from 0", JobFailure::SinkFull.into()), ("--group mail", JobOutcome::AtLimit)]
+    {
+        let mut job = consume(options, Entrance::Language);
+        job.sink = RecordCollector::new(CollectorLimit { bytes: 300, ..CollectorLimit::REPLY });
+        let mut broker = Broker { assigned: vec![("orders".to_owned(), 0)], ..Broker::new(&[1]) };
+        assert_eq!((broker.read(&mut job, 60), job.sink.records.len()), (Some(expected), 2));
+    }
+}
+
+#[test]
+fn a_member_waits_for_its_assignment_however_long_joining_took() {
+    let run = |entrance, answers_from_ms| {
+        let mut broker = Broker { answers_from_ms, ..Broker::new(&[1]) };
+        let outcome = broker.read(&mut consume("--group mail --max 1", entrance), 60);
+        (outcome, broker.now_ms / 1_000)
+    };
+    assert_eq!(run(Entrance::Language, |_| 9_000), (Some(JobOutcome::AtLimit), 14));
+
+    let late_sync =
+        |request: &Request| if matches!(request, Request::SyncGroup(_)) { 20_000 } else { 0 };
+    assert_eq!(run(Entrance::Language, late_sync), (Some(JobOutcome::AtLimit), 25));
+
+    let late_join =
+        |request: &Request| if matches!(request, Request::JoinGroup(_)) { 45_000 } else { 0 };
+    let rebalancing = JobFailure::Rebalancing("mail".to_owned());
+    assert_eq!(run(Entrance::Language, late_join), (Some(rebalancing.into()), 30));
+    assert_eq!(run(Entrance::Shell, late_join), (Some(JobOutcome::AtLimit), 50));
+}

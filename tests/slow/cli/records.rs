@@ -1,0 +1,165 @@
+//! `produce` and `consume` in a shell: which input they read, where they run, and what their exit
+//! codes promise.
+
+use crate::support::child_process::{ChildProcess, run_with_input};
+use crate::support::{ServerProcess, assert_contains, eventually, kafkarium_command};
+use rustix::process::Signal;
+use std::fs::File;
+use std::io::{self, Seek};
+use std::process::{Command, Output, Stdio};
+
+/// The exit code, output and messages of a command.
+#[derive(Debug)]
+struct Ended {
+    code: Option<i32>,
+    output: String,
+    messages: String,
+}
+
+impl From<Output> for Ended {
+    fn from(Output { status, stdout, stderr }: Output) -> Ended {
+        let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
+        Ended { code: status.code(), output: text(stdout), messages: text(stderr) }
+    }
+}
+
+/// A shell in the folder of a cluster that has the topic `t`. The control socket is `control`.
+struct Shell(ServerProcess);
+
+impl Shell {
+    fn new() -> Shell {
+        let server = ServerProcess::start(&["--durability=memory"]);
+        server.ctl("topic create t --partitions 1");
+        let numbers: String = (0..60_000).map(|number| number.to_string() + "\n").collect();
+        std::fs::write(server.folder().join("numbers"), numbers).expect("a file");
+        Shell(server)
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = kafkarium_command(self.0.folder());
+        command.current_dir(self.0.folder()).env("KAFKARIUM_SOCKET", "control");
+        command.args(shlex::split(line).expect("words"));
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+    }
+
+    /// Runs a command that has to succeed, with input in a pipe.
+    fn run(&self, line: &str, input: &str) -> Ended {
+        let ended = Ended::from(run_with_input(&mut self.command(line), input));
+        assert_eq!(ended.code, Some(0), "{line}: {ended:?}");
+        ended
+    }
+
+    /// Runs a command whose output has no reader.
+    fn run_unread(&self, line: &str) -> Ended {
+        let (_, writer) = io::pipe().expect("a pipe");
+        ChildProcess::spawn(self.command(line).stdout(writer)).wait_output().into()
+    }
+
+    fn last_record(&self) -> String {
+        self.0.ctl("consume t --from -1")
+    }
+}
+
+#[test]
+fn piped_input_is_written_also_with_a_socket_and_as_tombstones() {
+    let shell = Shell::new();
+    let reply = shell.run("produce t --socket control -o json", "apple\npear\n").output;
+    assert_contains(&reply, r#""ok":true,"text":"Sent 2 records"#);
+    assert_eq!(shell.last_record(), "t-0@1 pear");
+
+    shell.run("produce t --socket control", "");
+    assert_eq!(shell.last_record(), "t-0@2 record 1");
+
+    shell.run("produce t --tombstone --key-separator :", "alice:\nbob:old\n");
+    assert_eq!(shell.last_record(), "t-0@4 bob  (tombstone)");
+}
+
+#[test]
+fn generated_records_leave_standard_input_alone_and_warn() {
+    let shell = Shell::new();
+    for line in [
+        "produce t -n 2",
+        "produce t --value x --socket control",
+        "produce t --key k --tombstone",
+        "ctl produce t",
+    ] {
+        let mut input = File::open(shell.0.folder().join("numbers")).expect("the file");
+        let child =
+            ChildProcess::spawn(shell.command(line).stdin(input.try_clone().expect("a copy")));
+        let ended = Ended::from(child.wait_output());
+        assert_eq!((ended.code, input.stream_position().ok()), (Some(0), Some(0)), "{line}");
+        assert_eq!(ended.messages.matches("standard input is not read").count(), 1, "{line}");
+
+        assert!(!shell.run(line, "").messages.contains("warning"), "{line}");
+    }
+}
+
+#[test]
+fn an_ignored_option_is_named() {
+    let shell = Shell::new();
+    for (line, warning) in [
+        ("produce t -n 1 --max-in-flight 5", "--max-in-flight needs"),
+        ("produce t -n 1 --format json", "--format has no effect"),
+        ("produce t --name shop", "--name has no effect"),
+        ("consume t -o json --with key", "--with has no effect"),
+    ] {
+        assert_contains(&shell.run(line, "").messages, warning);
+    }
+}
+
+#[test]
+fn a_topic_can_have_the_name_of_a_subcommand() {
+    let shell = Shell::new();
+    shell.run("produce t --rate 1/s --name shop", "");
+    shell.run("consume t --group billing --name worker", "");
+
+    shell.0.ctl("topic create stop --partitions 1");
+    shell.run("produce stop", "apple\n");
+    shell.run("produce stop --value pear --socket control", "");
+    assert_eq!(shell.run("consume stop", "").output, "apple\npear\n");
+
+    assert_eq!(shell.run("consume slow worker 5/s", "").output, "worker is slow\n");
+    assert_eq!(shell.run("consume stop --socket control", "").output, "stopped worker\n");
+    assert_contains(&shell.run("produce stop shop", "").output, "stopped shop");
+}
+
+#[test]
+fn ctrl_c_in_the_middle_of_a_file_is_a_failure() {
+    let shell = Shell::new();
+    let child = ChildProcess::spawn(&mut shell.command("produce t --file numbers --rate 20/s"));
+    eventually("a record", || shell.last_record().starts_with("t-0@").then_some(()));
+    child.signal(Signal::INT);
+
+    let ended = Ended::from(child.wait_output());
+    assert_eq!(ended.code, Some(1), "{ended:?}");
+    assert_contains(&ended.messages, " of the first ");
+    assert_contains(&ended.messages, "the rest of the input is not sent");
+}
+
+#[test]
+fn a_closed_output_hides_no_unfinished_work() {
+    let shell = Shell::new();
+    let ended = shell.run_unread("produce t --file numbers --rate 20/s -o json");
+    assert_eq!(ended.code, Some(1), "{ended:?}");
+    assert_contains(&ended.messages, "standard output was closed");
+
+    shell.run("produce t -n 300 --size 1KiB", "");
+    for (line, code) in [
+        ("consume t", 0),
+        ("consume t --group unread", 0),
+        ("sql 'select value from t'", 0),
+        ("sql 'select value from t; insert into t (value) values (1)'", 1),
+        ("ctl expect alive = 7 -o json", 1),
+    ] {
+        assert_eq!(shell.run_unread(line).code, Some(code), "{line}");
+    }
+    assert_eq!(shell.run("consume t --group unread -n 1", "").output, "0\n");
+
+    shell.0.ctl("topic create again --partitions 1");
+    assert_eq!(shell.run_unread("resend t --to again -o json").code, Some(0));
+    assert_eq!(
+        shell.run("consume again --read-committed", "").output,
+        shell.run("consume t", "").output
+    );
+}
