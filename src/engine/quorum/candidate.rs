@@ -166,6 +166,12 @@ impl Quorum {
     /// Ends the attempt at its deadline. Until then, it repeats the requests for votes at growing
     /// intervals.
     pub(super) fn run_candidate_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
+        // The only voter cannot lose, however long its disk takes
+        // (`KafkaRaftClient.onBecomeCandidate`).
+        if self.is_sole_voter() {
+            return;
+        }
+
         let can_request =
             matches!(self.role, QuorumRoleState::Prospective(_)) || self.election_seq.is_none();
         let (QuorumRoleState::Prospective(state) | QuorumRoleState::Candidate(state)) =

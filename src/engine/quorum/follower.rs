@@ -345,12 +345,7 @@ impl Quorum {
         }
 
         let response = QuorumEpochResponse { error, epoch: self.epoch(), leader: self.leader() };
-        RpcTracker::send_response(
-            cx,
-            from,
-            correlation_id,
-            PeerResponse::BeginQuorumEpoch(response),
-        );
+        self.respond(cx, from, correlation_id, error, PeerResponse::BeginQuorumEpoch(response));
     }
 
     /// The leader ends its epoch: the voter that it prefers starts an election at once, the others
@@ -380,7 +375,7 @@ impl Quorum {
         }
 
         let response = QuorumEpochResponse { error, epoch: self.epoch(), leader: self.leader() };
-        RpcTracker::send_response(cx, from, correlation_id, PeerResponse::EndQuorumEpoch(response));
+        self.respond(cx, from, correlation_id, error, PeerResponse::EndQuorumEpoch(response));
     }
 
     /// How long to wait with an election after the leader has resigned. Its first choice does not

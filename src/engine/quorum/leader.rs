@@ -5,8 +5,9 @@
 //! position counts only for the log directory that votes.
 //!
 //! If a majority has not fetched for one and a half fetch timeouts, it resigns, because the others
-//! may have elected another leader (Kafka's check of the quorum). Fetches without new records wait,
-//! and are answered as soon as there are some.
+//! may have elected another leader (Kafka's check of the quorum). Only voters that count for
+//! commits count here, as in `LeaderState.updateFetchedVoters`, so a recovering voter does not.
+//! Fetches without new records wait, and are answered as soon as there are some.
 
 use crate::controller::record::MetadataRecord;
 use crate::io::{Ctx, LogReadError};
@@ -105,6 +106,8 @@ pub(super) struct QuorumLeaderState {
     /// When it became the leader.
     since: Instant,
     progress: BTreeMap<BrokerId, QuorumReplicaProgress>,
+    /// The replicas that recover from a loss of data, each with its last contact before that.
+    recovering: BTreeMap<BrokerId, Instant>,
     /// One Fetch per replica: a new request replaces the last one.
     parked: BTreeMap<BrokerId, ParkedQuorumFetch>,
     /// When the epoch was announced to each voter.
@@ -121,6 +124,7 @@ impl QuorumLeaderState {
             epoch_start,
             since,
             progress: BTreeMap::new(),
+            recovering: BTreeMap::new(),
             parked: BTreeMap::new(),
             announced_at: BTreeMap::new(),
             served_snapshot: None,
@@ -153,6 +157,11 @@ impl QuorumLeaderState {
         self.voter_progress(voter, directory).map_or(self.since, |progress| progress.last_fetch)
     }
 
+    /// Like [`QuorumLeaderState::last_contact`], but without the requests of a recovery.
+    fn last_intact_contact(&self, voter: BrokerId, directory: DirectoryId) -> Instant {
+        self.recovering.get(&voter).copied().unwrap_or_else(|| self.last_contact(voter, directory))
+    }
+
     /// Records a request other than a Fetch, which shows that the replica is alive.
     pub(super) fn record_contact(&mut self, from: BrokerId, now: Instant) {
         if let Some(progress) = self.progress.get_mut(&from) {
@@ -170,6 +179,8 @@ impl QuorumLeaderState {
         now: Instant,
         leader_end: i64,
     ) {
+        self.recovering.remove(&from);
+
         let first = QuorumReplicaProgress {
             directory,
             end_offset: 0,
@@ -189,6 +200,8 @@ impl QuorumLeaderState {
         now: Instant,
         leader_end: i64,
     ) {
+        self.recovering.insert(from, self.last_intact_contact(from, directory));
+
         let empty = QuorumReplicaProgress {
             directory,
             end_offset: 0,
@@ -208,6 +221,7 @@ impl QuorumLeaderState {
         now: Instant,
         leader_end: i64,
     ) {
+        self.recovering.remove(&from);
         let before = self.progress.get(&from).filter(|progress| progress.directory == directory);
 
         // A replica that has reached the log end of its previous fetch was caught up at the time of
@@ -261,7 +275,7 @@ impl QuorumLeaderState {
     ) -> Option<Instant> {
         let others = voters.current().iter().filter(|(id, _)| **id != me);
         let mut contacts: Vec<Instant> =
-            others.map(|(id, directory)| self.last_contact(*id, *directory)).collect();
+            others.map(|(id, directory)| self.last_intact_contact(*id, *directory)).collect();
         contacts.sort_unstable_by_key(|at| Reverse(*at));
 
         // The leader is part of the majority itself. Of the others that it needs, the one with the
@@ -493,7 +507,7 @@ impl Quorum {
         Ok(leader)
     }
 
-    /// How many voters except one have fetched recently, with the directory that votes.
+    /// How many intact voters except one have fetched recently, with the directory that votes.
     fn count_live_voters_except(
         &self,
         leader: &QuorumLeaderState,
@@ -505,7 +519,8 @@ impl Quorum {
             now < progress.last_fetch.plus_millis(check_quorum_timeout_ms)
         };
         let is_live = |id: BrokerId, directory| {
-            id == self.me || leader.voter_progress(id, directory).is_some_and(is_recent)
+            let has_fetched = leader.voter_progress(id, directory).is_some_and(is_recent);
+            id == self.me || (has_fetched && !leader.recovering.contains_key(&id))
         };
 
         let others = self.voters.current().iter().filter(|(id, _)| **id != voter);
@@ -637,7 +652,7 @@ impl Quorum {
         if !error.is_none() || request.replica != from {
             let error = if error.is_none() { ErrorCode::InvalidRequest } else { error };
             let response = PeerResponse::QuorumFetch(self.empty_fetch_response(error));
-            RpcTracker::send_response(cx, from, correlation_id, response);
+            self.respond_when_persisted(cx, from, correlation_id, response);
             return;
         }
 
@@ -772,11 +787,11 @@ impl Quorum {
         }
     }
 
-    /// It no longer leads: refuses the waiting fetches at once.
+    /// It no longer leads: refuses the waiting fetches.
     pub(super) fn fail_parked_fetches(&mut self, cx: &mut Ctx, leader: QuorumLeaderState) {
         for (from, parked) in leader.parked {
             let response = self.empty_fetch_response(ErrorCode::NotLeaderOrFollower);
-            RpcTracker::send_response(
+            self.respond_when_persisted(
                 cx,
                 from,
                 parked.correlation_id,

@@ -5,6 +5,8 @@
 //! Invariants:
 //! - An epoch has at most one leader (ElectionSafety): a broker votes once per epoch, and sends the
 //!   vote only when it is on the disk.
+//! - A response reveals a higher epoch only when that is on the disk. An observer cannot start an
+//!   election, so with an epoch that the voters have forgotten it would never find a leader again.
 //! - After a restart a broker never leads an epoch that it may have led before, and is never a
 //!   candidate in it again.
 //! - A leader commits only with an entry of its own epoch, and only entries that a majority of
@@ -70,6 +72,9 @@ const STATE_KEY: &str = "quorum/state";
 /// How long to wait before a request that failed is sent again
 /// (`controller.quorum.retry.backoff.ms`), in milliseconds.
 const RETRY_BACKOFF_MS: u64 = 20;
+/// The most responses that wait for the disk. Beyond that the oldest is dropped, whose request has
+/// timed out and been repeated.
+const DEFERRED_RESPONSES_MAX: usize = 1_024;
 
 /// What must survive a crash: the epoch, with its vote and leader.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -402,6 +407,7 @@ impl Quorum {
                 unattached.next_wake(joins_elections, can_be_candidate)
             }
             QuorumRoleState::Prospective(candidate) => Some(candidate.next_wake(true)),
+            QuorumRoleState::Candidate(_) if self.is_sole_voter() => None,
             QuorumRoleState::Candidate(candidate) => {
                 Some(candidate.next_wake(self.election_seq.is_none()))
             }
@@ -545,9 +551,30 @@ impl Quorum {
     ) {
         match self.election_seq {
             Some(seq) => {
+                if self.deferred.len() == DEFERRED_RESPONSES_MAX {
+                    self.deferred.pop_front();
+                }
                 self.deferred.push_back(DeferredPeerResponse { seq, to, correlation_id, response })
             }
             None => RpcTracker::send_response(cx, to, correlation_id, response),
+        }
+    }
+
+    /// Sends a response whose error code is `error`. A refusal can reveal a higher epoch, so it
+    /// waits until that is safe; Kafka syncs an epoch before it uses it
+    /// (`QuorumState.durableTransitionTo`). A success only repeats the epoch of its request.
+    fn respond(
+        &mut self,
+        cx: &mut Ctx,
+        to: BrokerId,
+        correlation_id: u64,
+        error: ErrorCode,
+        response: PeerResponse,
+    ) {
+        if error.is_none() {
+            RpcTracker::send_response(cx, to, correlation_id, response);
+        } else {
+            self.respond_when_persisted(cx, to, correlation_id, response);
         }
     }
 

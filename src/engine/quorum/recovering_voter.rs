@@ -1,5 +1,5 @@
 //! A voter whose store has lost metadata records or votes. It does not vote and is no candidate,
-//! its position does not count for commits, and it follows like an observer.
+//! it counts neither for commits nor for the leader's majority, and it follows like an observer.
 //!
 //! This ends when a record is committed that the leader wrote after this broker's request, and
 //! everything up to it is synced here. Then a majority of others follows that leader, so a

@@ -120,6 +120,7 @@ impl Quorum {
         match &self.role {
             QuorumRoleState::Unattached(unattached) => can_be_candidate
                 .then_some(Wake { at: unattached.deadline, reason: "election timeout" }),
+            QuorumRoleState::Candidate(_) if self.is_sole_voter() => None,
             QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => {
                 Some(candidate.election_timer())
             }

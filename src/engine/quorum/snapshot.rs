@@ -270,7 +270,13 @@ impl Quorum {
             }
         }
 
-        RpcTracker::send_response(cx, from, correlation_id, PeerResponse::FetchSnapshot(response));
+        self.respond(
+            cx,
+            from,
+            correlation_id,
+            response.error,
+            PeerResponse::FetchSnapshot(response),
+        );
     }
 
     /// Fetches the next piece from the leader.

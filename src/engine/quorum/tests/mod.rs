@@ -4,4 +4,5 @@ mod recovering_voter;
 mod reports;
 mod safety;
 mod scenarios;
+mod slow_disks;
 mod world;

@@ -4,7 +4,7 @@ use super::world::{World, id};
 use crate::data_loss::{LostLogRange, StoreDataLoss};
 use crate::io::{LogStore, StorageOp};
 use crate::observe::EventKind;
-use crate::quorum::{STATE_KEY, VoteRejection};
+use crate::quorum::{STATE_KEY, VoteRejection, VoterChangeError};
 use crate::testing::MemoryStore;
 use bytes::Bytes;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
@@ -246,4 +246,50 @@ fn votes_and_snapshots_that_cannot_be_decoded_are_fetched_again() {
     assert!(world.quorum(leader).is_recovering() && losses(&world, leader).values.is_some());
     world.run_until(3 * SECOND, "it has caught up", |world| !world.quorum(leader).is_recovering());
     assert!(losses(&world, leader).is_empty());
+}
+
+/// The leader has just lost its link to the intact voter, and the damaged one fetches from it.
+fn world_whose_leader_reaches_only_a_damaged_voter() -> (World, [BrokerId; 3]) {
+    let (mut world, leader) = world_with_leader(3);
+    let others = world.quorum(leader).other_voters();
+    let damaged = others[0];
+    let intact = others[1];
+
+    world.kill(damaged);
+    damage_log(&mut world, damaged, 2);
+    world.cut(leader, intact);
+    world.start(damaged);
+    world.run_until(SECOND, "it fetches", |world| world.quorum(damaged).log_end() > 2);
+    (world, [leader, damaged, intact])
+}
+
+#[test]
+fn a_leader_whose_majority_needs_a_recovering_voter_resigns() {
+    let (mut world, [leader, damaged, _]) = world_whose_leader_reaches_only_a_damaged_voter();
+    world.run_until(SECOND, "it resigns", |world| !world.quorum(leader).is_leader());
+
+    // Only a voter without a leader votes again, so the quorum continues despite the cut link.
+    world.run_until(20 * SECOND, "a leader commits", |world| world.leader().is_some());
+    world.run_until(SECOND, "it has caught up", |world| losses(world, damaged).is_empty());
+}
+
+#[test]
+fn a_voter_counts_for_the_majority_again_after_its_recovery() {
+    let (mut world, [leader, damaged, intact]) = world_whose_leader_reaches_only_a_damaged_voter();
+    let epoch = world.quorum(leader).epoch();
+    world.heal();
+    world.run_until(SECOND, "it has caught up", |world| !world.quorum(damaged).is_recovering());
+
+    world.kill(intact);
+    world.advance(3 * SECOND);
+    assert_eq!((world.leader(), world.quorum(leader).epoch()), (Some(leader), epoch));
+}
+
+#[test]
+fn a_voter_is_not_removed_if_the_remaining_majority_needs_a_recovering_one() {
+    let (mut world, [leader, _, intact]) = world_whose_leader_reaches_only_a_damaged_voter();
+    let directory = world.nodes[&intact].directory;
+    let removed =
+        world.step(leader, |process, cx| process.quorum.remove_voter(cx, intact, directory));
+    assert_eq!(removed, Err(VoterChangeError::NoIntactMajority));
 }
