@@ -4,7 +4,8 @@
 //! Invariants: a member sends JoinGroup only after it has given up its revoked partitions. A
 //! response for an older generation changes nothing. The leader joins again when the partitions of
 //! its topics change, as in Kafka. In the cooperative protocol a static leader that restarts joins
-//! again too, and in the eager ones if a topic changed before it was back, unlike Kafka's.
+//! again too, and in the eager ones if a topic changed before it was back, unlike Kafka's. A
+//! static member that may have missed a generation loses its partitions.
 //!
 //! Not here: changes of the subscription.
 
@@ -73,6 +74,18 @@ pub(super) struct ClientClassicMemberState {
     rejoin_reason: &'static str,
     /// It took over an assignment that may be the first half of a cooperative rebalance.
     must_assign: bool,
+    /// The generation of its last assignment.
+    assigned_generation: i32,
+    /// The last generation in which it has certainly taken part.
+    joined_generation: i32,
+}
+
+impl ClientClassicMemberState {
+    /// A generation is stored only with its assignment, so the next coordinator may use the numbers
+    /// of later ones again, without this member.
+    pub(super) fn on_coordinator_lost(&mut self) {
+        self.joined_generation = self.assigned_generation;
+    }
 }
 
 impl GroupMember {
@@ -204,9 +217,29 @@ impl GroupMember {
             CoordinatorResponseStatus::from_code(response.error_code),
         ) {
             self.member_id = response.member_id.to_string();
+            if !self.owned.is_empty() && self.may_have_missed_generation(&response) {
+                // It stays in this phase and joins again, because its request has claimed them.
+                self.classic.rejoin_reason = "it has missed a generation and lost its partitions";
+                return self.lose_partitions();
+            }
+
             self.generation = response.generation_id;
+            self.classic.joined_generation = response.generation_id;
             self.enter_sync_phase(&response);
         }
+    }
+
+    /// Whether other members may have had its partitions, and committed higher offsets.
+    ///
+    /// A static member that is late for a rebalance stays in the group with its old subscription
+    /// (`GroupMetadataManager.completeClassicGroupJoin`). A heartbeat would then get
+    /// `ILLEGAL_GENERATION`, but a JoinGroup has no generation that the coordinator could check.
+    fn may_have_missed_generation(&self, response: &JoinGroupResponse) -> bool {
+        // A group of KIP-848 has no leader. Its epochs can jump, and it waits for each revocation.
+        let is_classic_group = !response.leader.is_empty();
+        is_classic_group
+            && self.options.instance_id.is_some()
+            && response.generation_id > self.classic.joined_generation.saturating_add(1)
     }
 
     fn enter_sync_phase(&mut self, response: &JoinGroupResponse) {
@@ -377,6 +410,8 @@ impl GroupMember {
     fn apply_assignment(&mut self, now_ms: u64, assigned: BTreeSet<TopicPartition>) {
         self.classic.phase = ClientClassicRebalancePhase::Stable;
         self.classic.rejoin_reason = "";
+        self.classic.assigned_generation = self.generation;
+        self.classic.joined_generation = self.generation;
         self.classic.heartbeat_at_ms = now_ms + u64::from(self.options.heartbeat_interval_ms);
         self.commit_at_ms = self.next_commit_ms(now_ms);
 

@@ -113,6 +113,7 @@ impl GroupMember {
     /// The broker is no longer the coordinator, or does not respond.
     pub(super) fn mark_coordinator_unknown(&mut self, now_ms: u64) {
         self.coordinator = None;
+        self.classic.on_coordinator_lost();
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
     }
 

@@ -1,5 +1,6 @@
 //! A member with scripted coordinators: tests of both protocols, and of the classic one.
 
+mod missed_generations;
 mod reconciling;
 
 use super::*;
