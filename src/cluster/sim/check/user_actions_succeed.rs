@@ -27,6 +27,7 @@ use kafkarium_engine::group::{OFFSETS_TOPIC, hash_to_partition};
 use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::{PeerMessageBody, PeerRequest};
 
 /// The rule's name.
 pub(crate) const RULE: &str = "UserActionsSucceed";
@@ -135,9 +136,29 @@ fn copy_with_unavailable_nodes(world: &World) -> World {
     copy
 }
 
+/// Waits until the heartbeats that unavailable brokers have sent have arrived. A late one unfences
+/// even a dead broker for a session, in which it can become a leader or a coordinator. Kafka does
+/// the same (`BrokerHeartbeatManager.calculateNextBrokerState`).
+fn wait_for_late_heartbeats(world: &mut World) {
+    let mut last_arrival = world.now;
+    for (at, from, message) in world.messages_in_flight() {
+        let is_heartbeat =
+            matches!(message.body, PeerMessageBody::Request(PeerRequest::BrokerHeartbeat(_)));
+        if is_heartbeat && !is_available(world, from) {
+            last_arrival = last_arrival.max(at);
+        }
+    }
+
+    while world.now < last_arrival {
+        world.wait_before_retry();
+    }
+}
+
 /// Waits until a controller has fenced exactly the unavailable brokers. Returns a broker for the
 /// user's requests.
 fn wait_until_settled(world: &mut World) -> Option<BrokerId> {
+    wait_for_late_heartbeats(world);
+
     let settled_broker = |world: &World| {
         let image = active_controller(world)?.metadata_image();
         let is_unfenced =
@@ -255,5 +276,47 @@ impl UserTransport for World {
             self.step();
         }
         self.advance_to(end);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::ScheduledSimEvent;
+    use kafkarium_base::config::Timing;
+    use kafkarium_protocol::peer::{BrokerHeartbeatRequest, PeerMessage};
+
+    #[test]
+    fn a_dead_broker_stays_fenced_once_the_cluster_has_settled() {
+        let mut world = World::new(1, 3, Timing::Lab);
+        for id in 1..=3 {
+            world.start_broker(BrokerId(id));
+        }
+        wait_until_settled(&mut world).expect("the cluster starts");
+
+        let controller = active_controller(&world).expect("a controller");
+        let to = controller.config().broker;
+        let dead = BrokerId(to.0 % 3 + 1);
+        let broker_epoch = controller.metadata_image().brokers[&dead].broker_epoch;
+        let heartbeat = PeerRequest::BrokerHeartbeat(BrokerHeartbeatRequest {
+            broker: dead,
+            broker_epoch,
+            current_metadata_offset: broker_epoch,
+            want_fence: false,
+            want_shut_down: false,
+            damaged: Default::default(),
+        });
+        let message = Box::new(PeerMessage::new(1, PeerMessageBody::Request(heartbeat)));
+        let incarnation = world.nodes[&to].incarnation;
+
+        world.kill_broker(dead);
+        let delivery = ScheduledSimEvent::Deliver { from: dead, to, incarnation, message };
+        world.schedule(world.now.plus_millis(2_000), delivery);
+        wait_until_settled(&mut world).expect("the dead broker is fenced");
+
+        for _ in 0..ATTEMPTS {
+            world.wait_before_retry();
+            assert!(world.newest_image().expect("metadata").brokers[&dead].fenced);
+        }
     }
 }

@@ -337,6 +337,17 @@ impl World {
         self.queue.insert((at.max(self.now), *counter), event);
     }
 
+    /// The messages between nodes that have not arrived yet, each after its time of arrival and its
+    /// sender.
+    pub(crate) fn messages_in_flight(
+        &self,
+    ) -> impl Iterator<Item = (Instant, BrokerId, &PeerMessage)> {
+        self.queue.iter().filter_map(|((at, _), event)| match event {
+            ScheduledSimEvent::Deliver { from, message, .. } => Some((*at, *from, &**message)),
+            _ => None,
+        })
+    }
+
     /// When the next event happens.
     pub(crate) fn next_event_at(&self) -> Option<Instant> {
         self.queue.first_key_value().map(|((at, _), _)| *at)
