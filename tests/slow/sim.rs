@@ -1,6 +1,7 @@
 //! The simulator: a seed repeats its run to the byte, and the rules hold under faults that really
 //! happened.
 
+use crate::support::cli;
 use crate::support::{has_full_sweeps, sample};
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::Instant;
@@ -33,6 +34,22 @@ fn the_same_seed_gives_the_same_trace() {
     let second = run_seed(options(7));
     assert_eq!((first.hash, first.trace_lines), (second.hash, second.trace_lines));
     assert_ne!(first.hash, run_seed(options(8)).hash);
+}
+
+#[test]
+fn the_summary_has_a_line_for_each_failed_seed_above_their_list() {
+    let home = tempfile::tempdir().expect("a folder");
+    let args = ["sim", "--seed", "1", "--seeds", "2", "--mutant", "ack-before-isr"];
+    let (_, output, _) = cli::run(home.path(), &args);
+
+    let lines: Vec<&str> = output.lines().collect();
+    let [.., first, second, list] = lines[..] else { panic!("{output}") };
+    assert!(first.starts_with("seed 1 breaks NoCommittedRecordLost: "), "{output}");
+    assert!(second.starts_with("seed 2 breaks NoCommittedRecordLost: "), "{output}");
+    assert_eq!(
+        list,
+        r#"2 seeds failed: [(1, "NoCommittedRecordLost"), (2, "NoCommittedRecordLost")]"#
+    );
 }
 
 #[test]

@@ -108,7 +108,7 @@ impl SimArgs {
                 self.shrink_and_save_seed(summary.last, None)
             }
             None => Ok(()),
-            Some((seed, rule)) => {
+            Some(FailedSeed { seed, rule, .. }) => {
                 self.shrink_and_save_seed(*seed, Some(rule))?;
                 Err(CliError::failed(""))
             }
@@ -251,6 +251,27 @@ fn format_ledger_counts(report: &ledger::LedgerReport) -> String {
     format!("{} records acknowledged, {} readable, {lost}\n", counts.acked, counts.readable)
 }
 
+/// A seed whose run has failed.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct FailedSeed {
+    seed: u64,
+    /// The rule that was broken.
+    rule: &'static str,
+    /// What was seen, in one line.
+    what: String,
+}
+
+/// Formats a line for each failed seed, and then the list of all of them that scripts read.
+fn format_failed_seeds(failed: &[FailedSeed]) -> String {
+    let mut text = String::new();
+    for FailedSeed { seed, rule, what } in failed {
+        writeln!(text, "seed {seed} breaks {rule}: {what}").expect("a string takes everything");
+    }
+
+    let list: Vec<_> = failed.iter().map(|failed| (failed.seed, failed.rule)).collect();
+    format!("{text}{} seeds failed: {list:?}", list.len())
+}
+
 /// The totals of all runs so far.
 #[derive(Default)]
 struct SimSummary {
@@ -258,8 +279,7 @@ struct SimSummary {
     done: u64,
     /// The last seed that was run.
     last: u64,
-    /// The seeds that failed, each with the rule that was broken.
-    failed: Vec<(u64, &'static str)>,
+    failed: Vec<FailedSeed>,
     virtual_ms: u64,
     acked: usize,
     hash: u64,
@@ -293,10 +313,13 @@ impl SimSummary {
 
         if !is_deterministic {
             output::print_text(&format!("seed {seed}: two runs differ"))?;
-            self.failed.push((seed, "determinism"));
+            let what = "two runs differ".to_owned();
+            self.failed.push(FailedSeed { seed, rule: "determinism", what });
         }
         if let Some(failure) = &report.failure {
-            self.failed.push((seed, failure.violation.rule));
+            let what = failure.violation.what.lines().next().unwrap_or_default().to_owned();
+            self.failed.push(FailedSeed { seed, rule: failure.violation.rule, what });
+
             let again = if args.assess {
                 format!("run it again: the same command with --seed {seed} --seeds 1")
             } else {
@@ -318,9 +341,9 @@ impl SimSummary {
         let done = self.done;
         let acked = self.acked;
         let hash = self.hash;
-        let verdict = match self.failed.len() {
-            0 => "every rule held".to_owned(),
-            count => format!("{count} seeds failed: {:?}", self.failed),
+        let verdict = match self.failed.as_slice() {
+            [] => "every rule held".to_owned(),
+            failed => format_failed_seeds(failed),
         };
         format!(
             "{}{done} seeds in {seconds:.1} s, {per_minute:.0} a minute, {per_second:.0} virtual \
@@ -374,7 +397,7 @@ fn run_seeds(args: &SimArgs) -> Result<SimSummary, CliError> {
     })?;
 
     summary.failed.sort();
-    summary.failed.dedup_by_key(|(seed, _)| *seed);
+    summary.failed.dedup_by_key(|failed| failed.seed);
     output::print_text(&summary.to_text(started_at))?;
     Ok(summary)
 }
