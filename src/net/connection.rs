@@ -319,8 +319,15 @@ pub(crate) async fn resolve_broker_address(
             format!("the name lookup of {} timed out", address.host),
         )
     })?;
-    let found: Vec<SocketAddr> =
+    let mut found: Vec<SocketAddr> =
         found.map_err(|error| ConnectError::new(ConnectionSetupStep::Resolve, error))?.collect();
+
+    // Commands reach the user's own cluster by this name, and another program may have its port on
+    // `::1`. Java's clients prefer IPv4 too.
+    if address.host == "localhost" {
+        found.sort_by_key(SocketAddr::is_ipv6);
+    }
+
     if found.is_empty() {
         Err(ConnectError::new(ConnectionSetupStep::Resolve, "it has no address"))
     } else {

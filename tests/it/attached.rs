@@ -2,6 +2,7 @@
 //! except for what clients cannot see.
 
 use crate::support::attached::{attach, execute_ok, run_line, view_request};
+use crate::support::child_process::OutputInTime;
 use crate::support::{ServerProcess, client_command, eventually, start_live_cluster};
 use kafkarium_attached::{AttachedBackend, ClusterHealth};
 use kafkarium_command::parse_line;
@@ -224,8 +225,10 @@ fn an_attached_cluster_is_changed_only_with_operate() {
 /// The exit code and output of `kafkarium status`.
 fn run_status(servers: &str) -> (Option<i32>, String) {
     let mut command = client_command();
-    let output =
-        command.args(["status", "--output", "json", "-b", servers]).output().expect("it starts");
+    let output = command
+        .args(["status", "--output", "json", "-b", servers])
+        .output_in_time()
+        .expect("it starts");
     (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
 }
 

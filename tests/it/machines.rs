@@ -74,6 +74,11 @@ fn another_program_on_the_ipv6_port_causes_a_warning() {
         let has_warning = server.stderr().contains(&format!("localhost:{port} may reach it"));
         assert_eq!(has_warning, other.is_ok(), "{}", server.stderr());
     }
+
+    // The other program never answers.
+    let mut command = kafkarium_command(server.folder());
+    let output = command.args(["topics", "--data=data"]).output_in_time().expect("it starts");
+    assert!(output.status.success(), "{output:?}");
 }
 
 #[test]

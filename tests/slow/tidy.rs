@@ -301,6 +301,17 @@ fn only_the_harness_names_the_program() {
     assert_none("tests that start the program without `kafkarium_command`", &found);
 }
 
+/// A program that hangs would block `cargo test` for ever.
+#[test]
+fn quick_tests_wait_for_a_program_with_a_limit() {
+    let files = ["tests/it", "tests/support"].into_iter().flat_map(rust_files);
+    let found: Vec<String> = files
+        .filter(|(_, text)| text.contains(".output()") || text.contains(".wait_with_output()"))
+        .map(|(path, _)| path.display().to_string())
+        .collect();
+    assert_none("tests that need `output_in_time`", &found);
+}
+
 #[test]
 fn only_a_simulated_world_plants_bugs() {
     // The command language has their names; live hosts refuse the verb.

@@ -23,6 +23,9 @@ pub(crate) const SOCKET_FILE: &str = "control.sock";
 const SOCKET_PATH_BYTES_MAX: usize = 103;
 /// The beginning of the name of a [`SocketFolder`].
 const SOCKET_FOLDER_PREFIX: &str = "socket-";
+/// Exists in a [`SocketFolder`] once that is locked. Without it, the folder may be too new for a
+/// lock.
+const LOCKED_FILE: &str = "locked";
 /// The bits of a mode that let the group or other users write.
 const WRITABLE_BY_OTHERS: u32 = 0o022;
 
@@ -136,7 +139,7 @@ pub(crate) fn probe_socket_in(folder: &Path) -> io::Result<PathBuf> {
 }
 
 /// A private folder with a short path, for one control socket. It is removed when it is dropped, or
-/// after a kill by the next process that creates one.
+/// else by the next process that creates one.
 #[derive(Debug)]
 pub struct SocketFolder {
     path: PathBuf,
@@ -160,6 +163,7 @@ impl SocketFolder {
         DirBuilder::new().mode(0o700).create(&path)?;
         let folder = SocketFolder { lock: File::open(&path)?, path };
         folder.lock.try_lock()?;
+        File::create_new(folder.path.join(LOCKED_FILE))?;
         probe_socket_in(&folder.path)?;
         Ok(folder)
     }
@@ -180,9 +184,8 @@ impl Drop for SocketFolder {
 fn remove_stale_socket_folders(runtime: &Path) {
     for entry in fs::read_dir(runtime).into_iter().flatten().flatten() {
         let folder = entry.path();
-        // A folder without its socket may be so new that it has no lock yet.
         if entry.file_name().to_string_lossy().starts_with(SOCKET_FOLDER_PREFIX)
-            && folder.join(SOCKET_FILE).exists()
+            && folder.join(LOCKED_FILE).exists()
             && File::open(&folder).is_ok_and(|lock| lock.try_lock_shared().is_ok())
         {
             let _ = fs::remove_dir_all(&folder);
@@ -256,15 +259,14 @@ mod tests {
     fn only_the_sockets_of_dead_processes_are_removed() {
         let runtime = short_folder();
         let running = SocketFolder::create_in(runtime.path()).expect("created");
-        let dead = runtime.path().join("socket-1");
-        let ephemeral = runtime.path().join("1-a-0");
-        for folder in [&running.path, &dead, &ephemeral] {
-            fs::create_dir_all(folder).expect("created");
-            UnixListener::bind(folder.join(SOCKET_FILE)).expect("bound");
-        }
+        // A process can end after it has removed its socket, and before it drops the folder.
+        let dead = SocketFolder::create_in(runtime.path()).expect("created");
+        dead.lock.unlock().expect("unlocked");
+        let starting = runtime.path().join("socket-1");
+        fs::create_dir(&starting).expect("created");
 
         SocketFolder::create_in(runtime.path()).expect("created");
-        assert!(running.socket_path().exists() && ephemeral.exists() && !dead.exists());
+        assert!(running.path.exists() && starting.exists() && !dead.path.exists());
     }
 
     #[test]

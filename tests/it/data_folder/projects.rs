@@ -6,7 +6,8 @@ use std::path::Path;
 #[test]
 fn each_project_has_a_folder_and_a_reset_takes_one_or_all() {
     let temporary = tempfile::tempdir().expect("a folder");
-    let home = temporary.path();
+    // `data reset` prints paths without links, and on macOS `TMPDIR` has one.
+    let home = &temporary.path().canonicalize().expect("it exists");
     // The folders have the same name, which is too long for the path of a socket.
     let [shop, logs] = ["shop", "logs"].map(|name| format!("{name}/{}", "docker".repeat(8)));
     write_project(home, &shop, "");

@@ -1,5 +1,7 @@
 //! The command line with many spellings, encodings and scripts, and commands that wait.
 
+#[cfg(target_os = "linux")]
+mod export_line;
 mod files;
 mod habits;
 mod node_command;
