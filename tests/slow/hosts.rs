@@ -1,13 +1,29 @@
 //! Both hosts carry out the same language: every command of the catalogue is given to a live
 //! cluster and to a simulated one, and what they answer is compared: done or not, exit code, words
 //! but for numbers, and the shape of what programs get.
+//!
+//! All entrances carry it out alike too: the examples of the grammar have the same outcome and the
+//! same effect in a shell, through `ctl`, in the simulator and on an attached cluster.
 
-use crate::support::start_live_cluster;
-use kafkarium_command::{Reply, command_docs, parse_line};
+use crate::support::attached::attach_to;
+use crate::support::cli::home;
+use crate::support::{
+    ServerProcess, eventually, has_full_sweeps, kafkarium_command, start_live_cluster,
+};
+use kafkarium_attached::{AttachedCluster, ChangePermission};
+use kafkarium_cluster::control_socket::{ControlSocketClient, ControlSocketRequest};
+use kafkarium_command::{
+    Command, CommandReplyJson, CommandRoute, Reply, command_docs, parse_line, split_words,
+};
 use kafkarium_config::options::{ClusterOptions, Durability};
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::Path;
+use std::process;
 
 /// Given in this order. What follows `~` is why more than the exit code may differ.
 const SCRIPT: &str = "
@@ -278,4 +294,329 @@ fn no_command_is_forgotten() {
         .filter(|name| !given(name) && !HOST_SPECIFIC.contains(&name.as_str()))
         .collect();
     assert!(missing.is_empty(), "neither given to both hosts nor one host's alone: {missing:?}");
+}
+
+/// The examples of every command that reaches a cluster: all of them, or only the first of each.
+fn examples(takes_all: bool) -> Vec<String> {
+    let mut lines = Vec::new();
+    for doc in command_docs() {
+        lines.push(doc.example.clone());
+        if takes_all {
+            // The others follow the description.
+            lines.extend(doc.description.split("\n\n").skip(1).map(str::to_owned));
+        }
+    }
+    lines.retain(|line| parse_line(line).is_ok_and(|command| !command.is_console_local()));
+    lines
+}
+
+fn command_of(line: &str) -> Command {
+    parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"))
+}
+
+/// Whether a line writes or reads records, and then ends.
+fn is_job(line: &str) -> bool {
+    line.split(' ').nth(1) == Some("orders")
+        && matches!(command_of(line), Command::Produce(_) | Command::Consume(_))
+        && !["--name", "--rate", "--pause", "--follow"].iter().any(|flag| line.contains(flag))
+}
+
+/// The program with a line between `before` and the option that names its cluster.
+fn shell_command(home: &Path, before: &str, line: &str, option: &str) -> process::Command {
+    let mut words = split_words(line).expect("closed quotes");
+    // `undo` takes all words after its first argument.
+    let at = if words[0] == "undo" { 1 } else { words.len() };
+    words.insert(at, option.to_owned());
+
+    let mut command = kafkarium_command(home);
+    command.args(before.split_whitespace()).args(words);
+    command
+}
+
+/// The exit code, the output and the messages of a program.
+fn finish(command: &mut process::Command) -> (u8, String, String) {
+    let output = command.output().expect("it starts");
+    let exit_code = output.status.code().and_then(|code| code.try_into().ok());
+    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
+    (exit_code.expect("no signal"), text(output.stdout), text(output.stderr))
+}
+
+/// Answers like a cluster with a broker on port 1, and refuses any other line by repeating it.
+fn echo_commands(listener: &UnixListener) {
+    for stream in listener.incoming().flatten() {
+        std::thread::spawn(move || echo_command(stream));
+    }
+}
+
+fn echo_command(mut stream: UnixStream) {
+    let mut request = String::new();
+    BufReader::new(&stream).read_line(&mut request).expect("a request");
+    let Ok(ControlSocketRequest { line, .. }) = serde_json::from_str(&request) else { return };
+
+    let reply = match line.as_str() {
+        "broker list" => Reply::success_with_data("", json!([{"port": 1, "state": "Running"}])),
+        _ => Reply::timed_out(line),
+    };
+    writeln!(stream, "{}", json!(CommandReplyJson::from(reply))).expect("the client waits");
+}
+
+/// What a host then does with them is compared above, so this holds in every state of a cluster.
+#[test]
+fn faults_and_background_clients_reach_the_host_unchanged() {
+    let home = home();
+    let listener = UnixListener::bind(home.path().join("control")).expect("a socket");
+    std::thread::spawn(move || echo_commands(&listener));
+
+    let mut lines = examples(has_full_sweeps());
+    lines.retain(|line| command_of(line).route() == CommandRoute::Host && !is_job(line));
+    assert!(lines.len() > 50, "{lines:?}");
+
+    for line in &lines {
+        let mut ways = vec![("", "--socket=control"), ("ctl", "--socket=control")];
+        // By the shell's defaults, these write in the foreground or name the topic `stop`.
+        let is_foreground =
+            line.ends_with(" stop") || (line.contains("--rate") && !line.contains("--name"));
+        if !is_foreground {
+            ways.push(("", "-blocalhost:1"));
+        }
+
+        for (before, option) in ways {
+            let mut shell = shell_command(home.path(), before, line, option);
+            let (exit_code, _, message) = finish(shell.env("KAFKARIUM_SOCKET", "control"));
+            let received = message.lines().last().and_then(|last| last.strip_prefix("kafkarium: "));
+            assert_eq!(exit_code, Reply::TIMED_OUT, "{before} {line} {option}: {message}");
+            assert_eq!(received.map(command_of), Some(command_of(line)), "{before} {option}");
+        }
+    }
+}
+
+/// A way to give a command to a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Way {
+    Ctl,
+    /// A shell that knows only the Kafka ports.
+    Bootstrap,
+    Socket,
+    Simulator,
+    Attached,
+}
+
+/// The starts of the examples that some ways cannot run like the others, with the exit code there.
+const EXCEPTIONS: &[(&str, &[Way], u8)] = &[
+    // Clients do not see the disks.
+    ("broker metrics", &[Way::Bootstrap, Way::Attached], Reply::UNAVAILABLE),
+    ("elect align", &[Way::Simulator], 0),
+    // The simulator has no SCRAM users.
+    ("user list", &[Way::Simulator], Reply::FAILED),
+];
+
+/// A cluster, and one way to it.
+enum Subject {
+    Shell(Way, ServerProcess),
+    Attached(AttachedCluster, ServerProcess),
+    Simulator(Box<InteractiveSim>),
+}
+
+/// What an example has done.
+#[derive(Debug)]
+struct Outcome {
+    exit_code: u8,
+    printed: String,
+    /// The state of the cluster after it.
+    state: Value,
+}
+
+impl Subject {
+    fn start(way: Way) -> Subject {
+        if way == Way::Simulator {
+            return Subject::Simulator(Box::new(InteractiveSim::new(SimRun::interactive(1, 3), 1)));
+        }
+        let server = ServerProcess::start(&["--set=offsets.topic.num.partitions=3"]);
+        match way {
+            Way::Attached => Subject::Attached(
+                attach_to(&server.bootstrap(), ChangePermission::Operator),
+                server,
+            ),
+            _ => Subject::Shell(way, server),
+        }
+    }
+
+    /// Gives a line to the host itself.
+    fn on_host(&mut self, line: &str) -> CommandReplyJson {
+        match self {
+            Subject::Simulator(sim) => sim.execute(command_of(line)).into(),
+            Subject::Shell(_, server) | Subject::Attached(_, server) => {
+                let client = ControlSocketClient::connect(&server.folder().join("control"));
+                client.and_then(|mut client| client.execute(line)).expect("a reply")
+            }
+        }
+    }
+
+    /// Gives a line to the cluster in this way. Returns its exit code and all that it prints.
+    fn execute(&mut self, line: &str) -> (u8, String) {
+        let reply = match self {
+            Subject::Simulator(_) => self.on_host(line),
+            Subject::Attached(cluster, _) => {
+                cluster.request_refresh();
+                cluster.execute_command(command_of(line)).into()
+            }
+            Subject::Shell(way, server) => {
+                let option = match way {
+                    Way::Bootstrap => format!("-b{}", server.bootstrap()),
+                    _ => format!("--socket={}", server.folder().join("control").display()),
+                };
+                let before = if *way == Way::Ctl { "ctl" } else { "" };
+                let (exit_code, output, message) =
+                    finish(&mut shell_command(home().path(), before, line, &option));
+                return (exit_code, output + &message);
+            }
+        };
+        (reply.exit_code, reply.text)
+    }
+
+    /// What examples change, without ids and without what chance decides.
+    fn state(&mut self) -> Value {
+        eventually("the end of all moves", || {
+            let has_ended =
+                self.on_host("reassign list").data.as_array().is_some_and(Vec::is_empty);
+            if !has_ended {
+                // This lets a simulated cluster's time pass too.
+                self.on_host("wait alive = 0 --within 200ms");
+            }
+            has_ended.then_some(())
+        });
+
+        let column = |rows: &Value, field: &str| -> Vec<Value> {
+            rows.as_array().into_iter().flatten().map(|row| row[field].clone()).collect()
+        };
+        let sum =
+            |rows: &Value, field| column(rows, field).iter().filter_map(Value::as_i64).sum::<i64>();
+        let orders = &self.on_host("topic describe orders").data["partitions"];
+        let replicas = column(orders, "replicas");
+        json!({
+            "topics": column(&self.on_host("topic list").data, "name"),
+            "replicas": Vec::from_iter(replicas.iter().map(|ids| ids.as_array().map(Vec::len))),
+            "written": sum(orders, "high_watermark"),
+            "is_truncated": sum(orders, "log_start_offset") > 0,
+            "has_retention": self.on_host("config describe topic orders").text.contains("60000"),
+            "committed": sum(&self.on_host("group describe billing").data["partitions"], "committed"),
+            "quotas": self.on_host("quota list").text,
+        })
+    }
+}
+
+/// Prepares a cluster with a topic and a group, injects `faults`, and runs the lines in one way.
+fn run_examples(way: Way, faults: &[&str], lines: &[String]) -> Vec<Outcome> {
+    let mut subject = Subject::start(way);
+    let setup = [
+        "topic create orders --assignment 1,2,3",
+        "produce orders --partition 0 --count 3 --value item",
+        "produce orders --partition 1 --count 3 --value item",
+        "produce orders --partition 2 --count 3 --value item",
+        "group reset billing orders --to 1 --execute",
+    ];
+    for line in setup.iter().chain(faults) {
+        let reply = subject.on_host(line);
+        assert!(reply.ok, "{way:?}: {line}: {}", reply.text);
+    }
+
+    let mut outcomes = Vec::new();
+    for line in lines {
+        let (exit_code, printed) = subject.execute(line);
+        let state = if command_of(line).is_read_only() { Value::Null } else { subject.state() };
+        outcomes.push(Outcome { exit_code, printed, state });
+    }
+    outcomes
+}
+
+/// The examples that work on any cluster. Those that read come first, and those that delete last.
+fn examples_for_any_cluster(takes_all: bool) -> Vec<String> {
+    let mut lines = examples(takes_all);
+    lines.retain(|line| {
+        is_job(line)
+            || (command_of(line).route() != CommandRoute::Host && !line.contains("--follow"))
+    });
+    lines.sort_by_cached_key(|line| {
+        let command = command_of(line);
+        (
+            !command.is_read_only(),
+            line.starts_with("topic delete "),
+            command.deletes_data(),
+            !line.starts_with("consume"),
+            !is_job(line),
+        )
+    });
+    lines
+}
+
+/// Runs the lines in every way, each on a cluster of its own, and compares them with `ctl`.
+/// Returns the exit code of each line.
+fn compare_ways(faults: &[&str], lines: &[String]) -> BTreeMap<String, u8> {
+    let ways = [Way::Ctl, Way::Bootstrap, Way::Socket, Way::Simulator, Way::Attached];
+    let outcomes = std::thread::scope(|scope| {
+        let threads = ways.map(|way| scope.spawn(move || run_examples(way, faults, lines)));
+        threads.map(|thread| thread.join().expect("the examples have run"))
+    });
+
+    let mut differ = Vec::new();
+    for (way, of_way) in ways.iter().zip(&outcomes) {
+        for ((line, outcome), of_ctl) in lines.iter().zip(of_way).zip(&outcomes[0]) {
+            let exception = EXCEPTIONS
+                .iter()
+                .find(|(start, ways, _)| line.starts_with(start) && ways.contains(way));
+            let exit_code = match (exception, way) {
+                (Some((.., exit_code)), _) => *exit_code,
+                (None, Way::Bootstrap | Way::Socket) if line.starts_with("status") => {
+                    u8::from(!faults.is_empty())
+                }
+                (None, _) => of_ctl.exit_code,
+            };
+
+            let records = |outcome: &Outcome| {
+                outcome.printed.lines().filter(|line| line.ends_with("item")).count()
+            };
+            let has_same_records = exit_code != 0 || records(outcome) == records(of_ctl);
+            if outcome.exit_code != exit_code || outcome.state != of_ctl.state || !has_same_records
+            {
+                differ.push(format!("{line}\n  {way:?}: {outcome:?}\n  Ctl: {of_ctl:?}"));
+            }
+        }
+    }
+    assert!(differ.is_empty(), "{}", differ.join("\n"));
+    lines.iter().cloned().zip(outcomes[0].iter().map(|outcome| outcome.exit_code)).collect()
+}
+
+#[test]
+fn every_entrance_runs_the_examples_alike_on_a_healthy_cluster() {
+    let exit_codes = compare_ways(&[], &examples_for_any_cluster(true));
+    assert_eq!(exit_codes["consume orders --from earliest --max 10"], 0);
+    assert_eq!(exit_codes["group reset billing --all-topics --to latest"], 0);
+}
+
+#[test]
+fn every_entrance_runs_the_examples_alike_with_a_partition_offline() {
+    let faults = [
+        "stop 3",
+        "wait leader orders-2 = none --within 60s",
+        "wait controller != none --within 60s",
+    ];
+    let mut lines = examples_for_any_cluster(has_full_sweeps());
+    for line in lines.iter_mut().filter(|line| line.starts_with("reassign start")) {
+        // A move to the stopped broker would never end.
+        line.push_str(" --dry-run");
+    }
+
+    let exit_codes = compare_ways(&faults, &lines);
+    assert_ne!(exit_codes["consume orders --from earliest --max 10"], 0);
+}
+
+#[test]
+fn every_entrance_runs_the_examples_alike_with_a_name_that_does_not_exist() {
+    let mut lines = examples_for_any_cluster(has_full_sweeps());
+    lines.retain(|line| line.contains("orders") || line.contains("billing"));
+    for (number, line) in lines.iter_mut().enumerate() {
+        // Some examples create their topic, so each gets another name.
+        *line = line.replace("orders", &format!("typo{number}")).replace("billing", "nobody");
+    }
+    assert_eq!(compare_ways(&[], &lines)["group describe nobody"], Reply::FAILED);
 }

@@ -140,6 +140,11 @@ impl PlayLessonArgs {
             .collect::<Result<Vec<Lesson>, CliError>>()?;
         self.validate_http()?;
         self.validate_options(&lessons)?;
+        if self.cluster.is_named() && !self.attached {
+            output::print_notice(
+                "kafkarium: the lesson has a cluster of its own: --attached plays it on the named one",
+            );
+        }
 
         if self.check {
             // An incident takes half a minute on real brokers, so it is checked there only if it is

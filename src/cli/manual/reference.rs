@@ -36,8 +36,11 @@ files and output. Only these defaults depend on where you type it:
 /// The text below that table.
 const DEFAULTS_NOTES: &str = "
 The middle column also applies, however you name the cluster, to faults, background clients such as
-`produce --name`, `broker`, `pipelines`, `wait` and `expect`. The envelope has the fields `ok`,
-`text`, `data` and `exit_code`. A degraded cluster is a result of `status`, so `ok` is true.
+`produce --name`, `broker`, `pipelines`, `wait` and `expect`. The first column always applies to
+[`produce` and `consume`](records.md) with an option that only a shell has, or an endless `--follow`.
+
+The envelope has the fields `ok`, `text`, `data` and `exit_code`. A degraded cluster is a result of
+`status`, so `ok` is true, and `data.health` is `degraded`.
 
 Through the control socket, commands that move partitions return at once, and the cluster finishes
 the moves. `kafkarium ctl produce stop` stops all loads, whereas `kafkarium produce stop` writes to a
@@ -143,6 +146,19 @@ fn describe_defaults(entrance: Entrance) -> Vec<(&'static str, String)> {
         ),
         ("JSON is", either(defaults.wraps_json, "in an envelope", "the result alone")),
         ("`%n` starts at", defaults.first_record_number.to_string()),
+        ("`--size` fills a value with", format!("`{}`", char::from(defaults.sized_value.1))),
+        (
+            "`produce --within` limits",
+            either(defaults.fails_records_one_by_one, "each record", "all records"),
+        ),
+        (
+            "after a failed record, `produce`",
+            either(defaults.fails_records_one_by_one, "continues", "ends"),
+        ),
+        (
+            "`consume --follow` waits",
+            either(defaults.waits_until_interrupted, "until Ctrl-C", "for a limited time"),
+        ),
         (
             "`produce --rate` runs in the",
             either(defaults.runs_rate_in_background, "background", "foreground"),

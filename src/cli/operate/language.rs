@@ -16,7 +16,9 @@ use crate::cli::remote::status::StatusConnectionArgs;
 use clap::error::ErrorKind;
 use clap::{ArgMatches, Args, FromArgMatches, Subcommand};
 use kafkarium_command::access::AclChangeArgs;
-use kafkarium_command::{AclCommand, Command, CommandRoute, Entrance, GroupCommand, StatusOptions};
+use kafkarium_command::{
+    AclCommand, Command, CommandRoute, ConsoleCommand, Entrance, GroupCommand, StatusOptions,
+};
 use std::io::{self, IsTerminal};
 
 /// The commands of the language whose names belong to a command of `records`.
@@ -45,7 +47,7 @@ enum ShellAction {
 /// Hides a command that only a console has. It still parses, so that its error can say so.
 pub(crate) fn hide_if_console_only(verb: clap::Command) -> clap::Command {
     let name = verb.get_name();
-    let is_local = Command::is_console_verb(name) && !Command::is_shared_with_ctl(name);
+    let is_local = ConsoleCommand::has_subcommand(name) && !Command::is_shared_with_ctl(name);
     verb.hide(is_local)
 }
 

@@ -27,7 +27,7 @@ pub(super) enum ChosenCluster {
     Found(OwnCluster),
     /// Any cluster, by the bootstrap servers that are named.
     Servers(String),
-    /// Whatever listens on the default port, which is none of the user's clusters.
+    /// Whatever listens on the default port.
     DefaultAddress,
 }
 
@@ -66,7 +66,10 @@ pub(super) fn choose_unnamed(
     let own = match default_port_owner(&running, is_default_port_taken) {
         PortOwner::Own(own) => Some(own),
         PortOwner::Unknown => usual,
-        PortOwner::OtherProgram => match interactive_terminal() {
+        PortOwner::OtherListener if running.iter().any(|own| own.has_listener_on(DEFAULT_PORT)) => {
+            usual
+        }
+        PortOwner::OtherListener => match interactive_terminal() {
             Some(terminal) if is_change => ask(&running, &terminal)?,
             _ => {
                 output::print_notice(&describe_both(&running, usual.is_some()));
@@ -81,8 +84,8 @@ pub(super) fn choose_unnamed(
 enum PortOwner<'a> {
     /// This cluster has the port, or the port is free and only this cluster can be meant.
     Own(&'a OwnCluster),
-    /// The user's clusters run on other ports.
-    OtherProgram,
+    /// It is taken, and the user's clusters report other ports.
+    OtherListener,
     /// None of the user's clusters answers, or the port is free and several do.
     Unknown,
 }
@@ -93,7 +96,7 @@ fn default_port_owner(running: &[OwnCluster], is_taken: impl FnOnce() -> bool) -
         return PortOwner::Own(own);
     }
     if !answering.is_empty() && is_taken() {
-        return PortOwner::OtherProgram;
+        return PortOwner::OtherListener;
     }
 
     let meant = match answering.as_slice() {
@@ -182,7 +185,7 @@ mod tests {
         ] {
             let owner = match default_port_owner(&running, || is_taken) {
                 PortOwner::Own(own) => own.socket.to_str().expect("a number"),
-                PortOwner::OtherProgram => "other",
+                PortOwner::OtherListener => "other",
                 PortOwner::Unknown => "unknown",
             };
             assert_eq!(owner, expected, "{running:?}");

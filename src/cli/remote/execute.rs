@@ -103,13 +103,8 @@ impl ConnectionArgs {
                 None,
             ),
         };
-        let is_success = reply.is_success();
-        let failure = match printer.print(reply) {
-            // A closed pipe must not leave moves unfinished.
-            Err(closed) if is_success && closed.status == ExitStatus::Done => None,
-            Err(failure) => Some(self.explain_names(failure, &name_hints::names_in(command))),
-            Ok(()) => None,
-        };
+        let names = name_hints::names_in(command);
+        let failure = printer.print(reply).err().map(|error| self.explain_names(error, &names));
 
         let Some(reassigner) = rest else {
             if failure.is_none()

@@ -2,11 +2,13 @@
 //!
 //! Not here: which of them a command goes to (`choice`).
 
+use crate::cli::common::runtime::new_runtime;
 use crate::cli::common::{output, progress};
 use crate::cli::exit::{CliError, ExitStatus};
 use kafkarium_cluster::control_socket::ControlSocketClient;
 use kafkarium_command::CommandReplyJson;
 use kafkarium_config::data_dir;
+use kafkarium_live::procfs;
 use kafkarium_net::address::format_host_port;
 use kafkarium_view::BrokerState;
 use serde::Deserialize;
@@ -81,6 +83,23 @@ impl OwnCluster {
     /// Whether one of the bootstrap servers is a broker of this cluster.
     pub(super) fn has_any(&self, servers: &str) -> bool {
         self.ports().is_some_and(|ports| ports.has_any(servers))
+    }
+
+    /// Whether its process listens on a port, if only with a further listener. Only Linux shows it.
+    pub(super) fn has_listener_on(&self, port: u16) -> bool {
+        let Some(pid) = self.process_id() else { return false };
+        let mut listeners = procfs::tcp_sockets();
+        listeners.retain(|socket| socket.is_listening && socket.local.port() == port);
+
+        // Another program can have the same port on another address.
+        let is_own = |inode| procfs::sockets_of_process(pid).any(|own| own == inode);
+        !listeners.is_empty() && listeners.iter().all(|socket| is_own(socket.inode))
+    }
+
+    fn process_id(&self) -> Option<u32> {
+        let runtime = new_runtime().ok()?;
+        let stream = runtime.block_on(tokio::net::UnixStream::connect(&self.socket)).ok()?;
+        stream.peer_cred().ok()?.pid()?.try_into().ok()
     }
 
     /// Where the cluster is, for messages.

@@ -3,13 +3,15 @@
 
 use crate::support::child_process::run_with_input;
 use crate::support::cli::{home, run};
-use crate::support::{ServerProcess, eventually, kafkarium_command};
+use crate::support::terminal::PtyTerminal;
+use crate::support::{ServerProcess, eventually, isolated_command, kafkarium_command};
 use clap::error::ErrorKind as ClapErrorKind;
 use kafkarium::cli;
 use std::ffi::OsString;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
+use std::sync::Mutex;
 use tokio::net::TcpSocket;
 
 /// `LINE => TEXT`: the line succeeds and prints the text; with `=` before it, nothing else. Later
@@ -33,6 +35,7 @@ topics --list --exclude-internal => orders
 topics --json => "name":"orders"
 get topics -o json => "name":"orders"
 -b HOST:PORT topics list => orders
+ctl get topics => orders
 ctl topics --json => "name":"orders"
 brokers => port
 get brokers -b HOST:PORT --json => "broker":1
@@ -99,7 +102,7 @@ consume orders --group queue -n 1 => is a share group
 ctl consume orders -g queue => is a share group
 consume orders -g queue --name worker => is a share group
 elect preferred oders-0 => did you mean orders?
-produce orders --name x --compression gzip => inside the cluster, which has no --compression
+produce orders --rate 1/s --name x --file f => inside the cluster, which has no --file
 consume orders -c 1 => -n 1
 consume orders --nonsense => unexpected argument
 group delete --topic billing => unexpected argument
@@ -184,13 +187,18 @@ fn a_mistake_works_or_names_a_command_that_does() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Keeps other programs from the default port, without listening on it. `None` if one has it.
+/// The tests that need the default port take turns.
+static DEFAULT_PORT: Mutex<()> = Mutex::new(());
+
+/// Binds the default port, without listening on it. `None` if another program has it.
 fn reserve_default_port() -> Option<Vec<TcpSocket>> {
     let mut reserved = Vec::new();
     for (socket, address) in
         [(TcpSocket::new_v4(), "127.0.0.1:9092"), (TcpSocket::new_v6(), "[::1]:9092")]
     {
         let Ok(socket) = socket else { continue };
+        // Connections of an earlier test may still be in TIME_WAIT.
+        socket.set_reuseaddr(true).expect("the option is supported");
         match socket.bind(address.parse().expect("an address")) {
             Err(error) if error.kind() == ErrorKind::AddrInUse => return None,
             _ => reserved.push(socket),
@@ -227,10 +235,67 @@ fn a_command_without_an_address_finds_the_cluster_without_its_first_broker() {
     server.ctl("topic create orders --assignment 2:3");
     server.ctl("kill 1");
 
+    let _turn = DEFAULT_PORT.lock();
     let _reserved = eventually("port 9092 is free", reserve_default_port);
     eventually("the topics", || {
         run_line(&server, None, "topics").ok().filter(|out| out.contains("orders"))
     });
+}
+
+#[test]
+fn with_another_cluster_on_the_default_port_commands_name_both_and_a_person_chooses() {
+    let _turn = DEFAULT_PORT.lock();
+    drop(eventually("port 9092 is free", reserve_default_port));
+    let other = ServerProcess::start_with(9092, 1, &[], |_| ());
+    let own = ServerProcess::start_on(1, &[], |_| ());
+    let program = || kafkarium_command(own.folder());
+    let owners_of = |topic| [&own, &other].map(|server| server.ctl("topic list").contains(topic));
+
+    for line in ["topics", "status", "heal", "wait alive = 1"] {
+        let message = |command: &mut std::process::Command| {
+            let output = command.args(line.split(' ')).output().expect("it starts");
+            String::from_utf8(output.stderr).expect("UTF-8")
+        };
+        let unnamed = message(&mut program());
+        assert!(
+            [9092, own.port(1)].iter().all(|port| unnamed.contains(&format!(":{port}"))),
+            "{line}: {unnamed}"
+        );
+        assert!(!message(program().env("KAFKARIUM_DATA", "data")).contains(":9092"), "{line}");
+    }
+
+    for (answer, topic, expected) in [
+        ("1\n", "mine", [true, false]),
+        ("2\n", "theirs", [false, true]),
+        ("\n", "neither", [false, false]),
+    ] {
+        let mut typed = program();
+        typed.args(["topics", "create", topic]);
+        let mut terminal = PtyTerminal::start(typed, 80, 24);
+        terminal.wait_for_text("Number:");
+        terminal.keys(answer);
+        assert_eq!(terminal.wait_exit() == 0, expected.contains(&true), "{}", terminal.text());
+        assert_eq!(owners_of(topic), expected);
+    }
+
+    // A script is not asked, even on a terminal.
+    let mut script = isolated_command(Path::new("/bin/sh"), own.folder());
+    script.args(["-c", "\"$0\" topics create scripted; exit $?"]).arg(program().get_program());
+    assert_eq!(PtyTerminal::start(script, 80, 24).wait_exit(), 0);
+    assert_eq!(owners_of("scripted"), [false, true]);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_further_listener_on_the_default_port_is_no_other_cluster() {
+    let _turn = DEFAULT_PORT.lock();
+    drop(eventually("port 9092 is free", reserve_default_port));
+    let own = ServerProcess::start_on(1, &["--also-advertise=localhost:9092"], |_| ());
+
+    for line in ["topics describe nothing", "kill 9"] {
+        let message = run_line(&own, None, line).expect_err(line);
+        assert!(message.contains("there is no") && !message.contains("other cluster"), "{message}");
+    }
 }
 
 #[test]
