@@ -76,7 +76,7 @@ pub(crate) const SPARK: [&str; 7] = ["▁", "▂", "▃", "▄", "▅", "▆", "
 
 /// The ASCII replacement of a symbol; `None` if it is ASCII already, or if it came from the user's
 /// data.
-fn ascii_replacement(character: char) -> Option<&'static str> {
+pub fn ascii_replacement(character: char) -> Option<&'static str> {
     Some(match character {
         '◆' => "L",
         '★' => "C",
@@ -175,7 +175,6 @@ pub(crate) fn replace_non_ascii(buffer: &mut Buffer) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::path::Path;
     use unicode_width::UnicodeWidthStr;
 
     /// A glyph without an entry would show as `?` on every ASCII terminal; one that is two cells
@@ -225,41 +224,6 @@ mod tests {
             let character = glyph.chars().next().unwrap();
             assert!(ascii_replacement(character).is_some(), "{glyph} has no ASCII form");
         }
-    }
-
-    /// Adds the symbols without an ASCII form in the code and the lessons at or below a path.
-    fn find_unknown_symbols(path: &Path, found: &mut Vec<String>) {
-        if path.file_stem().is_some_and(|name| name.to_string_lossy().ends_with("tests")) {
-            return;
-        }
-        if path.is_dir() {
-            for entry in path.read_dir().unwrap() {
-                find_unknown_symbols(&entry.unwrap().path(), found);
-            }
-        } else if path.extension().is_some_and(|ending| ending == "rs" || ending == "md") {
-            let source = std::fs::read_to_string(path).unwrap();
-            let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
-            let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
-            for symbol in lines.flat_map(str::chars) {
-                if !symbol.is_ascii() && ascii_replacement(symbol).is_none() {
-                    found.push(format!("{symbol} in {}", path.display()));
-                }
-            }
-        }
-    }
-
-    /// Texts of other crates reach the screen too.
-    #[test]
-    fn every_symbol_in_a_text_has_an_ascii_form() {
-        let folders = "admin base client cluster command engine faults lessons net observer sql \
-                       tasks tui view workload ../demos";
-        let mut found = Vec::new();
-        for folder in folders.split(' ') {
-            let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(folder);
-            assert!(path.is_dir(), "{folder}");
-            find_unknown_symbols(&path, &mut found);
-        }
-        assert!(found.is_empty(), "{found:#?}");
     }
 
     #[test]

@@ -48,3 +48,5 @@ pub mod text_input;
 pub mod theme;
 pub mod update;
 pub mod widgets;
+
+pub use glyphs::ascii_replacement;

@@ -1,5 +1,5 @@
-//! The machines of users: `localhost` with two addresses, long and unusable folders, and a terminal
-//! that ignores requests for the clipboard.
+//! The machines of users: `localhost` with two addresses, long and unusable folders, and terminals
+//! without a clipboard or Unicode.
 
 use crate::support::child_process::{ChildProcess, OutputInTime};
 use crate::support::cli::home;
@@ -8,11 +8,13 @@ use crate::support::{
     ServerProcess, TIMEOUT, assert_contains, eventually, free_ports, isolated_command,
     kafkarium_command,
 };
+use kafkarium_tui::ascii_replacement;
 use rustix::process::Signal;
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::process::Stdio;
 
 /// An ApiVersions request of version 0.
@@ -129,4 +131,39 @@ fn the_console_claims_a_copy_only_if_a_program_has_taken_the_text() {
     terminal.wait_for_text("Copied");
     let copied = fs::read_to_string(home.path().join("clipboard")).expect("written");
     assert_contains(&copied, &format!("127.0.0.1:{port}"));
+}
+
+/// Adds the symbols without an ASCII form in the code and the lessons at or below a path.
+fn find_unknown_symbols(path: &Path, found: &mut Vec<String>) {
+    if path.file_stem().is_some_and(|name| name.to_string_lossy().ends_with("tests")) {
+        return;
+    }
+    if path.is_dir() {
+        for entry in path.read_dir().expect("readable") {
+            find_unknown_symbols(&entry.expect("readable").path(), found);
+        }
+    } else if path.extension().is_some_and(|ending| ending == "rs" || ending == "md") {
+        let source = fs::read_to_string(path).expect("readable");
+        let code = source.split("#[cfg(test)]\nmod tests {").next().expect("readable");
+        let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
+        for symbol in lines.flat_map(str::chars) {
+            if !symbol.is_ascii() && ascii_replacement(symbol).is_none() {
+                found.push(format!("{symbol} in {}", path.display()));
+            }
+        }
+    }
+}
+
+/// Texts of other crates reach the screen too.
+#[test]
+fn every_symbol_in_a_text_has_an_ascii_form() {
+    let folders = "admin base client cluster command engine faults lessons net observer sql \
+                   tasks tui view workload ../demos";
+    let mut found = Vec::new();
+    for folder in folders.split(' ') {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(folder);
+        assert!(path.is_dir(), "{folder}");
+        find_unknown_symbols(&path, &mut found);
+    }
+    assert!(found.is_empty(), "{found:#?}");
 }

@@ -3,7 +3,6 @@
 //! Invariant: "Copied" needs a program that has reported success. A terminal does not reply to
 //! OSC 52, and some ignore it.
 
-use base64::prelude::{BASE64_STANDARD, Engine};
 use std::io::{self, Write};
 use std::process::{Command, Stdio};
 use std::thread;
@@ -53,9 +52,7 @@ pub(super) fn copy(text: &str) -> io::Result<CopyOutcome> {
             outcome = CopyOutcome::Tmux;
         }
     } else if may_support_osc52(variable) {
-        let mut out = io::stdout();
-        write!(out, "\x1b]52;c;{}\x07", BASE64_STANDARD.encode(text))?;
-        out.flush()?;
+        super::request_copy(text)?;
         outcome = CopyOutcome::SentToTerminal;
     }
 

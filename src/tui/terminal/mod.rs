@@ -20,6 +20,7 @@ pub mod saving;
 pub mod scores;
 pub mod session;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use crossterm::cursor::{Hide, Show};
 use crossterm::event::{
     DisableBracketedPaste, DisableMouseCapture, EnableBracketedPaste, EnableMouseCapture,
@@ -110,6 +111,13 @@ fn begin_frame() -> io::Result<()> {
 
 fn end_frame() -> io::Result<()> {
     execute!(io::stdout(), EndSynchronizedUpdate)
+}
+
+/// Asks the terminal to put a text on its clipboard (OSC 52).
+fn request_copy(text: &str) -> io::Result<()> {
+    let mut out = io::stdout();
+    write!(out, "\x1b]52;c;{}\x07", BASE64_STANDARD.encode(text))?;
+    out.flush()
 }
 
 /// Restores the terminal before the message of an unexpected panic of the console's thread is
