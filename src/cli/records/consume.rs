@@ -1,8 +1,8 @@
 //! `kafkarium consume`: the options for its output, and the sink that prints the records, one per
 //! line.
 //!
-//! Invariants: the exit code is 0 only if the job is complete or at its limit. Ending `--follow` and
-//! closing the pipe are such limits.
+//! Invariants: the exit code is 0 only if the job is complete or at its limit. Ending `--follow`
+//! and closing the pipe are such limits.
 //!
 //! Not here: the verb's own options (`command`), the job (`workload`), and the format (`format`).
 
@@ -74,10 +74,14 @@ impl ConsumeArgs {
         }
     }
 
-    /// Whether a host cannot run the read: it has no files and no login, and sends one reply.
+    /// Whether a host cannot run the read: it has no files and no login, sends one reply, and
+    /// answers `consume help` with the help.
     fn needs_this_process(&self, consume: &ConsumeOptions) -> bool {
         let is_endless = consume.follow && consume.max.is_none();
-        is_endless || self.shell_option.is_some() || self.cluster.has_client_settings()
+        is_endless
+            || consume.topic == "help"
+            || self.shell_option.is_some()
+            || self.cluster.has_client_settings()
     }
 
     /// Prints records until the end, the limit or an interrupt, or controls a background reader.
@@ -224,6 +228,12 @@ fn print_outcome(driver: &ConsumeDriver<RecordPrinter>, consume: &ConsumeOptions
         ));
     }
 
+    // Such an error names its topic, partition or group itself.
+    if let Some(JobOutcome::Incomplete { cause: JobFailure::Consumer(error), .. }) = job.outcome()
+        && job.selected_count() == 0
+    {
+        return Err(CliError::failed(error).with_code(error.code()));
+    }
     // The records are printed already.
     if let Reply::Failed { reason, error_code, .. } = job.to_reply(&[], driver.last_error()) {
         let status = if job.sink.has_failed { ExitStatus::Io } else { ExitStatus::Failed };

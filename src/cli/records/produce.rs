@@ -249,8 +249,9 @@ impl ProduceArgs {
         if produce.records.rate.is_some() {
             return entrance.defaults().runs_rate_in_background;
         }
-        // The control socket has every right, so it would ignore a login.
+        // The control socket would answer `produce help` with the help, and would ignore a login.
         entrance != Entrance::Shell
+            && produce.topic != "help"
             && self.cluster.has_host()
             && !self.cluster.has_client_settings()
     }
@@ -321,7 +322,8 @@ impl ProduceArgs {
     }
 
     /// The largest batch that the topic accepts, if it is known and limits the size of a record:
-    /// compression makes batches smaller. Without it, the leader reports records that are too large.
+    /// compression makes batches smaller. Without it, the leader reports records that are too
+    /// large.
     fn fetch_max_message_bytes(
         &self,
         produce: &ProduceRecordsCommandArgs,

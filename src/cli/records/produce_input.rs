@@ -1,7 +1,7 @@
 //! The source of `kafkarium produce`: a file, standard input, or generated records.
 //!
-//! A thread reads the input, because a pipe can block. It passes on whole lines in large chunks, and
-//! the key and value of a line of text are slices of their chunk. So such a line costs no
+//! A thread reads the input, because a pipe can block. It passes on whole lines in large chunks,
+//! and the key and value of a line of text are slices of their chunk. So such a line costs no
 //! allocation, copy or system call here.
 //!
 //! Not here: the meaning of a line (`format`) and of a table (`csv_input`).

@@ -172,7 +172,8 @@ impl ProduceRun<'_> {
         }
     }
 
-    /// The exit status for the outcome. `interruption` is what has stopped the job, if anything has.
+    /// The exit status for the outcome. `interruption` is what has stopped the job, if anything
+    /// has.
     fn to_result(&self, driver: &Driver, interruption: &str) -> CliResult {
         let job = &driver.client;
         let Some(JobOutcome::Incomplete { cause, .. }) = job.outcome() else { return Ok(()) };

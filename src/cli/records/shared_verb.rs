@@ -73,9 +73,11 @@ fn first_word_help(declared: &Command) -> String {
     help
 }
 
-fn unexpected_argument(word: &str) -> Error {
+fn unexpected_argument(verb: &str, word: &str) -> Error {
     let mut error = Error::new(ErrorKind::UnknownArgument);
     error.insert(ContextKind::InvalidArg, ContextValue::String(word.to_owned()));
+    let usage = format!("Usage: kafkarium {verb} [OPTIONS] <TOPIC>");
+    error.insert(ContextKind::Usage, ContextValue::StyledStr(usage.into()));
     error
 }
 
@@ -104,8 +106,8 @@ impl<V: RecordsVerb, O: Args> FromArgMatches for SharedVerb<V, O> {
         let rest = matches.get_many::<String>(SUBCOMMAND_ARGS).unwrap_or_default();
         let rest: Vec<&str> = rest.map(String::as_str).collect();
         let is_subcommand = match (declared.find_subcommand(first), rest.first(), &any_option) {
-            (None, Some(word), _) => return Err(unexpected_argument(word)),
-            (Some(_), Some(_), Some(option)) => return Err(unexpected_argument(option)),
+            (None, Some(word), _) => return Err(unexpected_argument(V::NAME, word)),
+            (Some(_), Some(_), Some(option)) => return Err(unexpected_argument(V::NAME, option)),
             (Some(_), Some(_), None) => true,
             // A word alone is a topic, unless the line names a host. Then it is read as by `ctl`.
             (Some(_), None, None) => cluster.names_host(),

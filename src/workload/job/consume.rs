@@ -2,8 +2,8 @@
 //!
 //! Invariants: the records of a partition arrive in the order of their offsets. A member commits
 //! only records that the sink has flushed, and leaves its group before the job is done. It joins
-//! only once the topic is found, so a misspelt name causes no rebalance. Without a group, one record
-//! at a time is decoded, and its key and value are not copied.
+//! only once the topic is found, so a misspelt name causes no rebalance. Without a group, one
+//! record at a time is decoded, and its key and value are not copied.
 //!
 //! Not here: fetching and the group protocols (`client`).
 

@@ -1,6 +1,6 @@
 //! The job that writes records ([`ProduceJob`]) and the job that reads them ([`ConsumeJob`]). The
-//! shell, the console, the simulator, HTTP and the Rust kit all drive these two state machines, each
-//! with its own [`RecordSource`] or [`RecordSink`].
+//! shell, the console, the simulator, HTTP and the Rust kit all drive these two state machines,
+//! each with its own [`RecordSource`] or [`RecordSink`].
 //!
 //! Invariants: a job ends with one [`JobOutcome`]. It is complete only if brokers have acknowledged
 //! every record, or have reported the end of every partition; a timeout never means that.

@@ -1,7 +1,7 @@
 //! The job that writes the records of a source to a topic.
 //!
-//! Invariants: the records in memory are bounded in number and in bytes, however fast the source is.
-//! Results are counted for whole batches, so the job allocates nothing for a record.
+//! Invariants: the records in memory are bounded in number and in bytes, however fast the source
+//! is. Results are counted for whole batches, so the job allocates nothing for a record.
 //!
 //! Not here: batches, retries and idempotence (`client::producer`).
 

@@ -178,7 +178,8 @@ impl<K: RecordSink> ConsumeJob<K> {
 
         let read = format_counted_noun(self.selected_count(), "record");
         let unfinished = format_unfinished(topic, partitions);
-        let reason = format!("{cause}; read {read}{unfinished}{}", in_parentheses(detail));
+        let detail = detail.map(|error| format!(". Last error: {error}")).unwrap_or_default();
+        let reason = format!("{cause}; read {read}{unfinished}{detail}");
         let partial = PartialResult {
             text: format_records(topic, records),
             data: records.iter().map(record_to_json).collect(),

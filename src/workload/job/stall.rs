@@ -1,7 +1,7 @@
 //! Measures how long a read has made no progress.
 //!
-//! Invariant: only the time in which the job waits for a cluster that sends nothing counts. A quota,
-//! a slow network and a blocked sink are no stalls.
+//! Invariant: only the time in which the job waits for a cluster that sends nothing counts. A
+//! quota, a slow network and a blocked sink are no stalls.
 
 use kafkarium_client::{ClientRequestResult, OutgoingClientRequest};
 use kafkarium_protocol::codec::Response;
