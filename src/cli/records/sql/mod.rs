@@ -277,9 +277,10 @@ fn print_query_warnings(monitor: &SqlQueryProgressHandle) {
 
     if monitor.is_result_partial() {
         let read = monitor.progress().read;
-        let percent = monitor.progress().percent();
+        // The percentage of the progress line includes records that are only fetched.
+        let total = monitor.progress().total;
         output::print_notice(&format!(
-            "Interrupted: the result is of {read} records, {percent} % of what there is."
+            "Interrupted: the result is of {read} records, out of up to {total}."
         ));
     }
 }
