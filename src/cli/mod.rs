@@ -35,7 +35,7 @@ use records::{consume, copy, produce, resend, schemas, sql};
 use run::{check, ctl, data, serve, up};
 use std::ffi::OsString;
 use std::process::ExitCode;
-use syntax::{grouped_help, short_help, tips, version};
+use syntax::{grouped_help, short_help, tips, trailing_options, version};
 
 const ABOUT: &str = "A Kafka cluster that you can break: real brokers, shown live in the terminal";
 
@@ -187,7 +187,8 @@ pub(crate) fn build_clap_command() -> clap::Command {
 /// # Errors
 /// Clap's own: what is wrong with it, or the help that it asks for.
 pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
-    let error = match parse_with(&mut grammar_for(args), args.to_vec()) {
+    let args = &trailing_options::move_before_arguments(args);
+    let error = match parse_with(&mut grammar_for(args), args.clone()) {
         Err(error) if error.use_stderr() => error,
         parsed => return parsed,
     };

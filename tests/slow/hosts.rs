@@ -323,13 +323,9 @@ fn is_job(line: &str) -> bool {
 
 /// The program with a line between `before` and the option that names its cluster.
 fn shell_command(home: &Path, before: &str, line: &str, option: &str) -> process::Command {
-    let mut words = split_words(line).expect("closed quotes");
-    // `undo` takes all words after its first argument.
-    let at = if words[0] == "undo" { 1 } else { words.len() };
-    words.insert(at, option.to_owned());
-
+    let words = split_words(line).expect("closed quotes");
     let mut command = kafkarium_command(home);
-    command.args(before.split_whitespace()).args(words);
+    command.args(before.split_whitespace()).args(words).arg(option);
     command
 }
 
@@ -403,7 +399,8 @@ enum Way {
 
 /// The starts of the examples that some ways cannot run like the others, with the exit code there.
 const EXCEPTIONS: &[(&str, &[Way], u8)] = &[
-    // Clients do not see the disks.
+    // Clients see neither the records of other producers nor the disks.
+    ("expect lost", &[Way::Bootstrap, Way::Attached], Reply::FAILED),
     ("broker metrics", &[Way::Bootstrap, Way::Attached], Reply::UNAVAILABLE),
     ("elect align", &[Way::Simulator], 0),
     // The simulator has no SCRAM users.
@@ -536,6 +533,11 @@ fn examples_for_any_cluster(takes_all: bool) -> Vec<String> {
         is_job(line)
             || (command_of(line).route() != CommandRoute::Host && !line.contains("--follow"))
     });
+    for line in &mut lines {
+        // No record may expire while the test runs.
+        *line = line.replace("retention.ms=60000", "retention.ms=60000000");
+    }
+
     lines.sort_by_cached_key(|line| {
         let command = command_of(line);
         (
@@ -601,8 +603,11 @@ fn every_entrance_runs_the_examples_alike_with_a_partition_offline() {
         "wait controller != none --within 60s",
     ];
     let mut lines = examples_for_any_cluster(has_full_sweeps());
-    for line in lines.iter_mut().filter(|line| line.starts_with("reassign start")) {
-        // A move to the stopped broker would never end.
+    for line in lines
+        .iter_mut()
+        .filter(|line| command_of(line).reassign_options().is_some_and(|options| !options.plan))
+    {
+        // A move from or to the stopped broker would never end.
         line.push_str(" --dry-run");
     }
 

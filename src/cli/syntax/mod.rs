@@ -3,4 +3,5 @@
 pub(crate) mod grouped_help;
 pub(crate) mod short_help;
 pub(crate) mod tips;
+pub(crate) mod trailing_options;
 pub(crate) mod version;
