@@ -131,6 +131,7 @@ pub const DURATION: Limit = limit(
         "wait --within",
         "produce --within",
         "chaos --for",
+        "status --for",
         "fail --for",
         "rewind DURATION",
         "rewind --to",

@@ -511,6 +511,9 @@ fn run_examples(way: Way, faults: &[&str], lines: &[String]) -> Vec<Outcome> {
         "produce orders --partition 1 --count 3 --value item",
         "produce orders --partition 2 --count 3 --value item",
         "group reset billing orders --to 1 --execute",
+        "topic create parcels --assignment 1",
+        "consume parcels --group shipping --name shipping",
+        "wait state shipping = stable --within 60s",
     ];
     for line in setup.iter().chain(faults) {
         let reply = subject.on_host(line);
@@ -536,6 +539,8 @@ fn examples_for_any_cluster(takes_all: bool) -> Vec<String> {
     for line in &mut lines {
         // No record may expire while the test runs.
         *line = line.replace("retention.ms=60000", "retention.ms=60000000");
+        // An application has running members, which would prevent the resets of `billing`.
+        *line = line.replace("pipelines billing", "pipelines shipping");
     }
 
     lines.sort_by_cached_key(|line| {
@@ -590,7 +595,14 @@ fn compare_ways(faults: &[&str], lines: &[String]) -> BTreeMap<String, u8> {
 
 #[test]
 fn every_entrance_runs_the_examples_alike_on_a_healthy_cluster() {
-    let exit_codes = compare_ways(&[], &examples_for_any_cluster(true));
+    let mut lines = examples_for_any_cluster(true);
+    for line in lines.iter_mut().filter(|line| line.starts_with("produce")) {
+        // Otherwise chance decides where a record without a key goes.
+        line.push_str(" --partition 1");
+    }
+
+    let exit_codes = compare_ways(&[], &lines);
+    assert_eq!(exit_codes["pipelines shipping"], 0);
     assert_eq!(exit_codes["consume orders --from earliest --max 10"], 0);
     assert_eq!(exit_codes["group reset billing --all-topics --to latest"], 0);
 }
