@@ -53,6 +53,10 @@ fn a_throttled_move_of_one_process_is_shown_and_cleaned_up_by_another() {
     }
     eventually("its end", || (backend.view(&view_request()).totals.moving == 0).then_some(()));
     assert!(execute_ok(&cluster, "topic describe orders").contains("3 replicas"));
+    let listed = run_line(&mut backend, "reassign list").expect("a question");
+    assert!(listed.contains("throttles are still set"), "{listed}");
+
+    run_line(&mut backend, "reassign cancel").expect("it may");
     eventually("no throttle", || {
         let output = ["topic orders", "broker 1", "broker 2", "broker 3"]
             .map(|resource| execute_ok(&cluster, &format!("config describe {resource}")));
@@ -133,16 +137,20 @@ fn reassignments_leave_no_throttle_config_behind() {
         assert_eq!(code, Some(0), "{args:?}: {output}");
         assert_eq!(all_configs(&server, &["orders", "audit"], 3), before, "{args:?}: {output}");
     }
-    // A killed process leaves its throttles: the next command reports them, and another removes
-    // them.
+
+    // Throttles of an unknown origin are named, and stay until the user removes them.
     server.ctl("config alter topic orders --set follower.replication.throttled.replicas=0:3");
     server.ctl("config alter broker 1 --set leader.replication.throttled.rate=1000");
-    let (code, output) = run_binary(&["topics", "list", "-b", &servers], "");
-    assert!(
-        code == Some(0) && output.contains("an earlier move has left its throttles, on orders"),
-        "{output}"
-    );
-    let (code, output) = run_binary(&["drain", "3", "--leaders", "-b", &servers], "");
+    let throttled = all_configs(&server, &["orders", "audit"], 3);
+    for args in
+        [&["topics", "list"][..], &["reassign", "list"], &["drain", "3", "--throttle", "50MB/s"]]
+    {
+        let (code, output) = run_binary(&[args, &["-b", &servers]].concat(), "");
+        assert!(code == Some(0) && output.contains("topic orders: `reassign cancel`"), "{output}");
+        assert_eq!(all_configs(&server, &["orders", "audit"], 3), throttled, "{args:?}");
+    }
+
+    let (code, output) = run_binary(&["reassign", "cancel", "-b", &servers], "");
     assert!(code == Some(0) && output.contains("they are removed"), "{output}");
     assert_eq!(all_configs(&server, &["orders", "audit"], 3), before);
 }
