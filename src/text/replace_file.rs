@@ -172,7 +172,12 @@ mod tests {
         fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).expect("set");
         let old = File::open(&file).expect("opened");
         replace_file(&link, "second").expect("replaced");
-        assert_eq!(io::read_to_string(old).expect("read"), "first");
+
+        // The files of the user with that id are written in place.
+        let owner = old.metadata().expect("it exists");
+        let is_in_place = [owner.uid(), owner.gid()].contains(&OVERFLOW_ID);
+        let expected = if is_in_place { "second" } else { "first" };
+        assert_eq!(io::read_to_string(old).expect("read"), expected);
         assert_eq!(fs::read_to_string(&file).expect("read"), "second");
         assert!(link.is_symlink());
         assert_eq!(file.metadata().expect("it exists").mode() & 0o777, 0o640);
