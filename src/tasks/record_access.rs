@@ -22,7 +22,7 @@ use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::topic_names;
 use kafkarium_view::record_access::RecordAccessError::{self, Refused, TimedOut};
 use kafkarium_view::record_access::{RecordPosition, RecordQuery, RecordToProduce};
-use kafkarium_view::{TailStart, TopicTailRequest};
+use kafkarium_view::{TailStart, TailUpdate, TopicTailRequest};
 use kafkarium_workload::job::{
     CollectorLimit, ConsumeJob, ConsumeJobOptions, FailedDelivery, JobFailure, JobOutcome,
     NextRecord, ProduceJob, ProduceJobOptions, ReadUntil, RecordSource,
@@ -111,7 +111,7 @@ impl WorkloadTasks {
     }
 
     /// Reads a sample of the existing records of a topic, `max` at most, and waits for none. It
-    /// lacks the partitions without a leader.
+    /// names the partitions without a leader, which it lacks, as its problem.
     ///
     /// # Errors
     /// Why nothing can be read.
@@ -119,7 +119,7 @@ impl WorkloadTasks {
         &self,
         request: &TopicTailRequest,
         max: usize,
-    ) -> Result<Vec<DisplayRecord>, String> {
+    ) -> Result<TailUpdate, String> {
         let start = match request.from {
             TailStart::End => StartOffset::Latest,
             TailStart::Start => StartOffset::Earliest,
@@ -140,11 +140,19 @@ impl WorkloadTasks {
         let CollectedRecords { records, driver } =
             self.collect_records(options, CollectorLimit::REPLY)?;
 
-        let Some(JobOutcome::Incomplete { cause, .. }) = driver.client.outcome() else {
-            return Ok(records);
+        let read = TailUpdate { records, ..TailUpdate::default() };
+        let Some(JobOutcome::Incomplete { cause, partitions }) = driver.client.outcome() else {
+            return Ok(read);
         };
         match (cause, driver.last_error()) {
-            (JobFailure::NoLeader | JobFailure::SinkFull, _) if !records.is_empty() => Ok(records),
+            (JobFailure::SinkFull, _) if !read.records.is_empty() => Ok(read),
+            (JobFailure::NoLeader, _) if !read.records.is_empty() => {
+                let problem = match &partitions[..] {
+                    [number] => format!("partition {number} has no leader that answers"),
+                    all => format!("{} partitions have no leader that answers", all.len()),
+                };
+                Ok(TailUpdate { problem, ..read })
+            }
             (JobFailure::NoLeader, Some(error)) => Err(error.to_owned()),
             _ => Err(cause.to_text()),
         }

@@ -23,8 +23,7 @@ use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, DisplayRecord, Reply, RunCommandDuration,
-    resolve_selector,
+    BrokerSelector, ClusterPredicate, Command, Reply, RunCommandDuration, resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::{FaultSet, FaultTarget, UndoStack};
@@ -35,7 +34,7 @@ use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::ClusterReportScope;
 use kafkarium_view::command_history::CommandHistoryEntry;
 use kafkarium_view::{
-    NewScramCredential, PartitionDetailRequest, PartitionDetailView, PipelineGraph,
+    NewScramCredential, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TailUpdate,
     TopicTailRequest,
 };
 use kafkarium_workload::commands::WorkloadLauncher;
@@ -318,7 +317,7 @@ impl ClusterCommandHost for LiveCluster {
         &mut self,
         request: &TopicTailRequest,
         max: usize,
-    ) -> Result<Vec<DisplayRecord>, String> {
+    ) -> Result<TailUpdate, String> {
         if self.inner.host.clock.is_paused() {
             return Err(CommandError::Paused.to_string());
         }

@@ -73,7 +73,7 @@ fn is_topic_taken(host: &mut impl ClusterCommandHost, image: &MetadataImage, nam
         ..TopicTailRequest::default()
     };
     // Without a leader the settings decide.
-    let read_records = || host.read_records(&oldest, SAMPLE_RECORDS).unwrap_or_default();
+    let read_records = || host.read_records(&oldest, SAMPLE_RECORDS).unwrap_or_default().records;
     image.topic_by_name(name).is_some() && !demo::is_own_topic(has_config, read_records)
 }
 

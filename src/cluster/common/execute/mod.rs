@@ -36,8 +36,7 @@ use kafkarium_command::client_faults::{ClientFaultCommand, ClientRequestCounts};
 use kafkarium_command::predicate::{ClusterPredicateValueSource, GroupMetric, PredicateResult};
 use kafkarium_command::{
     BrokerSelector, CertCommand, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand,
-    DiskFaultCommand, DisplayRecord, GroupProtocolArg, PartitionArg, ProduceOrStopCommand, Reply,
-    TopicCommand,
+    DiskFaultCommand, GroupProtocolArg, PartitionArg, ProduceOrStopCommand, Reply, TopicCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::{CLIENTS, FaultSet, FaultTarget, UndoStack, fault_edits};
@@ -46,7 +45,7 @@ use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::{ClusterReportScope, ReportItemSelection};
 use kafkarium_view::{
     BrokerCard, BrokerState, PartitionDetailRequest, PartitionDetailView, PipelineGraph,
-    TopicTailRequest,
+    TailUpdate, TopicTailRequest,
 };
 use kafkarium_workload::commands::{self, WorkloadLauncher};
 use serde_json::{Value, json};
@@ -168,7 +167,7 @@ pub trait ClusterCommandHost {
         &mut self,
         request: &TopicTailRequest,
         max: usize,
-    ) -> Result<Vec<DisplayRecord>, String>;
+    ) -> Result<TailUpdate, String>;
     /// Lets time pass until a predicate is true, for `within` at most.
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult;
 

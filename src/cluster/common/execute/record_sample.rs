@@ -12,13 +12,13 @@
 use super::{CommandError, CommandResult};
 use kafkarium_base::format::format_table;
 use kafkarium_command::predicate::PipelinePredicateDirection;
-use kafkarium_command::{DisplayRecord, Reply, ShowPipelineRecordsArgs};
+use kafkarium_command::{Reply, ShowPipelineRecordsArgs};
 use kafkarium_view::record_pairs::{
     InputOutputRecordPairing, PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord,
     newest_pairs, pair_records,
 };
 use kafkarium_view::{
-    PipelineApplication, PipelineEdge, PipelineGraph, TailStart, TopicTailRequest,
+    PipelineApplication, PipelineEdge, PipelineGraph, TailStart, TailUpdate, TopicTailRequest,
 };
 use serde_json::json;
 use std::cmp::Reverse;
@@ -38,7 +38,7 @@ const VALUE_CHARS_MAX: usize = 50;
 
 /// Reads the existing records of a topic, up to a number; or why not, in words.
 pub(crate) type ReadRecordsFn<'a> =
-    &'a mut dyn FnMut(&TopicTailRequest, usize) -> Result<Vec<DisplayRecord>, String>;
+    &'a mut dyn FnMut(&TopicTailRequest, usize) -> Result<TailUpdate, String>;
 
 /// Shows the last records before and after an application.
 ///
@@ -173,21 +173,23 @@ impl PipelineRecordSampler<'_> {
         for topic in topics {
             let request =
                 TopicTailRequest { topic: topic.clone(), from, ..TopicTailRequest::default() };
-            match (self.read)(&request, READ_MAX) {
-                Ok(records) => {
+            let note = match (self.read)(&request, READ_MAX) {
+                Ok(TailUpdate { records, problem, .. }) => {
                     all.is_truncated |= records.len() >= READ_MAX;
                     all.records.extend(
                         records
                             .into_iter()
                             .map(|record| SampledPipelineRecord::from_record(topic, record)),
                     );
-                }
-                Err(reason) => {
-                    let note = format!("{topic} cannot be read: {reason}.");
-                    if !self.notes.contains(&note) {
-                        self.notes.push(note);
+                    if problem.is_empty() {
+                        continue;
                     }
+                    format!("Some records of {topic} are missing: {problem}.")
                 }
+                Err(reason) => format!("{topic} cannot be read: {reason}."),
+            };
+            if !self.notes.contains(&note) {
+                self.notes.push(note);
             }
         }
         all
@@ -324,6 +326,7 @@ fn format_sample(sample: &PipelineRecordSample) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kafkarium_command::DisplayRecord;
     use kafkarium_view::PipelineTopic;
     use std::sync::Arc;
 
@@ -344,9 +347,9 @@ mod tests {
 
     /// A record of a key every 10 ms in `orders`; `slow` has them 20 s later, `other` by other
     /// keys.
-    fn records(request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    fn records(request: &TopicTailRequest, max: usize) -> Result<TailUpdate, String> {
         let (late_ms, prefix) = match request.topic.as_str() {
-            "orders" => (0, "eu"),
+            "orders" | "partial" => (0, "eu"),
             "slow" => (20_000, "eu"),
             "other" => (0, "us"),
             topic => return Err(format!("there is no topic {topic}")),
@@ -364,7 +367,9 @@ mod tests {
             TailStart::Time(time_ms) => (time_ms - late_ms) / 10,
             _ => 0,
         };
-        Ok((first.max(0)..end).take(max).map(one).collect())
+        let records = (first.max(0)..end).take(max).map(one).collect();
+        let problem = if request.topic == "partial" { "partition 1 is offline" } else { "" };
+        Ok(TailUpdate { records, problem: problem.to_owned(), ..TailUpdate::default() })
     }
 
     fn sample(
@@ -441,6 +446,13 @@ mod tests {
         };
         let found = sample(&application(&["orders"], &[]), unknown_access).expect("records");
         assert_eq!(offsets(&found), [(Some(7_999), Some(7_999))], "somebody knows what it writes");
+    }
+
+    #[test]
+    fn a_sample_names_the_partitions_that_it_lacks() {
+        let found = sample(&application(&[], &["partial"]), Default::default()).expect("records");
+        assert_eq!(found.notes, ["Some records of partial are missing: partition 1 is offline."]);
+        assert!(!found.passages.is_empty());
     }
 
     #[test]

@@ -17,9 +17,7 @@ use kafkarium_cluster::execute::{
 };
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
-use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, DisplayRecord, ElectCommand, Reply,
-};
+use kafkarium_command::{BrokerSelector, ClusterPredicate, Command, ElectCommand, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io::LogReader;
@@ -133,10 +131,13 @@ impl ClusterCommandHost for SimTimeline {
         &mut self,
         request: &TopicTailRequest,
         max: usize,
-    ) -> Result<Vec<DisplayRecord>, String> {
-        let TailUpdate { records, problem: error, .. } =
-            SimTailReader::new(request).poll(self.world(), max);
-        if records.is_empty() && !error.is_empty() { Err(error) } else { Ok(records) }
+    ) -> Result<TailUpdate, String> {
+        let read = SimTailReader::new(request).poll(self.world(), max);
+        if read.records.is_empty() && !read.problem.is_empty() {
+            Err(read.problem)
+        } else {
+            Ok(read)
+        }
     }
 
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
