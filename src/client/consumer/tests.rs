@@ -233,12 +233,16 @@ fn a_consumer_of_raw_batches_skips_a_compacted_gap_at_the_end() {
     );
     let batches = consumer.take_batches();
     assert_eq!((batches.len(), batches[0].from, batches[0].batch.header.record_count), (1, 3, 5));
-    for expected in [5, 5, 9] {
+    for _ in 0..3 {
         let call = only_request(&mut consumer, 0);
         assert_eq!(fetch_offset(&call), 5, "it may only have been slow");
         respond(&mut consumer, 0, &call, fetch_response(part.clone()));
-        assert_eq!(consumer.position(&partition()), Some((expected, 1)));
+        assert_eq!(consumer.position(&partition()), Some((5, 1)));
     }
+
+    let call = only_request(&mut consumer, 0);
+    respond(&mut consumer, 0, &call, listed_offset(0));
+    assert_eq!(consumer.position(&partition()), Some((9, -1)), "the offsets are on its disk");
 }
 
 /// A consumer in a rack that is to read offset 0 from broker 2, although broker 1 leads.
