@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 
 /// For each command with a quantity, a line that has or can take all of them. `{}` is a positional
 /// value.
-const LINES: [(&str, &str); 22] = [
+const LINES: [(&str, &str); 23] = [
     ("chaos --for", "chaos --seed 1"),
     ("clock skew", "clock skew 2 +{}"),
     ("consume --max", "consume orders"),
@@ -31,6 +31,7 @@ const LINES: [(&str, &str); 22] = [
     ("reassign start", "reassign start orders-0 --to 3,2,1"),
     ("reassign topic", "reassign topic orders --to 1,2,3"),
     ("spread", "spread"),
+    ("status", "status --why"),
     ("topic replicate --", "topic replicate orders 3"),
     ("topic replicate", "topic replicate orders {}"),
     ("wait", "wait alive = 3"),
@@ -99,7 +100,9 @@ fn a_live_cluster_answers_after_each_largest_value() {
     }
 
     // These take real time: a message in flight keeps its delay after `heal`.
-    let is_instant = |line: &&String| !line.starts_with("chaos") && !line.starts_with("link delay");
+    let is_instant = |line: &&String| {
+        !["chaos", "status", "link delay"].iter().any(|verb| line.starts_with(verb))
+    };
     for line in lines_with_largest_values().iter().filter(is_instant) {
         kafkarium_command::parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
         ctl(line);
