@@ -108,9 +108,9 @@ impl ConsoleModelDriver {
         self.pending_change = ViewChangeLevel::State;
         self.has_input = true;
 
-        // A key that is typed ahead acts on the screen that the keys before it have opened,
-        // although no frame has shown it yet.
-        if self.last_request.as_ref().is_some_and(|request| *request != self.model.view_request()) {
+        // A key that is typed ahead acts on the first screen, or on the one that the keys before it
+        // have opened, although no frame has shown it yet.
+        if self.last_request.as_ref() != Some(&self.model.view_request()) {
             self.refresh_view(backend);
         }
         self.dispatch_message(backend, Msg::Tick(whole_millis(now)));

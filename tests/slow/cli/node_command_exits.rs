@@ -223,6 +223,8 @@ fn a_lesson_heals_and_cleans_up_when_its_terminal_is_closed() {
     rustix::io::ioctl_fionbio(&pty, true).expect("it does not block");
     let mut command = fixture.command(&["play", "demo.md", "--attached"]);
     command.env("TERM", "linux");
+    // This key arrives before the first frame, and must not open a lesson of the list.
+    pty.write_all(b"\r").expect("a key");
     let child = pty_process::blocking::Command::from(command).spawn(inside);
     let mut child = ChildProcess::from(child.expect("it starts"));
 
@@ -231,7 +233,11 @@ fn a_lesson_heals_and_cleans_up_when_its_terminal_is_closed() {
     eventually("the question", || {
         drop(pty.read_to_end(&mut output));
         pty.write_all(b"\r").expect("a key");
-        String::from_utf8_lossy(&output).contains("letters").then_some(())
+        // A frame writes only the cells that have changed, so the bytes may lack a word.
+        let [rows, columns] = [30_u16, 120].map(|cells| cells.try_into().expect("not zero"));
+        let mut terminal = vt100::Parser::new(rows, columns, 0);
+        terminal.process(&output);
+        terminal.screen().contents().contains("letters").then_some(())
     });
     write!(pty, "{}\r", fixture.address).expect("keys");
     eventually("the kill", || {
