@@ -62,6 +62,37 @@ fn every_listener_has_both_loopback_addresses_while_its_broker_runs() {
 }
 
 #[test]
+fn an_acl_for_the_ipv4_loopback_address_holds_on_both() {
+    let options = [
+        "--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "--set=allow.everyone.if.no.acl.found=true",
+    ];
+    let server = ServerProcess::start_on(1, &options, |_| ());
+    server.ctl("topic create t");
+    server.ctl("acl add User:* Describe topic t");
+
+    // A Metadata request of version 0 for all topics. Other clients would go on to the advertised
+    // address.
+    let request = [0, 0, 0, 14, 0, 3, 0, 0, 0, 0, 0, 7, 0xFF, 0xFF, 0, 0, 0, 0];
+    let host = if has_ipv6() { "::1" } else { "127.0.0.1" };
+    let is_topic_listed = || {
+        let mut stream = TcpStream::connect((host, server.port(1))).expect("connected");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("a limit");
+        stream.write_all(&request).expect("written");
+
+        let mut length = [0; 4];
+        stream.read_exact(&mut length).expect("a length");
+        let mut response = vec![0; u32::from_be_bytes(length) as usize];
+        stream.read_exact(&mut response).expect("a response");
+        response.windows(3).any(|name| name == b"\0\x01t")
+    };
+    eventually("the topic", || is_topic_listed().then_some(()));
+
+    server.ctl("acl add User:* Describe topic t --deny --host 127.0.0.1");
+    eventually("the denial", || (!is_topic_listed()).then_some(()));
+}
+
+#[test]
 fn an_explicit_address_is_the_only_one() {
     let server = ServerProcess::start_on(1, &["--listen=127.0.0.1"], |_| ());
     assert_eq!(answers(server.port(1), API_VERSIONS), [true, false]);

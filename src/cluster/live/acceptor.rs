@@ -13,7 +13,7 @@ use crate::ports::BoundPort;
 use crate::socket_server::SocketServer;
 use kafkarium_protocol::ids::ConnectionId;
 use std::io;
-use std::net::TcpListener as StdListener;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener as StdListener};
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
@@ -42,23 +42,34 @@ impl BrokerSockets {
 /// port can be bound again.
 struct ListeningSocket {
     listener: TcpListener,
+    /// The address of its [`BoundPort`].
+    address: SocketAddr,
     /// Never sends. Its drop disconnects the receiver that [`SocketServer::wait_ports_closed`]
     /// waits on.
     _open: Sender<()>,
 }
 
-/// Accepts and serves until the socket server is shut down. `endpoint`: the listener that it is, if
-/// that is not the plain one. Call it inside the runtime.
+/// The address by which ACLs and quotas know a client of the port at `port`.
+///
+/// An IPv4 port has its second socket on `::1` only so that `localhost` reaches it. A rule for
+/// 127.0.0.1 has to hold whichever of the two addresses the client's resolver prefers.
+fn client_host(port: SocketAddr, peer: SocketAddr) -> IpAddr {
+    if port.is_ipv4() && peer.is_ipv6() { Ipv4Addr::LOCALHOST.into() } else { peer.ip() }
+}
+
+/// Accepts and serves on a socket of the port at `address`, until the socket server is shut down.
+/// `endpoint`: the listener that it is, if that is not the plain one. Call it inside the runtime.
 ///
 /// # Errors
 /// If the runtime cannot watch the socket.
 pub(crate) fn start_accepting(
     port: StdListener,
+    address: SocketAddr,
     service: &Arc<SocketServer>,
     endpoint: Option<ExtraListenerEndpoint>,
 ) -> io::Result<()> {
     let (open, closed) = channel();
-    let port = ListeningSocket { listener: TcpListener::from_std(port)?, _open: open };
+    let port = ListeningSocket { listener: TcpListener::from_std(port)?, address, _open: open };
     let task = tokio::spawn(accept_loop(port, Arc::clone(service), endpoint));
     service.add_acceptor(task.abort_handle(), closed);
     Ok(())
@@ -90,8 +101,9 @@ async fn accept_loop(
 
         // A connection above the quota of its address is never served: it is held for the delay,
         // and then closed.
+        let host = client_host(port.address, peer);
         if let Some(delay) =
-            service.connection_limiter.record_connection(service.host.clock.now(), peer.ip())
+            service.connection_limiter.record_connection(service.host.clock.now(), host)
         {
             tokio::spawn(async move {
                 tokio::time::sleep(delay).await;
@@ -108,8 +120,15 @@ async fn accept_loop(
         let id = ConnectionId(service.host.next_unique_id());
         let link = Arc::clone(&service.link);
         let metrics = Arc::clone(&service.request_metrics);
-        let connection =
-            Arc::new(ClientConnection::new(id, peer, stream, link, metrics, endpoint.clone()));
+        let connection = Arc::new(ClientConnection::new(
+            id,
+            peer,
+            host,
+            stream,
+            link,
+            metrics,
+            endpoint.clone(),
+        ));
         let serving = serve_connection(Arc::clone(&service), connection);
         tokio::spawn(async move {
             serving.await;

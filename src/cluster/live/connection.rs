@@ -26,7 +26,7 @@ use kafkarium_protocol::codec::{
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -129,6 +129,8 @@ impl ResponseQueue {
 pub(crate) struct ClientConnection {
     pub id: ConnectionId,
     pub(super) peer: SocketAddr,
+    /// The client's address for ACLs and quotas.
+    pub(super) client_host: IpAddr,
     /// The client id of its first request.
     pub(super) client_id: OnceLock<String>,
     pub(super) stream: TcpStream,
@@ -159,6 +161,7 @@ impl ClientConnection {
     pub(crate) fn new(
         id: ConnectionId,
         peer: SocketAddr,
+        client_host: IpAddr,
         stream: TcpStream,
         link: Arc<BrokerClientNetworkLink>,
         metrics: Arc<RequestMetrics>,
@@ -167,6 +170,7 @@ impl ClientConnection {
         ClientConnection {
             id,
             peer,
+            client_host,
             client_id: OnceLock::new(),
             stream,
             link,

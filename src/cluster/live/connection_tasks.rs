@@ -104,7 +104,7 @@ fn report_refusal(
     let Some(reason) = reason else { return };
 
     if connection.is_handshaking() {
-        let client = connection.peer.ip().to_canonical().to_string();
+        let client = connection.client_host.to_canonical().to_string();
         let now = service.host.clock.now();
         service.host.lock_client_errors().record_failed_handshake(
             &client,
@@ -388,7 +388,7 @@ fn handle_frame(
             return Ok(());
         }
     };
-    let header = RequestHeader { client_host: Some(connection.peer.ip()), ..header };
+    let header = RequestHeader { client_host: Some(connection.client_host), ..header };
     service.request_metrics.record_request(header.api);
     connection.client_id.get_or_init(|| header.client_id.clone().unwrap_or_default());
 
@@ -420,7 +420,7 @@ impl ClientConnection {
     /// The announcement to the broker before its first request; `None`: there is none.
     fn opened_mailbox_item(&self) -> Option<BrokerMailboxItem> {
         let certificate = self.tls.as_ref().and_then(|tls| tls.client_subject());
-        let info = self.endpoint.as_ref()?.connection_info(self.peer.ip(), certificate)?;
+        let info = self.endpoint.as_ref()?.connection_info(self.client_host, certificate)?;
         Some(BrokerMailboxItem::ConnectionOpened { connection: self.id, info })
     }
 
@@ -443,6 +443,8 @@ mod tests {
     use std::io::{Read, Write};
     use std::net::TcpListener;
     use tokio::net::TcpStream;
+
+    const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
     fn healthy_link() -> Arc<BrokerClientNetworkLink> {
         Arc::new(BrokerClientNetworkLink::new(Arc::new(LiveHostState::for_tests()), BrokerId(1)))
@@ -482,10 +484,12 @@ mod tests {
             .await
             .expect("connected");
         let (client, peer) = listener.accept().expect("accepted");
+        client.set_read_timeout(Some(TEST_TIMEOUT)).expect("a limit");
         (
             ClientConnection::new(
                 ConnectionId(1),
                 peer,
+                peer.ip(),
                 ours,
                 healthy_link(),
                 Arc::default(),
@@ -521,7 +525,7 @@ mod tests {
         };
         tokio::select! {
             _ = read_loop(&service, &connection) => panic!("the connection stays"),
-            result = tokio::time::timeout(Duration::from_secs(30), is_read) => result.expect("it is read"),
+            result = tokio::time::timeout(TEST_TIMEOUT, is_read) => result.expect("it is read"),
         }
     }
 
@@ -540,10 +544,11 @@ mod tests {
         };
         tokio::select! {
             () = wait_idle_timeout(&service, &connection) => panic!("its client waits"),
-            () = was_checked => {}
+            result = tokio::time::timeout(TEST_TIMEOUT, was_checked) => result.expect("checked"),
         }
         connection.respond(token, None);
-        wait_idle_timeout(&service, &connection).await;
+        let idle = wait_idle_timeout(&service, &connection);
+        tokio::time::timeout(TEST_TIMEOUT, idle).await.expect("it is closed");
     }
 
     #[tokio::test]

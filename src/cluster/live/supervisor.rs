@@ -938,8 +938,11 @@ impl Drop for Supervisor {
 fn accept_on_all_ports(ports: BrokerSockets, service: &Arc<SocketServer>) {
     let others = ports.others.into_iter().map(|(port, endpoint)| (port, Some(endpoint)));
     for (port, endpoint) in std::iter::once((ports.first, None)).chain(others) {
+        let address = port.address;
         for listener in port.into_listeners() {
-            if let Err(error) = acceptor::start_accepting(listener, service, endpoint.clone()) {
+            if let Err(error) =
+                acceptor::start_accepting(listener, address, service, endpoint.clone())
+            {
                 panic!("cannot accept connections: {error}");
             }
         }
