@@ -29,16 +29,18 @@ pub(crate) fn fill_placeholders(line: &str, values: &[(&str, String)]) -> String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::process::Command;
+    use std::time::Duration;
+    use tokio::process::Command;
 
-    #[test]
-    fn a_value_stays_text_inside_and_outside_of_quotes() {
+    #[tokio::test]
+    async fn a_value_stays_text_inside_and_outside_of_quotes() {
         let value = r#"a  b'c"d $HOME \ {key}"#;
         let line = r#"printf '%s|' {dir}/x "<{dir}>" '<{dir}>' \"{dir} "it's {key}""#;
         let filled =
             fill_placeholders(line, &[("{dir}", value.to_owned()), ("{key}", "7".to_owned())]);
-        let output =
-            Command::new("/bin/sh").args(["-c", &filled]).output().expect("a shell").stdout;
+        let shell = Command::new("/bin/sh").args(["-c", &filled]).kill_on_drop(true).output();
+        let ended = tokio::time::timeout(Duration::from_secs(60), shell).await.expect("in time");
+        let output = ended.expect("a shell").stdout;
         assert_eq!(
             String::from_utf8_lossy(&output),
             format!("{value}/x|<{value}>|<{value}>|\"{value}|it's 7|")

@@ -454,6 +454,7 @@ mod tests {
     use tokio_rustls::TlsAcceptor;
 
     const HOST: &str = "broker.example";
+    const TEST_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
 
     /// A file that `tests/stores/generate` has written.
     fn fixture<T: PemObject>(name: &str, extension: &str) -> T {
@@ -497,9 +498,13 @@ mod tests {
                 verification,
                 ..ClientTlsOptions::default()
             })?;
-            let result =
-                tls.handshake(TcpStream::connect(address).await.expect("connected"), host).await;
-            server.await.expect("it has ended");
+            let both_sides = async {
+                let stream = TcpStream::connect(address).await.expect("connected");
+                let result = tls.handshake(stream, host).await;
+                server.await.expect("it has ended");
+                result
+            };
+            let result = tokio::time::timeout(TEST_TIMEOUT, both_sides).await.expect("in time");
             results.push(result.map(drop).map_err(|error| error.to_string()));
         }
         assert_eq!(results[0], results[1]);

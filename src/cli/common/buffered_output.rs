@@ -156,9 +156,19 @@ mod tests {
     use std::io::Read;
     use std::os::unix::net::UnixStream;
 
+    const TEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+    /// The end that is written, and the end that is read.
+    fn socket_pair() -> (UnixStream, UnixStream) {
+        let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
+        ours.set_write_timeout(Some(TEST_TIMEOUT)).expect("a limit");
+        theirs.set_read_timeout(Some(TEST_TIMEOUT)).expect("a limit");
+        (ours, theirs)
+    }
+
     #[test]
     fn all_output_arrives() {
-        let (ours, mut theirs) = UnixStream::pair().expect("a pair of sockets");
+        let (ours, mut theirs) = socket_pair();
         let mut output = BackgroundOutputWriter::spawn(ours, Arc::default()).expect("a thread");
         let reading = std::thread::spawn(move || {
             let mut read = Vec::new();
@@ -174,7 +184,7 @@ mod tests {
 
     #[test]
     fn an_ending_process_does_not_wait_for_a_reader() {
-        let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
+        let (ours, theirs) = socket_pair();
         let shutdown = Arc::new(AtomicBool::new(false));
         let mut output =
             BackgroundOutputWriter::spawn(ours, Arc::clone(&shutdown)).expect("a thread");
@@ -183,16 +193,21 @@ mod tests {
         }
         shutdown.store(true, Ordering::Release);
         output.write_all(&[b'x'; 100_000]).expect("it goes on");
+
+        let shared = Arc::clone(&output.shared);
         drop(output);
+        assert!(shared.lock().error.is_none(), "it has waited for the socket's timeout");
         drop(theirs);
     }
 
     #[test]
     fn a_closed_pipe_is_reported() {
-        let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
+        let (ours, theirs) = socket_pair();
         drop(theirs);
         let mut output = BackgroundOutputWriter::spawn(ours, Arc::default()).expect("a thread");
+        let deadline = Instant::now() + TEST_TIMEOUT;
         let kind = loop {
+            assert!(Instant::now() < deadline, "no write has failed");
             if let Err(error) = output.write_all(b"x") {
                 break error.kind();
             }

@@ -25,6 +25,8 @@ fn calls_in_bash(script: &str) -> Vec<String> {
     let script = format!(
         "exec 3>&1 >/dev/null\nx() {{ local IFS='|'; printf '%s\\0' \"$*\" >&3; }}\nexport -f x\n{script}"
     );
+    // The scripts wait for nothing, so a limit of their processor time ends each of them.
+    let script = format!("ulimit -t 60\n{script}");
     let output =
         std::process::Command::new("bash").args(["-c", &script]).output().expect("bash runs");
     String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(str::to_owned).collect()
