@@ -6,6 +6,7 @@ use crate::support::cli::run_with_stdin;
 use crate::support::terminal::PtyTerminal;
 use crate::support::{ServerProcess, assert_contains, eventually, kafkarium_command, program_path};
 use rustix::process::Signal;
+use rustix::termios::OptionalActions;
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::process::{Command, Stdio};
@@ -224,6 +225,9 @@ fn a_lesson_heals_and_cleans_up_when_its_terminal_is_closed() {
     let mut command = fixture.command(&["play", "demo.md", "--attached"]);
     command.env("TERM", "linux");
     // This key arrives before the first frame, and must not open a lesson of the list.
+    let mut modes = rustix::termios::tcgetattr(&inside).expect("a terminal");
+    modes.make_raw();
+    rustix::termios::tcsetattr(&inside, OptionalActions::Now, &modes).expect("raw mode");
     pty.write_all(b"\r").expect("a key");
     let child = pty_process::blocking::Command::from(command).spawn(inside);
     let mut child = ChildProcess::from(child.expect("it starts"));
