@@ -412,10 +412,24 @@ impl Theme {
             }
             (ColorDepth::Ansi16, ThemeName::Dark) => |color| to_ansi16(&DARK_ANSI16, color),
         };
-        for cell in &mut buffer.content {
-            cell.fg = reduce(cell.fg);
-            cell.bg = reduce(cell.bg);
+        map_colors(buffer, reduce);
+    }
+}
+
+/// Replaces the colours of every cell. Most cells have the colours of the one before them, so only
+/// the first of each run is looked up.
+fn map_colors(buffer: &mut Buffer, map: fn(Color) -> Color) {
+    let mut original = (Color::Reset, Color::Reset);
+    let mut mapped = (map(Color::Reset), map(Color::Reset));
+    for cell in &mut buffer.content {
+        if cell.fg != original.0 {
+            mapped.0 = map(cell.fg);
         }
+        if cell.bg != original.1 {
+            mapped.1 = map(cell.bg);
+        }
+        original = (cell.fg, cell.bg);
+        (cell.fg, cell.bg) = mapped;
     }
 }
 
@@ -428,9 +442,8 @@ fn use_terminal_colors(buffer: &mut Buffer) {
             cell.fg = Color::Reset;
             cell.modifier.insert(Modifier::REVERSED);
         }
-        cell.fg = to_ansi16(&TERMINAL_ANSI16, cell.fg);
-        cell.bg = to_ansi16(&TERMINAL_ANSI16, cell.bg);
     }
+    map_colors(buffer, |color| to_ansi16(&TERMINAL_ANSI16, color));
 }
 
 /// The equivalent of a palette's colour among the 16 colours.

@@ -331,9 +331,10 @@ impl BrokerThread {
     fn run(&mut self) -> BrokerLoopExit {
         let mut items = Vec::new();
         let mut is_timer_deferred = false;
+        // Finding it visits every timer of the broker, so it is kept until the next step.
+        let mut wake_at = self.broker().next_wake().map(|wake| wake.at);
         loop {
-            let wake = self.broker().next_wake();
-            self.mailbox.receive(&mut items, wake.map(|wake| wake.at), &self.host.clock);
+            self.mailbox.receive(&mut items, wake_at, &self.host.clock);
 
             let mut checked_at = Instant::now();
             for item in items.drain(..) {
@@ -361,12 +362,15 @@ impl BrokerThread {
                 return BrokerLoopExit::Requested(end);
             }
 
-            if !self.host.clock.is_paused() && !self.status.is_suspended() && self.is_timer_due() {
+            wake_at = self.broker().next_wake().map(|wake| wake.at);
+            let is_timer_due = wake_at.is_some_and(|at| at <= self.host.clock.now());
+            if is_timer_due && !self.host.clock.is_paused() && !self.status.is_suspended() {
                 // Waiting inputs come first, because one of them may be the message that the timer
                 // waits for. The timer is deferred only once: there may always be new inputs.
                 is_timer_deferred = !is_timer_deferred && self.mailbox.has_items();
                 if !is_timer_deferred {
                     self.step(None, Input::Wake);
+                    wake_at = self.broker().next_wake().map(|wake| wake.at);
                 }
             }
             if self.is_done {
