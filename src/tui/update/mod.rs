@@ -10,6 +10,7 @@
 pub(super) mod actions;
 pub(super) mod changes;
 mod cluster_updates;
+mod incident;
 pub(super) mod kill_preview;
 mod mouse;
 pub(crate) mod side_effects;
@@ -295,6 +296,8 @@ fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
             row.requirement == KeyBindingRequirement::Change,
         ) {
             show_toast(model, HeadlineSeverity::Notice, title, reason.to_owned());
+        } else {
+            incident::explain_unavailable_key(model, row);
         }
         let wants_sql =
             row.requirement == KeyBindingRequirement::Sql && model.view.host.world.is_some();
