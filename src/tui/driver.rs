@@ -135,7 +135,7 @@ impl ConsoleModelDriver {
         match &cmd {
             // The tail reads the cluster that the user leaves.
             Cmd::Lesson(LessonReaderAction::Open(_) | LessonReaderAction::Leave) => {
-                self.tails.execute(backend, Cmd::CloseTail);
+                self.close_tails(backend);
             }
             Cmd::Submit(_) => self.outbox.push(cmd.clone()),
             _ => {}
@@ -148,6 +148,11 @@ impl ConsoleModelDriver {
             }
         }
         None
+    }
+
+    /// Stops reading records, before the backend changes to another cluster.
+    pub fn close_tails(&mut self, backend: &mut impl ConsoleBackend) {
+        self.tails.execute(backend, Cmd::CloseTail);
     }
 
     /// Handles replies, records and changes of the cluster.

@@ -18,7 +18,7 @@ use ratatui::layout::{Margin, Rect};
 const KEYS_BEFORE_COMMAND_LABEL: usize = 6;
 
 /// The keys of a dialog or a text field; `None` if the screen has the focus.
-fn modal_keys(model: &Model) -> Option<Vec<KeyLabel<'static>>> {
+pub fn modal_keys(model: &Model) -> Option<Vec<KeyLabel<'static>>> {
     if let Some(dialog) = model.overlays.last() {
         return Some(dialog.keys(&model.view));
     }

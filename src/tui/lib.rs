@@ -50,3 +50,4 @@ pub mod update;
 pub mod widgets;
 
 pub use glyphs::ascii_replacement;
+pub use key_bar::modal_keys;

@@ -190,7 +190,13 @@ impl Form {
         self.fields.iter().any(|field| field.is_edited)
     }
 
-    pub(crate) fn is_typing(&self) -> bool {
+    /// Whether the field with the focus hides its text.
+    pub fn is_typing_secret(&self) -> bool {
+        matches!(self.fields[self.focus].value, FieldValue::Secret(_))
+    }
+
+    /// Whether the field with the focus takes text.
+    pub fn is_typing(&self) -> bool {
         self.fields[self.focus].is_text()
     }
 
