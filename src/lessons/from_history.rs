@@ -3,15 +3,17 @@
 //!
 //! Invariants: `parse_lesson` can read the result. An `undo` is written as the command that it ran,
 //! if any. Topics of other clients are created in the setup; their groups and transactions cannot
-//! be recreated and are left out. Pauses are rounded up to one digit, and idle time is shortened.
+//! be recreated and are left out. Topics get the replicas that they have, so that a fault hits the
+//! same leaders. Pauses are rounded up to one digit, and idle time is shortened.
 //!
 //! Not here: the file (the console writes it), and explanations, which the user adds.
 
 use kafkarium_base::format::{capitalize, format_counted_noun};
-use kafkarium_command::values::format_duration_arg;
+use kafkarium_command::values::{ReplicaAssignmentArg, format_duration_arg};
 use kafkarium_command::{
-    BrokerSelector, Command, CommandRole, ConfigCommand, ConfigResourceArg, ConsumeCommand,
-    DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand, TopicCommand,
+    BrokerCommand, BrokerSelector, Command, CommandRole, ConfigCommand, ConfigResourceArg,
+    ConsumeCommand, DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand,
+    TopicCommand,
 };
 use kafkarium_view::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use std::collections::BTreeSet;
@@ -25,6 +27,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// At most this many topics that no command names are created in the lesson: they show what happens
 /// to brokers.
 const OTHER_TOPICS_MAX: usize = 20;
+/// A topic with more partitions is written with counts, because its line would fill pages.
+const ASSIGNED_PARTITIONS_MAX: usize = 500;
 /// The placeholder of an output.
 pub const OUTPUT_PLACEHOLDER: &str = "…";
 
@@ -116,6 +120,92 @@ fn external_topic_create_commands(
     needed.into_iter().map(entry).collect()
 }
 
+/// Whether `topic create` can take an assignment in a cluster with the brokers 1 to `brokers`.
+fn is_assignable(assignment: &ReplicaAssignmentArg, brokers: usize) -> bool {
+    let partitions = &assignment.0;
+    let exists = |id: i32| usize::try_from(id).is_ok_and(|id| (1..=brokers).contains(&id));
+    partitions.len() <= ASSIGNED_PARTITIONS_MAX
+        && partitions.iter().all(|replicas| replicas.len() == partitions[0].len())
+        && partitions.iter().flatten().all(|id| exists(id.0))
+}
+
+fn adds_broker(entry: &CommandHistoryEntry) -> bool {
+    entry.command == Command::Broker(BrokerCommand::Add)
+}
+
+/// Inserts the command that creates another client's topic into the setup, as early as its brokers
+/// exist. If they do not exist before the topic is used, the controller chooses others.
+fn insert_external_topic(
+    set_up: &mut Vec<CommandHistoryEntry>,
+    mut create: CommandHistoryEntry,
+    initial_brokers: usize,
+) {
+    let Command::Topic(TopicCommand::Create { name, partitions, replicas, assignment, .. }) =
+        &mut create.command
+    else {
+        return;
+    };
+    let Some(placement) = assignment else { return set_up.insert(0, create) };
+
+    let before_use =
+        set_up.iter().take_while(|entry| !command_topics(&entry.command).contains(name));
+    let additions = before_use.enumerate().filter(|(_, entry)| adds_broker(entry));
+    let positions = [0].into_iter().chain(additions.map(|(index, _)| index + 1));
+    let first_possible =
+        positions.zip(initial_brokers..).find(|(_, brokers)| is_assignable(placement, *brokers));
+    if let Some((index, _)) = first_possible {
+        return set_up.insert(index, create);
+    }
+
+    let factor = placement.0.iter().map(Vec::len).fold(initial_brokers, usize::min);
+    *partitions = i32::try_from(placement.0.len()).ok();
+    *replicas = i16::try_from(factor).ok();
+    *assignment = None;
+    set_up.insert(0, create);
+}
+
+/// The replicas of a topic, unless a command of the history may have changed them.
+fn original_assignment<'a>(
+    history: &'a ClusterCommandHistory,
+    topic: &str,
+) -> Option<&'a ReplicaAssignmentArg> {
+    let is_changed = history.entries.iter().any(|entry| match &entry.command {
+        Command::Topic(
+            TopicCommand::Alter { name, partitions: Some(_), .. } | TopicCommand::Delete { name },
+        ) => name == topic,
+        other => other.reassign_options().is_some(),
+    });
+    if is_changed {
+        return None;
+    }
+
+    history.topics.iter().find_map(|existing| match existing {
+        TopicCommand::Create { name, assignment, .. } if name == topic => assignment.as_ref(),
+        _ => None,
+    })
+}
+
+/// The history, in which each `topic create` names the replicas that the controller chose at random.
+fn entries_with_assignments(history: &ClusterCommandHistory) -> Vec<CommandHistoryEntry> {
+    let mut entries = history.entries.clone();
+    let mut brokers = usize::from(history.brokers);
+    for entry in &mut entries {
+        brokers += usize::from(adds_broker(entry));
+        if let Command::Topic(TopicCommand::Create {
+            name, partitions, replicas, assignment, ..
+        }) = &mut entry.command
+            && assignment.is_none()
+            && let Some(original) = original_assignment(history, name)
+            && is_assignable(original, brokers)
+        {
+            *partitions = None;
+            *replicas = None;
+            *assignment = Some(original.clone());
+        }
+    }
+    entries
+}
+
 /// The index of the first command after the last heal before the last fault. `None`: there was no
 /// fault.
 fn lesson_start_index(entries: &[CommandHistoryEntry]) -> Option<usize> {
@@ -144,7 +234,7 @@ fn format_run_line(time: Duration) -> Option<String> {
 /// # Errors
 /// If there was no fault yet.
 pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Result<String, String> {
-    let all = &history.entries;
+    let all = &entries_with_assignments(history);
     let begin = lesson_start_index(all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
     let first =
@@ -158,11 +248,13 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
     let done: Vec<&CommandHistoryEntry> =
         since[first..].iter().filter(|entry| is_kept(entry)).collect();
     let included: Vec<&CommandHistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
-    let mut made = external_topic_create_commands(&included, &history.topics);
-    made.append(&mut set_up);
+    for create in external_topic_create_commands(&included, &history.topics).into_iter().rev() {
+        insert_external_topic(&mut set_up, create, history.brokers.into());
+    }
+
     let lines: Vec<String> = done.iter().map(|entry| entry.command.to_string()).take(3).collect();
     let mut text = format_lesson_header(history, name, &lines.join(", "));
-    write_setup_commands(&mut text, &made, done[0].started_at);
+    write_setup_commands(&mut text, &set_up, done[0].started_at);
     let mut until = done[0].started_at;
     for entry in &done {
         write_history_entry(

@@ -90,7 +90,7 @@ mod tests {
     }
 
     const SET_UP: [&str; 2] =
-        ["topic create orders --partitions 3 --replicas 3", "produce orders --rate 50/s"];
+        ["topic create orders --assignment 1:2:3,2:3:1,3:1:2", "produce orders --rate 50/s"];
 
     #[test]
     #[ignore = "slow"]
@@ -198,11 +198,35 @@ mod tests {
         check_lesson(&fill_in_outputs("healed.md", &text).expect("it can be played"));
     }
 
+    #[test]
+    fn a_topic_keeps_the_replicas_that_the_controller_chose() {
+        let history = history_of(&["topic create orders --partitions 2", "kill 3"]);
+        let text = kafkarium_lessons::lesson_from_history(&history, "own").expect("a fault");
+        let create = Command::Topic(history.topics[0].clone()).to_string();
+        assert!(create.contains("--assignment") && commands(&text)[0] == create, "{text}");
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn a_topic_of_another_client_is_placed_only_on_brokers_that_exist() {
+        let create = "topic create pay --assignment 4:1";
+        for (lines, expected) in [
+            (["broker add", create, "kill 3"], create),
+            (["kill 3", "broker add", create], "topic create pay --partitions 1 --replicas 2"),
+        ] {
+            let mut history = history_of(&lines);
+            history.entries.retain(|entry| !matches!(entry.command, Command::Topic(_)));
+            let text = kafkarium_lessons::lesson_from_history(&history, "added").expect("a fault");
+            assert_eq!(commands(&text)[0], expected);
+            fill_in_outputs("added.md", &text).expect("it can be played");
+        }
+    }
+
     /// A client has created the topics: the history lacks them.
     #[test]
     fn topics_created_by_other_clients_are_recreated() {
         let lines = [
-            "topic create orders --partitions 3 --replicas 3 --config retention.ms=60000",
+            "topic create orders --assignment 3:1,1:2 --config retention.ms=60000",
             "topic create more",
         ];
         let later = ["produce orders --rate 50/s", "kill 3", "topic delete gone"];

@@ -4,7 +4,7 @@
 
 use super::brokers::ObservedBrokers;
 use kafkarium_command::TopicCommand;
-use kafkarium_command::values::KeyValueArg;
+use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_engine::observe::BrokerSnapshot;
@@ -96,15 +96,17 @@ impl ObservedMetadata {
         let own = self.image.topic_ids.keys().filter(|name| !is_internal(name));
         let commands = own.filter_map(|name| {
             let states = &self.image.topic_by_name(name)?.partitions;
-            // A partition has more replicas during a reassignment.
-            let replicas = states.values().map(|state| state.replicas.len()).min()?;
+            // A reassignment that is not complete does not count.
+            let assignment = states.values().map(|state| {
+                state.replicas.iter().copied().filter(|id| !state.adding.contains(id)).collect()
+            });
             let config =
                 self.image.configs.get(&ConfigResource::Topic(name.clone())).into_iter().flatten();
             Some(TopicCommand::Create {
                 name: name.clone(),
-                partitions: i32::try_from(states.len()).ok(),
-                replicas: i16::try_from(replicas).ok(),
-                assignment: None,
+                partitions: None,
+                replicas: None,
+                assignment: Some(ReplicaAssignmentArg(assignment.collect())),
                 if_not_exists: false,
                 config: config
                     .map(|(key, value)| KeyValueArg { key: key.clone(), value: value.clone() })
