@@ -9,7 +9,7 @@ use super::harm::{self, RecordHarm};
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer};
 use super::shortcuts::{Shortcut, shortcuts};
-use kafkarium_command::{Command, ElectCommand, StatusOptions, parse_line};
+use kafkarium_command::{Command, ElectCommand, ProduceOrStopCommand, StatusOptions, parse_line};
 use kafkarium_view::FaultId;
 use kafkarium_view::incident_model::StandardCheck;
 use kafkarium_view::inventory::ClusterInventory;
@@ -46,6 +46,17 @@ pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
         | Command::Elect(ElectCommand::Align) => Some("an operator has no such command"),
         _ => None,
     }
+}
+
+/// A command of a check as its learner reads it, without the time that the check allows for it.
+fn command_for_learner(line: &LessonScriptLine) -> Option<String> {
+    if let LessonScriptAction::Command(command) = &line.action
+        && let Command::Produce(ProduceOrStopCommand::Records(mut produce)) = (**command).clone()
+        && produce.within.take().is_some()
+    {
+        return Some(Command::Produce(ProduceOrStopCommand::Records(produce)).to_string());
+    }
+    line.typed_command().map(str::to_owned)
 }
 
 /// A requirement that a repair does not meet.
@@ -235,8 +246,7 @@ impl IncidentPlayer {
             },
             _ => None,
         });
-        let commands =
-            Vec::from_iter(played().filter_map(LessonScriptLine::typed_command)).join("; ");
+        let commands = Vec::from_iter(played().filter_map(command_for_learner)).join("; ");
         let observed = match (condition, commands.is_empty()) {
             (Some(condition), true) => format!("it is not true that {}", condition.to_sentence()),
             (Some(condition), false) => {
@@ -372,6 +382,7 @@ impl IncidentPlayer {
             expected,
             actual,
             seed: Some(self.lesson.seed),
+            headline: None,
         }
     }
 }

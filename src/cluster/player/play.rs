@@ -8,7 +8,8 @@
 //! Not here: the display, and the reader's speed.
 
 use super::host::LessonHost;
-use kafkarium_command::{Command, Reply};
+use kafkarium_base::format::format_counted_noun;
+use kafkarium_command::{Command, Reply, StatusOptions};
 use kafkarium_view::lesson_model::{
     Lesson, LessonCommandBlock, LessonSceneElement, LessonScriptAction, LessonScriptLine,
     LessonTextSpan, Paragraph, ShownLessonPart,
@@ -49,6 +50,8 @@ pub struct LessonMismatch {
     pub actual: String,
     /// The seed of the simulated cluster; `None` on a live one.
     pub seed: Option<u64>,
+    /// The state of the cluster in one line, if a condition is what differs.
+    pub headline: Option<String>,
 }
 
 impl fmt::Display for LessonMismatch {
@@ -63,8 +66,11 @@ impl fmt::Display for LessonMismatch {
         write!(f, "{}:{}: the cluster differs from the lesson", self.file, self.line)?;
         lines(f, "expected", &self.expected)?;
         lines(f, "seen", &self.actual)?;
-        match self.seed {
-            Some(seed) => write!(f, "\n  seed: {seed}"),
+        if let Some(seed) = self.seed {
+            write!(f, "\n  seed: {seed}")?;
+        }
+        match &self.headline {
+            Some(headline) => lines(f, "cluster", headline),
             None => Ok(()),
         }
     }
@@ -311,7 +317,14 @@ impl LessonPlayer {
         host: &dyn LessonHost,
     ) -> LessonMismatch {
         let seed = host.is_deterministic().then_some(self.lesson.seed);
-        LessonMismatch { file: self.lesson.file.clone(), line, expected, actual, seed }
+        LessonMismatch {
+            file: self.lesson.file.clone(),
+            line,
+            expected,
+            actual,
+            seed,
+            headline: None,
+        }
     }
 
     /// Plays a paragraph, whose claims have to be true.
@@ -329,12 +342,9 @@ impl LessonPlayer {
                 result = host.check_predicate(claim);
             }
             if !result.holds {
-                return Err(self.build_mismatch(
-                    paragraph.line,
-                    claim.to_string(),
-                    result.observed,
-                    host,
-                ));
+                let mismatch =
+                    self.build_mismatch(paragraph.line, claim.to_string(), result.observed, host);
+                return Err(LessonMismatch { headline: read_headline(host), ..mismatch });
             }
         }
         Ok(ShownLessonPart::Text(paragraph.clone()))
@@ -400,7 +410,12 @@ impl LessonPlayer {
         let is_right = is_expected(&output, host);
         match (output, expected) {
             (Err(reason), _) => {
-                Err(self.build_mismatch(line.number, line.text.clone(), reason, host))
+                let mut mismatch =
+                    self.build_mismatch(line.number, line.text.clone(), reason, host);
+                if matches!(**command, Command::Wait { .. } | Command::Expect { .. }) {
+                    mismatch.headline = read_headline(host);
+                }
+                Err(mismatch)
             }
             (Ok(output), Some(expected)) if self.records_outputs => {
                 self.outputs.push((expected.range.clone(), output.compared));
@@ -414,6 +429,25 @@ impl LessonPlayer {
             }
         }
     }
+}
+
+/// The first line of `status`, and the partitions that have a problem. It often explains why a
+/// condition is false. `None` if the host has no status.
+fn read_headline(host: &mut dyn LessonHost) -> Option<String> {
+    let Reply::Done { text, data, .. } = host.execute(Command::Status(StatusOptions::default()))
+    else {
+        return None;
+    };
+
+    let mut parts = vec![text.lines().next()?.to_owned()];
+    for (field, problem) in
+        [("leaderless", "without a leader"), ("under_replicated", "under-replicated")]
+    {
+        if let Some(count @ 1..) = data["partitions"][field].as_u64() {
+            parts.push(format!("{} {problem}", format_counted_noun(count, "partition")));
+        }
+    }
+    Some(parts.join("; "))
 }
 
 /// Whether a line changes nothing.
@@ -525,6 +559,20 @@ mod tests {
     }
 
     #[test]
+    fn a_false_condition_ends_with_the_state_of_the_cluster() {
+        for check in ["wait leader orders-0 = 3 --within 1s", "expect leader orders-0 = 3"] {
+            let (_, mismatch, _) = play(&format!(
+                "```kafkarium\ntopic create orders --assignment 1:2:3\nkill 1\nkill 2\nrun 3s\n\
+                 {check}\n```\n"
+            ));
+            let shown = mismatch.expect("no election without a quorum").to_string();
+            let headline = "cluster: 1 of 3 brokers are up, there is no controller; 1 partition \
+                            without a leader; 1 partition under-replicated";
+            assert!(shown.ends_with(headline), "{shown}");
+        }
+    }
+
+    #[test]
     fn trailing_whitespace_is_ignored() {
         assert!(is_same_output("1 up\n2 up", "1 up  \n2 up\t"));
         assert!(
@@ -550,6 +598,10 @@ mod tests {
         let (_, mismatch, _) =
             play(&LESSON.replace("under-replicated = 0", "under-replicated = 1"));
         let shown = mismatch.expect("a claim that is not true").to_string();
+        let (shown, headline) = shown.split_once("\n  cluster: ").expect("a headline");
+        assert!(
+            headline.starts_with("3 of 3 brokers are up") && headline.ends_with("the controller")
+        );
         assert_eq!(
             shown,
             "demos/a.md:13: the cluster differs from the lesson\n  expected: under-replicated = 1\n  seen: under-replicated is 0\n  seed: 7"

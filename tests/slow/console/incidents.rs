@@ -229,6 +229,26 @@ fn no_screen_and_no_command_shows_the_cause_before_it_is_solved() {
 }
 
 #[test]
+fn a_failed_check_omits_its_timeouts_and_keys_that_are_off_say_why() {
+    let mut learner = LessonConsole::new("checkout-times-out", ThemeName::Dark, 160, 45);
+    point_at_evidence(&mut learner, true);
+    answer(&mut learner, true);
+    check_repair(&mut learner);
+    let text = screen(&mut learner);
+    assert!(text.contains("“produce") && !text.contains("--within"), "{text}");
+
+    learner.press(KeyCode::Char('1'));
+    let dead = learner.model.view.brokers.iter().find(|card| card.state.is_dead());
+    let dead = dead.expect("a dead broker").id;
+    learner.model.cluster.broker = Some(dead);
+    let start = format!("Type :start {dead}");
+    for (key, reply) in [('R', &*start), ('[', "go back in time"), ('H', "repair with commands")] {
+        learner.press(KeyCode::Char(key));
+        assert!(screen(&mut learner).contains(reply), "{}", screen(&mut learner));
+    }
+}
+
+#[test]
 fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
     let mut learner = LessonConsole::new("a-long-night", ThemeName::Dark, 80, 24);
     let incident = learner
