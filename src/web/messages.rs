@@ -50,9 +50,29 @@ pub enum PageInput {
         column: u16,
         row: u16,
     },
-    /// A line for the `:` prompt.
+    /// The command of a button. It closes an open dialog.
     Line {
         line: String,
+    },
+    /// The end of the command field has changed while it follows a dialog. `deleted` counts
+    /// characters.
+    FieldEdit {
+        deleted: u16,
+        inserted: String,
+    },
+    /// Enter in the command field, which has this text.
+    FieldSubmit {
+        text: String,
+    },
+    /// Asks for the link to this moment. An open dialog stays.
+    ShareLink,
+    /// Opens a screen by its name. It closes an open dialog.
+    OpenScreen {
+        name: String,
+    },
+    /// Back or Forward has reached an address that this session has written. `None`: the user's file.
+    History {
+        fragment: Option<String>,
     },
     Start {
         choice: StartChoice,
@@ -165,6 +185,7 @@ pub struct PageState {
     pub lessons: Vec<LessonListEntry>,
     /// Whether a dialog or a count of hands takes all keys.
     pub is_modal: bool,
+    pub field: CommandFieldMode,
     /// The reply to a command, while no terminal shows it.
     pub reply: Option<String>,
     /// The keys of the visible screen or dialog.
@@ -176,14 +197,29 @@ pub struct PageState {
     pub scores: LessonScores,
 }
 
+/// What the command field does with typed text.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[serde(tag = "type", rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub enum CommandFieldMode {
+    /// It takes a command.
+    #[default]
+    Command,
+    /// It passes on the keys of a dialog that has no field. Other text is a command.
+    Keys,
+    /// It fills a field of the console.
+    Text { label: String, is_secret: bool },
+    /// Its first character chooses an option of a form, or an item of a menu.
+    Choice { label: String },
+}
+
 /// The controls of the first screen.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StartScreen {
     /// It breaks the cluster, or heals it. It has its line as its key.
     pub button: KeyButton,
-    /// It kills the new leader after a failover.
-    pub second_button: Option<KeyButton>,
+    /// It kills the new leader after a failover, and is disabled at other times.
+    pub second_button: KeyButton,
     /// How time passes, if that is not real time.
     pub clock_notice: String,
 }
@@ -266,11 +302,17 @@ pub struct KeyButton {
     pub key: String,
     pub label: String,
     pub is_pressed: bool,
+    /// It has no effect now, and stays so that the other buttons keep their places.
+    pub is_disabled: bool,
 }
 
 impl KeyButton {
     pub(crate) fn new(key: impl Into<String>, label: impl Into<String>) -> KeyButton {
-        KeyButton { key: key.into(), label: label.into(), is_pressed: false }
+        KeyButton { key: key.into(), label: label.into(), is_pressed: false, is_disabled: false }
+    }
+
+    pub(crate) fn disabled(key: &str, label: &str) -> KeyButton {
+        KeyButton { is_disabled: true, ..KeyButton::new(key, label) }
     }
 }
 
@@ -278,9 +320,11 @@ impl KeyButton {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "type", rename_all = "camelCase")]
 pub enum PageEffect {
-    /// Replace the address after `#`.
+    /// Replace the address after `#`. It is empty for the user's file.
     Address {
         fragment: String,
+        /// It answers [`PageInput::History`], and so adds no entry to the history.
+        is_from_history: bool,
     },
     /// Offer the link to this moment.
     ShareLink {

@@ -7,10 +7,10 @@
 //! (`start`) and the buttons (`page_state`).
 
 use crate::messages::{
-    PageEffect, PageInput, PagePicture, PageRequest, PageResponse, PageState, SceneFrame,
-    StartChoice, Viewport,
+    CommandFieldMode, PageEffect, PageInput, PagePicture, PageRequest, PageResponse, PageState,
+    SceneFrame, StartChoice, Viewport,
 };
-use crate::page_state::{has_form, page_state};
+use crate::page_state::{command_field_mode, is_counting_hands, page_state};
 use crate::scene::scene_frame;
 use crate::screen::TerminalScreen;
 use crate::start::{self, SlowMotion};
@@ -27,6 +27,7 @@ use kafkarium_tui::input::{
     KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
 };
 use kafkarium_tui::keymap::key_for_name;
+use kafkarium_tui::modal_keys;
 use kafkarium_tui::model::START_NAME;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::saved_lesson::lesson_text_and_message;
@@ -36,7 +37,8 @@ use kafkarium_tui::screens::learn::lesson_scene_options;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{
-    ConsoleBackend, PartitionDetailRequest, PartitionName, ViewRequest, ViewTimeMode,
+    ConsoleBackend, LessonReaderAction, PartitionDetailRequest, PartitionName, ViewRequest,
+    ViewTimeMode,
 };
 use ratatui::layout::Rect;
 use std::io::Read;
@@ -79,6 +81,12 @@ pub struct BrowserSession {
     has_input: bool,
     /// How many inputs of an incident the address has.
     address_inputs: usize,
+    /// Back or Forward is being followed: the user's cluster stays, and the history gets no entry.
+    is_following_history: bool,
+    /// The last file of the user, which has no address.
+    file_lesson: Option<Arc<Lesson>>,
+    /// Whether the last command came from the command field, and not from a button.
+    is_command_typed: bool,
     effects: Vec<PageEffect>,
 }
 
@@ -111,6 +119,9 @@ impl Default for BrowserSession {
             drawn_at: Duration::ZERO,
             has_input: false,
             address_inputs: 0,
+            is_following_history: false,
+            file_lesson: None,
+            is_command_typed: false,
             effects: Vec::new(),
         }
     }
@@ -137,6 +148,7 @@ impl BrowserSession {
                 self.draw(&mut response);
             }
             self.update_links();
+            self.is_following_history = false;
             let wait = self.time_until_scene_frame().unwrap_or(self.driver.input_timeout(now));
             response.wait_ms = if is_behind { 0 } else { whole_millis(wait) };
         }
@@ -167,32 +179,27 @@ impl BrowserSession {
             PageInput::RunSeed { seed } => {
                 self.effects.push(PageEffect::Report { lines: vec![checks::seed_hash(seed)] })
             }
+            PageInput::History { fragment } => self.follow_history(fragment.as_deref()),
             _ if self.opening.is_some() => {}
             PageInput::Key { name, control, alt, shift } => {
                 self.press(&name, modifiers(control, alt, shift))
             }
             PageInput::LessonKey { name } => self.press_lesson_key(&name),
-            PageInput::Text { text } => {
-                text.chars().for_each(|one| self.press(&one.to_string(), KeyModifiers::NONE))
-            }
+            PageInput::Text { text } => self.type_text(&text),
             PageInput::Paste { text } => self.send(Msg::Paste(text)),
             PageInput::Mouse { button, column, row } => {
                 let event = mouse_event(button, column, row);
                 event.into_iter().for_each(|event| self.send(Msg::Mouse(event)));
             }
-            // A phone has no other keyboard for the fields of a dialog.
-            PageInput::Line { line } if has_form(&self.driver.model) => self.send(Msg::Paste(line)),
-            PageInput::Line { line } => self.send(Msg::Line(line)),
+            PageInput::Line { line } => self.run_line(line),
+            PageInput::FieldEdit { deleted, inserted } => self.edit_field(deleted, inserted),
+            PageInput::FieldSubmit { text } => self.submit_field(text),
+            PageInput::ShareLink => self.share_link(),
+            PageInput::OpenScreen { name } => self.switch_screen(&name),
             PageInput::Start { choice } => self.start(choice),
             PageInput::Search { text } => self.driver.model.learn.search(&text),
             PageInput::File { name, bytes } => match read_lesson(&name, &bytes) {
-                Ok(lesson) => {
-                    panic_link::set(None);
-                    self.effects.push(PageEffect::Address { fragment: String::new() });
-                    self.backend.open_lesson(Arc::new(lesson), false).expect("it needs no thread");
-                    self.on_cluster_switched(Screen::Learn);
-                    self.has_input = true;
-                }
+                Ok(lesson) => self.open_file(Arc::new(lesson)),
                 Err(text) => self.effects.push(PageEffect::Warning { text }),
             },
         }
@@ -221,12 +228,132 @@ impl BrowserSession {
                 return self.open_screen(START_NAME);
             }
         };
+        self.run_line(line);
+    }
+
+    /// Closes dialogs and text fields, which would take what a button sends.
+    fn close_dialogs(&mut self) {
+        self.driver.model.overlays.clear();
+        self.driver.model.pending_confirm = None;
+        if modal_keys(&self.driver.model).is_some() {
+            self.press("Esc", KeyModifiers::NONE);
+        }
+    }
+
+    fn run_line(&mut self, line: String) {
+        self.close_dialogs();
+        self.is_command_typed = false;
         self.send(Msg::Line(line));
+    }
+
+    fn type_text(&mut self, text: &str) {
+        for character in text.chars() {
+            self.press(&character.to_string(), KeyModifiers::NONE);
+        }
+    }
+
+    /// Repeats an edit of the command field in the console's field. A phone has no other keyboard.
+    fn edit_field(&mut self, deleted: u16, inserted: String) {
+        match command_field_mode(&self.driver.model) {
+            // The dialog has closed meanwhile, and letters would be keys of the screen.
+            CommandFieldMode::Command | CommandFieldMode::Keys => {}
+            CommandFieldMode::Choice { .. } => {
+                self.type_text(&String::from_iter(inserted.chars().next()))
+            }
+            CommandFieldMode::Text { .. } => {
+                (0..deleted).for_each(|_| self.press("Backspace", KeyModifiers::NONE));
+                if is_counting_hands(&self.driver.model) {
+                    self.type_text(&String::from_iter(
+                        inserted.chars().filter(char::is_ascii_digit),
+                    ));
+                } else if !inserted.is_empty() {
+                    self.send(Msg::Paste(inserted));
+                }
+            }
+        }
+    }
+
+    fn submit_field(&mut self, text: String) {
+        let has_text = !text.trim().is_empty();
+        match command_field_mode(&self.driver.model) {
+            CommandFieldMode::Command | CommandFieldMode::Keys if has_text => {
+                self.run_line(text);
+                self.is_command_typed = true;
+            }
+            CommandFieldMode::Command => {}
+            _ => self.press("↵", KeyModifiers::NONE),
+        }
+    }
+
+    fn share_link(&mut self) {
+        let link = self.backend.active_sim().run_link();
+        let effect = match link.and_then(|link| self.with_screen(link).to_checked_string()) {
+            Ok(fragment) => PageEffect::ShareLink { fragment },
+            Err(error) => PageEffect::Warning { text: format!("There is no link: {error}.") },
+        };
+        self.effects.push(effect);
+    }
+
+    /// Opens a screen as its tab does.
+    fn switch_screen(&mut self, name: &str) {
+        let Some(&screen) = Screen::ALL.iter().find(|screen| screen.name() == name) else { return };
+        self.close_dialogs();
+        self.leave_start();
+        self.has_input = true;
+
+        // The key of a tab is a digit.
+        if is_counting_hands(&self.driver.model) {
+            self.press("Esc", KeyModifiers::NONE);
+        }
+        if screen != self.driver.model.screen {
+            self.press(screen.tab_key(), KeyModifiers::NONE);
+        }
+    }
+
+    fn open_file(&mut self, lesson: Arc<Lesson>) {
+        panic_link::set(None);
+        self.set_address(String::new());
+        self.file_lesson = Some(Arc::clone(&lesson));
+
+        self.driver.close_tails(&mut self.backend);
+        self.backend.open_lesson(lesson, false).expect("it needs no thread");
+        self.on_cluster_switched(Screen::Learn);
+        self.has_input = true;
+    }
+
+    /// Shows the lesson or the screen of an earlier address. The user's cluster stays as it is now.
+    fn follow_history(&mut self, fragment: Option<&str>) {
+        self.opening = None;
+        self.is_following_history = true;
+        self.has_input = true;
+        self.close_dialogs();
+        self.leave_start();
+
+        match (fragment, self.file_lesson.clone()) {
+            (None, Some(lesson)) => self.open_file(lesson),
+            (None | Some(""), _) => self.return_to_cluster(START_NAME),
+            (Some(fragment), _) if is_lesson_link(fragment) => self.open_link(fragment),
+            (Some(fragment), _) => {
+                // A run that has outgrown the limits of a link does not parse.
+                let screen = fragment.split('&').find_map(|field| field.strip_prefix("screen="));
+                self.return_to_cluster(screen.unwrap_or(Screen::Cluster.name()));
+            }
+        }
+    }
+
+    /// Leaves an open lesson, and shows a screen of the user's cluster.
+    fn return_to_cluster(&mut self, screen: &str) {
+        if self.backend.active_sim().lesson_view().is_some() {
+            self.driver.close_tails(&mut self.backend);
+            self.backend.apply_lesson_action(LessonReaderAction::Leave);
+            self.on_cluster_switched(Screen::Cluster);
+        }
+        self.open_screen(screen);
     }
 
     /// Opens the screen that a link names.
     fn open_screen(&mut self, name: &str) {
-        self.driver.model.overlays.clear();
+        self.close_dialogs();
         if !self.driver.model.open_named_screen(name) {
             self.effects.push(PageEffect::Warning {
                 text: "The link names a screen that does not exist.".to_owned(),
@@ -270,23 +397,25 @@ impl BrowserSession {
             return;
         }
         let sim = replay.finish();
-        let mut lesson = None;
-        let mut base = match sim.lesson_view() {
-            Some(_) => {
-                lesson = Some(sim);
-                RunLinkReplay::new(RunLink::demo(self.seed)).finish()
+        self.driver.close_tails(&mut self.backend);
+        if sim.lesson_view().is_some() {
+            if !self.is_following_history {
+                self.set_base_sim(RunLinkReplay::new(RunLink::demo(self.seed)).finish());
             }
-            None => sim,
-        };
-        base.before_command = panic_link::add_command;
-        self.backend = LessonBackend::with_base(base);
-        let screen = if lesson.is_some() { Screen::Learn } else { Screen::Cluster };
-        lesson
-            .into_iter()
-            .for_each(|sim| self.backend.open_lesson_sim(sim).expect("it needs no thread"));
-        self.on_cluster_switched(screen);
+            self.backend.open_lesson_sim(sim).expect("it needs no thread");
+            self.on_cluster_switched(Screen::Learn);
+        } else {
+            self.set_base_sim(sim);
+            self.on_cluster_switched(Screen::Cluster);
+        }
+
         self.opening_screen.take().into_iter().for_each(|name| self.open_screen(&name));
         panic_link::follow(self.backend.active_sim());
+    }
+
+    fn set_base_sim(&mut self, mut sim: InteractiveSim) {
+        sim.before_command = panic_link::add_command;
+        self.backend = LessonBackend::with_base(sim);
     }
 
     fn on_cluster_switched(&mut self, screen: Screen) {
@@ -327,11 +456,11 @@ impl BrowserSession {
     }
 
     fn press_lesson_key(&mut self, name: &str) {
+        self.close_dialogs();
         let model = &mut self.driver.model;
         let screen = std::mem::replace(&mut model.screen, Screen::Learn);
         // Otherwise they would take the key.
         model.toasts.clear();
-        model.overlays.clear();
         self.press(name, KeyModifiers::NONE);
         // The page shows an incident's text beside every screen.
         if self.backend.active_sim().lesson_view().is_some_and(|lesson| lesson.conceals_cause()) {
@@ -449,7 +578,7 @@ impl BrowserSession {
         }
         let start =
             self.start.as_ref().map(|slow_motion| start::controls(&model.view, slow_motion));
-        let state = page_state(model, picture, start);
+        let state = page_state(model, picture, start, self.is_command_typed);
         if state != self.sent_state {
             self.sent_state = state.clone();
             response.state = Some(state);
@@ -510,8 +639,17 @@ impl BrowserSession {
                 .and_then(|link| link.to_checked_string().ok())
                 .unwrap_or_else(|| link.to_string())
         });
-        self.effects.push(PageEffect::Address { fragment });
+        self.set_address(fragment);
     }
+
+    fn set_address(&mut self, fragment: String) {
+        self.effects
+            .push(PageEffect::Address { fragment, is_from_history: self.is_following_history });
+    }
+}
+
+fn is_lesson_link(fragment: &str) -> bool {
+    fragment.parse::<RunLink>().is_ok_and(|link| link.origin.is_lesson())
 }
 
 /// Parses a user's file. The error names the file, and the line if there is one.

@@ -78,8 +78,12 @@ pub(crate) fn controls(view: &ClusterView, slow_motion: &SlowMotion) -> StartScr
         }
         (true, false) => String::new(),
     };
-    let second = leader.filter(|leader| is_live && down.len() == 1 && !down.contains(leader));
-    let second_button =
-        second.map(|leader| KeyButton::new(format!("kill {leader}"), "Kill a second broker"));
+    let second_label = "Kill a second broker";
+    let second_button = match leader {
+        Some(leader) if is_live && down.len() == 1 && !down.contains(&leader) => {
+            KeyButton::new(format!("kill {leader}"), second_label)
+        }
+        _ => KeyButton::disabled("", second_label),
+    };
     StartScreen { button, second_button, clock_notice }
 }

@@ -1,6 +1,8 @@
 //! Tests of a session through the JSON of the page. `web/tests` has the same in a browser.
 
-use crate::messages::{LessonTextSize, PageEffect, PagePicture, PageState, SceneFrame};
+use crate::messages::{
+    CommandFieldMode, LessonTextSize, PageEffect, PagePicture, PageState, SceneFrame,
+};
 use crate::panic_link;
 use crate::session::BrowserSession;
 use serde_json::{Value, json};
@@ -103,7 +105,7 @@ impl TestPage {
 
     fn address(&self) -> &str {
         let mut addresses = self.effects.iter().filter_map(|effect| match effect {
-            PageEffect::Address { fragment } => Some(fragment),
+            PageEffect::Address { fragment, .. } => Some(fragment),
             _ => None,
         });
         addresses.next_back().map_or("", String::as_str)
@@ -252,7 +254,7 @@ fn the_broker_that_the_first_button_kills_is_selected() {
         assert_eq!(page.state.keys[0].label, "heal");
         page.send(json!({ "type": "text", "text": page.state.keys[0].key }));
         page.run_until(|page| {
-            !page.screen().contains("✕ broker") && page.state.keys[0].label != "heal"
+            !page.screen().contains("✕ broker") && page.state.keys[0].is_disabled
         });
     }
     assert!(dead_brokers.iter().any(|id| *id != '1'), "broker 1 is selected from the start");
@@ -280,6 +282,43 @@ fn the_button_that_confirms_the_kill_of_a_clicked_broker_stays_until_it_is_press
     }
     page.send(json!({ "type": "text", "text": confirm(&page).expect("a button").key }));
     page.run_until(|page| page.screen().contains("✕ broker 3"));
+}
+
+#[test]
+fn buttons_type_nothing_into_a_form_and_the_command_field_fills_it() {
+    let mut page = TestPage::open("seed=1&do=1+topic+create+orders", false);
+    page.send(json!({ "type": "text", "text": "n" }));
+    assert_eq!(page.state.field, CommandFieldMode::Text { label: "name".into(), is_secret: false });
+    page.send(json!({ "type": "fieldEdit", "deleted": 0, "inserted": "pax" }));
+    page.send(json!({ "type": "shareLink" }));
+    assert!(matches!(page.effects.last(), Some(PageEffect::ShareLink { .. })));
+    page.send(json!({ "type": "fieldEdit", "deleted": 1, "inserted": "y" }));
+    page.send(json!({ "type": "fieldSubmit", "text": "pay" }));
+    assert!(page.address().contains("+topic+create+pay+"), "{}", page.address());
+
+    // An edit that arrives after its dialog has closed is no key.
+    page.send(json!({ "type": "fieldEdit", "deleted": 0, "inserted": "n" }));
+    assert_eq!(page.state.field, CommandFieldMode::Command);
+
+    for key in ["n", "/", ":", "?"] {
+        page.send(json!({ "type": "text", "text": key }));
+        page.send(json!({ "type": "openScreen", "name": "Learn" }));
+        assert_eq!(page.state.picture, PagePicture::LessonList, "{key}");
+        page.send(json!({ "type": "openScreen", "name": "Cluster" }));
+    }
+}
+
+#[test]
+fn back_and_forward_keep_the_cluster_of_the_user() {
+    let mut page = TestPage::open("seed=1&do=1+topic+create+mine", false);
+    for (fragment, is_lesson) in [("", false), ("lesson=leader-failover", true), ("seed=1", false)]
+    {
+        page.send(json!({ "type": "history", "fragment": fragment }));
+        page.run_until(|page| page.state.lesson.is_some() == is_lesson);
+        assert_eq!(page.state.start.is_some(), fragment.is_empty());
+        assert_eq!(page.address().contains("create+mine"), !is_lesson, "{}", page.address());
+    }
+    assert!(page.screen().contains("mine"), "{}", page.screen());
 }
 
 #[test]

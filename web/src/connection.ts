@@ -17,7 +17,7 @@ export class WorkerConnection {
   private inFlight = 0;
   /** The next tick, or the notice that a request takes long. */
   private timer: ReturnType<typeof setTimeout> | undefined;
-  private hasPanicked = false;
+  hasPanicked = false;
 
   constructor(
     workerSource: string,

@@ -5,9 +5,6 @@ import { keyInput } from "./keyboard";
 import { LessonList, LessonPanel } from "./lessons";
 import type { KeyButton, PageInput, PageState, StartChoice } from "./messages";
 
-/** The keys of the screens that the header opens. */
-const [CLUSTER_KEY, LEARN_KEY] = ["1", "9"];
-
 /** Buttons for keys. Those that do not fit are behind a button of their own. */
 class KeyBar {
   private readonly more: HTMLElement;
@@ -58,10 +55,12 @@ export class PageControls {
     onButton(byId("keys"), (name) => send(keyInput(name)));
     for (const id of ["lesson-keys", "answers"]) onButton(byId(id), (name) => send({ type: "lessonKey", name }));
     for (const id of ["hinted", "actions"]) onButton(byId(id), (line) => send({ type: "line", line }));
-    byId("console").onclick = () => send(keyInput(CLUSTER_KEY));
-    byId("all-lessons").onclick = () => send(keyInput(LEARN_KEY));
+    byId("console").onclick = () => send({ type: "openScreen", name: "Cluster" });
+    byId("all-lessons").onclick = () => send({ type: "openScreen", name: "Learn" });
     const screens = byId<HTMLSelectElement>("screens");
-    screens.addEventListener("change", () => send(keyInput(screens.value)));
+    screens.addEventListener("change", () =>
+      send({ type: "openScreen", name: screens.selectedOptions[0]?.label ?? "" }),
+    );
   }
 
   show(state: PageState): void {
@@ -73,9 +72,8 @@ export class PageControls {
     Object.assign(dataset, { picture: state.picture, text: state.lesson?.size ?? "reader" });
     if (state.start !== null) {
       const { button, secondButton, clockNotice } = state.start;
-      setText(Object.assign(byId("action"), { value: button.key, disabled: false }), button.label);
-      const second = Object.assign(byId("second-action"), { value: secondButton?.key ?? "", hidden: !secondButton });
-      setText(second, secondButton?.label ?? "");
+      showAction(byId("action"), button);
+      showAction(byId("second-action"), secondButton);
       setText(byId("notice"), clockNotice || this.defaultNotice);
     }
     showScreens(state.screens);
@@ -87,6 +85,10 @@ export class PageControls {
     this.lesson.show(state.lesson);
     this.list.show(state.lessons);
   }
+}
+
+function showAction(element: HTMLElement, { key, label, isDisabled }: KeyButton): void {
+  setText(Object.assign(element, { value: key, disabled: isDisabled }), label);
 }
 
 function showScreens(screens: KeyButton[]): void {

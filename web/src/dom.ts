@@ -30,9 +30,10 @@ export function onButton(group: HTMLElement, action: (value: string) => void): v
 export function showButtons(group: HTMLElement, buttons: KeyButton[]): HTMLButtonElement[] {
   const shown = [...group.querySelectorAll("button")];
   for (const old of shown.filter((old) => buttons.every(({ key }) => key !== old.value))) old.remove();
-  return buttons.map(({ key, label }, index) => {
+  return buttons.map(({ key, label, isDisabled }, index) => {
     const button = shown.find((old) => old.value === key) ?? createButton(key);
     setText(button.children[1] as Element, label);
+    button.disabled = isDisabled;
     if (group.children.item(index) !== button) group.insertBefore(button, group.children.item(index));
     return button;
   });
@@ -42,4 +43,13 @@ function createButton(key: string): HTMLButtonElement {
   const button = Object.assign(create("button"), { type: "button", value: key });
   button.append(Object.assign(create("kbd", key), { ariaHidden: "true" }), create("span"));
   return button;
+}
+
+/** A sandboxed frame refuses storage and history, and the page works without them. */
+export function ignoreRefusal<T>(action: () => T): T | undefined {
+  try {
+    return action();
+  } catch {
+    return undefined;
+  }
 }

@@ -1,6 +1,7 @@
 /** What the module asks of the browser: the address, downloads, the clipboard, dialogs and storage. */
 
-import { byId } from "./dom";
+import { byId, ignoreRefusal } from "./dom";
+import { addressOf, setAddress } from "./history";
 import type { PageEffect, PageState, PanicReport } from "./messages";
 
 const SCORES_KEY = "kafkarium.lessons";
@@ -8,7 +9,7 @@ const SCORES_KEY = "kafkarium.lessons";
 export function applyEffect(effect: PageEffect): void {
   switch (effect.type) {
     case "address":
-      ignoreRefusal(() => setAddress(effect.fragment));
+      setAddress(effect.fragment, effect.isFromHistory);
       break;
     case "shareLink":
       showLink(addressOf(effect.fragment));
@@ -30,33 +31,6 @@ export function applyEffect(effect: PageEffect): void {
       break;
     case "report":
       break;
-  }
-}
-
-function addressOf(fragment: string): string {
-  return Object.assign(new URL(location.href), { hash: fragment }).href;
-}
-
-/** The part of the page that an address opens: a lesson, an incident, the first screen, the list or the console. */
-export function placeOf(fragment: string): string {
-  const fields = new URLSearchParams(fragment);
-  const screen = fragment === "" ? "start" : fields.get("screen");
-  return fields.get("lesson") ?? fields.get("incident") ?? (screen === "start" || screen === "learn" ? screen : "");
-}
-
-/** Each place gets an entry in the history. A frame adds none, because its host shares the history. */
-function setAddress(fragment: string): void {
-  const isNavigation = window === window.top && placeOf(fragment) !== placeOf(location.hash.slice(1));
-  if (isNavigation) history.pushState(null, "", addressOf(fragment));
-  else history.replaceState(null, "", addressOf(fragment));
-}
-
-/** A sandboxed frame refuses storage and history, and the page works without them. */
-function ignoreRefusal<T>(action: () => T): T | undefined {
-  try {
-    return action();
-  } catch {
-    return undefined;
   }
 }
 

@@ -4,7 +4,7 @@ import { byId } from "./dom";
 import type { PageInput, PageState } from "./messages";
 
 /** The console's names of keys, by the browser's. */
-const KEY_NAMES: Record<string, string> = {
+export const KEY_NAMES: Record<string, string> = {
   Enter: "↵",
   Escape: "Esc",
   ArrowUp: "↑",

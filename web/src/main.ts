@@ -1,9 +1,11 @@
 /** Starts the page, and connects its parts. */
 
+import { CommandField } from "./command-field";
 import { WorkerConnection } from "./connection";
 import { PageControls } from "./controls";
 import { byId } from "./dom";
-import { applyEffect, loadScores, placeOf, saveScores, showBusy, showPanic, showWarning } from "./effects";
+import { applyEffect, loadScores, saveScores, showBusy, showPanic, showWarning } from "./effects";
+import { followHistory, placeOf } from "./history";
 import { Keyboard } from "./keyboard";
 import type { PageInput, PageResponse, PageState, TerminalFrame } from "./messages";
 import { SceneView } from "./scene";
@@ -21,11 +23,13 @@ const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 const isEmbedded = window !== window.top;
 
 class Page {
-  private readonly send = (input: PageInput) => {
+  private readonly send = (input: PageInput): void => {
+    this.field.onInputSent(input);
     this.terminal?.markInput();
     this.connection.send(input);
   };
   private readonly controls = new PageControls(this.send);
+  private readonly field = new CommandField(this.send);
   private readonly scene = new SceneView(this.send);
   private readonly keyboard = new Keyboard(this.send);
   private readonly connection = new WorkerConnection(WORKER_SOURCE, byId("module").textContent, {
@@ -49,6 +53,7 @@ class Page {
     for (const query of [light, reducedMotion]) query.addEventListener("change", () => this.sendViewport());
     this.listenToControls();
     listenToFiles(this.send);
+    followHistory(this.send, () => this.keyboard.state !== undefined && !this.connection.hasPanicked);
   }
 
   private show({ frame, scene, state, effects }: PageResponse): void {
@@ -64,6 +69,7 @@ class Page {
   private showState(state: PageState): void {
     this.keyboard.state = state;
     this.controls.show(state);
+    this.field.show(state);
     saveScores(state.scores);
     const place = `${state.picture} ${state.title}`;
     // An embedded page leaves the focus to its host, and a user who tabs through the buttons keeps it.
@@ -97,7 +103,7 @@ class Page {
   }
 
   private listenToControls(): void {
-    byId("share").onclick = () => this.send({ type: "line", line: "url" });
+    byId("share").onclick = () => this.send({ type: "shareLink" });
     byId("about").onclick = () => byId<HTMLDialogElement>("install").showModal();
     byId("warning-close").onclick = () => showWarning("");
     for (const close of document.querySelectorAll<HTMLElement>(".close")) {
@@ -105,18 +111,11 @@ class Page {
     }
     const readable = byId<HTMLInputElement>("readable");
     readable.onchange = () => this.terminal?.setReadable(readable.checked);
-    const line = byId<HTMLInputElement>("line");
-    // Enter in the field also clicks the button. A sandboxed frame has no `submit` event.
-    byId("run").onclick = (event) => {
-      event.preventDefault();
-      if (line.value.trim() !== "") this.send({ type: "line", line: line.value });
-      line.value = "";
-    };
-    // After a click the keys still go to the console.
+    // After a click the keys still go to the console, and the keyboard of a phone stays open in a form.
     document.addEventListener("mousedown", (event) => {
       if ((event.target as HTMLElement).closest(":is(header, main, footer) button:not([type=submit])") === null) return;
       event.preventDefault();
-      this.focusPicture();
+      if (!this.field.isFilling) this.focusPicture();
     });
     document.addEventListener("keydown", (event) => {
       if (event.key !== "F6") return;
@@ -124,7 +123,6 @@ class Page {
       if (document.activeElement?.closest("main")) byId("screens").focus();
       else this.focusPicture();
     });
-    addEventListener("hashchange", () => location.reload());
   }
 }
 

@@ -14,10 +14,12 @@ export interface Viewport {
 export type PageInput =
   | { type: "open"; fragment: string; seed: number; scores: string }
   | ({ type: "viewport" } & Viewport)
-  | { type: "tick" | "checkLessons" }
+  | { type: "tick" | "checkLessons" | "shareLink" }
   | { type: "key"; name: string; control: boolean; alt: boolean; shift: boolean }
-  | { type: "lessonKey"; name: string }
-  | { type: "text" | "paste" | "search"; text: string }
+  | { type: "lessonKey" | "openScreen"; name: string }
+  | { type: "text" | "paste" | "search" | "fieldSubmit"; text: string }
+  | { type: "fieldEdit"; deleted: number; inserted: string }
+  | { type: "history"; fragment: string | null }
   | { type: "mouse"; button: number; column: number; row: number }
   | { type: "line"; line: string }
   | { type: "start"; choice: StartChoice }
@@ -33,6 +35,7 @@ export interface KeyButton {
   key: string;
   label: string;
   isPressed: boolean;
+  isDisabled: boolean;
 }
 
 export interface TextSpan {
@@ -75,9 +78,12 @@ export interface LessonListEntry {
 
 export interface StartScreen {
   button: KeyButton;
-  secondButton: KeyButton | null;
+  secondButton: KeyButton;
   clockNotice: string;
 }
+
+export type CommandFieldMode =
+  { type: "command" | "keys" } | { type: "text"; label: string; isSecret: boolean } | { type: "choice"; label: string };
 
 export interface PageState {
   title: string | null;
@@ -86,6 +92,7 @@ export interface PageState {
   lesson: LessonText | null;
   lessons: LessonListEntry[];
   isModal: boolean;
+  field: CommandFieldMode;
   reply: string | null;
   keys: KeyButton[];
   screens: KeyButton[];
@@ -94,7 +101,8 @@ export interface PageState {
 }
 
 export type PageEffect =
-  | { type: "address" | "shareLink"; fragment: string }
+  | { type: "address"; fragment: string; isFromHistory: boolean }
+  | { type: "shareLink"; fragment: string }
   | { type: "copy" | "warning"; text: string }
   | { type: "download"; name: string; text: string }
   | { type: "progress"; percent: number }

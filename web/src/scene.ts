@@ -70,7 +70,7 @@ export class SceneView {
   /** A button stays the same element, so it keeps the focus. */
   private showTargets(targets: SceneTarget[]): void {
     this.targets = targets;
-    const keys = targets.map(({ name }) => ({ key: name, label: name, isPressed: false }));
+    const keys = targets.map(({ name }) => ({ key: name, label: name, isPressed: false, isDisabled: false }));
     showButtons(byId("targets"), keys).forEach(({ style }, index) => {
       const [left, top, width, height] = (targets[index]?.bounds ?? []).map((permille) => `${permille / 10}%`);
       Object.assign(style, { left, top, width, height });

@@ -3,7 +3,7 @@
 import { copyFile, writeFile } from "node:fs/promises";
 import { pathToFileURL } from "node:url";
 import { expect } from "@playwright/test";
-import { button, DEMO, open, PAGE_FILE, PHONE, screen, test } from "./page";
+import { button, DEMO, ONE_TOPIC, open, PAGE_FILE, PHONE, runLine, screen, test } from "./page";
 
 test("Back leaves a lesson, Forward returns to it, and the title names it", async ({ page }) => {
   await open(page);
@@ -15,6 +15,38 @@ test("Back leaves a lesson, Forward returns to it, and the title names it", asyn
   await expect(page).toHaveTitle(/^kafkarium: /);
   await page.evaluate(() => history.forward());
   await expect(page).toHaveTitle(/^What Kafka is for/);
+});
+
+test("Back and Forward keep the cluster, also after a reload", async ({ page }) => {
+  await open(page);
+  await button(page, "Open the console").click();
+  await runLine(page, "kill 1");
+  await expect(page).toHaveURL(/kill\+1/);
+  await page.reload();
+  await expect(screen(page)).toContainText("orders");
+  await button(page, "Take the first lesson").click();
+  await expect(page).toHaveTitle(/^What Kafka is for/);
+
+  await page.evaluate(() => history.go(-2));
+  await button(page, "Start broker 1 again").click();
+  await expect(page).toHaveURL(/start\+1/);
+  await page.evaluate(() => history.go(2));
+  await expect(page).toHaveTitle(/^What Kafka is for/);
+  await page.evaluate(() => history.back());
+  await expect(screen(page)).toBeVisible();
+  await expect(page).toHaveURL(/kill\+1.*start\+1/);
+});
+
+test("Back leaves a lesson from a file, and Forward opens it again", async ({ page }) => {
+  await open(page, ONE_TOPIC);
+  const buffer = Buffer.from("My own text.\n\n```kafkarium\nkill 1\n```\n");
+  await page.locator("#file").setInputFiles({ name: "mine.md", mimeType: "text/markdown", buffer });
+  await expect(page.getByRole("article")).toContainText("My own text.");
+  await page.evaluate(() => history.back());
+  await expect(button(page, "All lessons")).toBeVisible();
+  await expect(screen(page)).toContainText("orders");
+  await page.evaluate(() => history.forward());
+  await expect(page.getByRole("article")).toContainText("My own text.");
 });
 
 test("the wheel over a frame that was not clicked scrolls its host", async ({ page }, info) => {
@@ -62,6 +94,14 @@ test.describe("on a phone", () => {
     await expect(button(page, "actions")).toBeHidden();
     await button(page, "More keys").tap();
     await expect(button(page, "actions")).toBeInViewport({ ratio: 1 });
+  });
+
+  test("the buttons of the console stay in place after a fault", async ({ page }) => {
+    await open(page, ONE_TOPIC);
+    const place = await button(page, "why?").boundingBox();
+    await runLine(page, "kill 2");
+    await expect(button(page, "heal")).toBeEnabled();
+    expect(await button(page, "why?").boundingBox()).toEqual(place);
   });
 
   test("swipes scroll the list of lessons, and a search shortens it", async ({ page, context }) => {

@@ -33,6 +33,8 @@ export const button = (page: Page, name: string | RegExp) => page.getByRole("but
 
 /** The console with the demo workload. */
 export const DEMO = "seed=1&do=0+demo";
+/** The console with a topic, and without clients. */
+export const ONE_TOPIC = "seed=1&do=1+topic+create+orders";
 
 export async function open(page: Page, fragment = ""): Promise<void> {
   await page.goto(`${PAGE_URL}#${fragment}`);

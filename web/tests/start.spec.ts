@@ -19,10 +19,15 @@ for (const [name, options] of Object.entries(WINDOWS)) {
       await expect(scene(page)).toHaveAccessibleName(/^The leader takes/);
       await expect(button(page, "Kill the leader")).toBeInViewport();
       await page.screenshot({ path: info.outputPath("start.png") });
+      await button(page, "Kill the leader").click({ trial: true });
+      const place = await button(page, "Kill the leader").boundingBox();
       await button(page, "Kill the leader").click();
       await expect(page.getByText(/^Slow motion/)).toBeVisible();
+      expect(await button(page, "Start broker 2 again").boundingBox()).toEqual(place);
       await page.screenshot({ path: info.outputPath("failover.png") });
       await expect(scene(page)).toHaveAccessibleName(/^Broker 2 is dead .* broker 3 leads/);
+      await expect(button(page, "Kill a second broker")).toBeEnabled();
+      expect(await button(page, "Start broker 2 again").boundingBox()).toEqual(place);
       await button(page, "Start broker 2 again").click();
       await button(page, "Link from broker 3 to broker 2").click();
       await button(page, "Cut it").click();
