@@ -83,27 +83,18 @@ pub(crate) fn downgrade_for_terminal(theme: &Theme, buffer: &mut Buffer) {
 fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let lesson = view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
     if let Some(lesson) = lesson
-        .filter(|lesson| learn::presenter::is_presented(model, lesson) && model.overlays.is_empty())
+        && learn::presenter::is_presented(model)
+        && model.overlays.is_empty()
     {
-        // A cluster that takes no faults offers no keys for them.
-        let without_keys = model.is_picture_only.then(|| {
-            let mut view = view.clone();
-            view.host.can.faults = false;
-            view
-        });
-        return learn::presenter::draw_presenter_mode(
-            pen,
-            model,
-            without_keys.as_ref().unwrap_or(view),
-            lesson,
-            frame.area,
-        );
+        return learn::presenter::draw_presenter_mode(pen, model, view, lesson, frame);
     }
 
     if !model.shows_only_lesson_picture() {
-        header::draw(pen, model, view, frame);
+        if !model.shows_plain_page() {
+            header::draw(pen, model, view, frame);
+        }
         match lesson {
-            Some(lesson) => learn::draw_headline(pen, lesson, frame),
+            Some(lesson) => learn::draw_title(pen, model, view, lesson, frame),
             None => draw_headline(pen, view, frame),
         }
     }
@@ -114,6 +105,8 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
 
     if attached::draw_no_data_page(pen, model, view, frame.body) {
         // The cluster has no data for this screen.
+    } else if model.shows_plain_page() {
+        (model.screen_spec().draw)(pen, model, view, frame);
     } else if model.shows_welcome_page() {
         // An empty cluster has no events for a timeline.
         let body = Rect { height: frame.body.height + frame.timeline.height, ..frame.body };

@@ -71,6 +71,8 @@ pub(crate) const DONE: &str = "✓";
 pub(crate) const ENTER: &str = "↵";
 /// A hidden letter.
 pub(crate) const MASKED: &str = "•";
+/// The last digit of the leader epoch in which a record was written.
+pub(crate) const EPOCH_DIGITS: [&str; 10] = ["⁰", "¹", "²", "³", "⁴", "⁵", "⁶", "⁷", "⁸", "⁹"];
 /// Steps of a spark, lowest first; never the full block, so that rows stay apart.
 pub(crate) const SPARK: [&str; 7] = ["▁", "▂", "▃", "▄", "▅", "▆", "▇"];
 
@@ -111,7 +113,16 @@ pub fn ascii_replacement(character: char) -> Option<&'static str> {
         '⇧' => "^",
         '…' => "~",
         'ƒ' => "f",
-        '∅' => "0",
+        '∅' | '⁰' => "0",
+        '¹' => "1",
+        '²' => "2",
+        '³' => "3",
+        '⁴' => "4",
+        '⁵' => "5",
+        '⁶' => "6",
+        '⁷' => "7",
+        '⁸' => "8",
+        '⁹' => "9",
         '’' | '‘' => "'",
         '“' | '”' => "\"",
         '□' | '▢' => "_",

@@ -27,11 +27,8 @@ struct ScreenTab {
     text: String,
 }
 
-fn clock_badge(model: &Model, view: &ClusterView) -> (String, ColorRole) {
-    if !model.is_unattended
-        && view.host.world.is_some()
-        && view.lesson.as_ref().is_some_and(LessonView::is_waiting)
-    {
+fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
+    if view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::is_waiting) {
         return (format!(" {} WAITS FOR YOU ", glyphs::HALTED), ColorRole::Lag);
     }
     if let (ViewTimeMode::Live { .. }, Some(attached)) = (view.clock, &view.host.attached) {
@@ -108,7 +105,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<Sc
             attached::access_mode_badge(view, &model.theme, frame),
         ]
         .concat();
-        let time = width(&format_header_time(view, frame)) + width(&clock_badge(model, view).0);
+        let time = width(&format_header_time(view, frame)) + width(&clock_badge(view).0);
         available = available.saturating_sub(time + styled_width(&badges) + 1);
     }
     let label = |screen: Screen| format!(" {} {} ", screen.tab_key(), screen.name());
@@ -166,7 +163,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         let brand = pen.draw_text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
         at = pen.draw_text(brand, y, 5, "rium ", theme.bold(ColorRole::Text));
     }
-    let (chip, role) = clock_badge(model, view);
+    let (chip, role) = clock_badge(view);
     let mut right = pen.draw_text_right(
         at,
         end,

@@ -212,6 +212,21 @@ impl ScreenLayout {
         }
     }
 
+    /// The same for the page of a lesson: only so many rows for its title are above the body, and
+    /// only notices are below it.
+    #[must_use]
+    pub(crate) fn for_plain_page(self, title_rows: u16) -> ScreenLayout {
+        let y = self.area.y + title_rows;
+        ScreenLayout {
+            tabs: self.header,
+            headline: self.header,
+            ledger: None,
+            body: Rect { y, height: self.message.y.saturating_sub(y), ..self.area },
+            timeline: Rect { height: 0, ..self.message },
+            ..self
+        }
+    }
+
     /// The same with a row for the tabs even if rows are scarce: the body then has one less.
     #[must_use]
     pub(crate) fn with_tabs_row(self) -> ScreenLayout {

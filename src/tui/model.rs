@@ -103,7 +103,7 @@ pub struct Model {
     pub screenshots: (u64, u32),
     /// Whether an audience sees each key and its meaning.
     pub is_presenting: bool,
-    /// Whether presenter mode shows only the picture and its caption, without keys:
+    /// Whether presenter mode shows only the picture and its text, without keys:
     /// `play --picture`.
     pub is_picture_only: bool,
     /// Whether a recorder turns the pages of the lesson, so that it waits for nobody.
@@ -209,6 +209,9 @@ impl Model {
             HeightBreakpoint::Short => frame.with_message_rows(rows, false),
             _ => frame.with_message_row_from_body().with_message_rows(rows - 1, true),
         };
+        if self.shows_plain_page() {
+            return Some(frame.for_plain_page(u16::from(!self.is_in_page)));
+        }
         if self.shows_only_lesson_picture() {
             let ledger = frame.ledger.map(|_| area.y);
             let y = area.y + u16::from(ledger.is_some());
@@ -263,19 +266,13 @@ impl Model {
     pub(crate) fn displayed_layout(&self) -> Option<ScreenLayout> {
         let frame = self.layout()?;
         match &self.view.lesson {
-            // As wide as the terminal; the height depends on the text.
-            Some(lesson)
-                if self.screen == Screen::Learn && learn::presenter::is_presented(self, lesson) =>
-            {
-                Some(ScreenLayout::for_lesson_pane(self.area))
-            }
-            Some(lesson) if self.screen == Screen::Learn && self.is_in_page => {
-                Some(learn::layout_below_title(
-                    learn::layout_for_lesson(self, frame, lesson).cluster_pane,
-                ))
+            // A slide and a handout give the picture more rows than a page.
+            Some(_) if self.screen == Screen::Learn && learn::presenter::is_presented(self) => {
+                let width = learn::LessonLayout::page_width(self.area);
+                Some(ScreenLayout::for_lesson_pane(Rect { width, ..self.area }))
             }
             Some(lesson) if self.screen == Screen::Learn => {
-                Some(learn::cluster_pane_layout(frame, lesson.lesson.scenes.len()))
+                Some(learn::LessonLayout::new(self, frame, lesson).picture_frame(false))
             }
             _ => Some(frame),
         }

@@ -159,6 +159,8 @@ pub struct LostRecords {
     pub count: Measured,
     /// The first partition concerned.
     pub name: PartitionName,
+    /// The count of each topic that has lost records; empty in earlier recordings.
+    pub by_topic: Vec<(String, u64)>,
     /// First lost offset.
     pub first_offset: i64,
     /// Last lost offset.
@@ -167,6 +169,25 @@ pub struct LostRecords {
     pub rule: String,
     /// The count has risen within [`crate::assessment::RECENT_LOSS_MS`].
     pub is_recent: bool,
+}
+
+impl LostRecords {
+    /// The count of one topic; `None` if it is not known to have lost any.
+    pub fn in_topic(&self, topic: &str) -> Option<Measured> {
+        if self.by_topic.is_empty() {
+            return (*self.name.topic == *topic).then_some(self.count);
+        }
+        let (_, count) = self.by_topic.iter().find(|(name, _)| name == topic)?;
+        Some(self.count.map(|_| *count))
+    }
+
+    /// The topics concerned: `orders`, or `orders and 2 more`.
+    pub fn describe_topics(&self) -> String {
+        match self.by_topic.len() {
+            ..=1 => self.name.topic.to_string(),
+            count => format!("{} and {} more", self.name.topic, count - 1),
+        }
+    }
 }
 
 /// The replicas that can lead a partition, by the metadata.

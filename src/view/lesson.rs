@@ -74,6 +74,19 @@ impl LessonView {
         self.state == LessonState::Asking && self.incident.is_none() && !self.is_away
     }
 
+    /// Whether a question is open, or still to come.
+    pub fn has_unanswered_question(&self) -> bool {
+        let parts = self.lesson.scenes.iter().skip(self.scene).flat_map(|scene| &scene.parts);
+        let questions = parts.filter(|part| matches!(part, LessonSceneElement::Question(_)));
+        questions.count() > self.pages.iter().filter(|page| page.is_revealed).count()
+    }
+
+    /// Whether the learner acts on the cluster or looks at its past, and so needs the console
+    /// around the page.
+    pub fn is_hands_on(&self) -> bool {
+        self.allows_experiments || self.is_away || self.incident.is_some()
+    }
+
     /// The line of the lesson that runs now.
     pub fn running_line(&self) -> Option<&LessonScriptLine> {
         let LessonState::Running(text) = &self.state else { return None };

@@ -20,12 +20,24 @@ pub struct SceneTopicView {
     pub id: TopicId,
     /// How many partitions the topic has.
     pub partition_count: usize,
-    /// By number, and never empty. Each has the time at which its leader took over from another
+    /// By number. Each has the time at which its leader took over from another
     /// broker, if that was observed.
     pub partitions: Vec<(PartitionDetailView, Option<u64>)>,
     /// The values of records by partition, broker and offset. Only a simulated cluster has them,
-    /// for short logs and short texts.
+    /// for short texts in a short log or where the logs differ.
     pub values: BTreeMap<(i32, BrokerId, i64), String>,
+}
+
+impl SceneTopicView {
+    /// A topic that does not exist yet. No other one lacks partitions.
+    pub fn missing() -> SceneTopicView {
+        SceneTopicView {
+            id: TopicId::NONE,
+            partition_count: 0,
+            partitions: Vec::new(),
+            values: BTreeMap::new(),
+        }
+    }
 }
 
 impl ClusterView {

@@ -54,7 +54,7 @@ pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
         Some(scene) => format!("{} / {}  {}", lesson.scene + 1, scenes.len(), scene.title),
         None => lesson.lesson.title.clone(),
     };
-    let size = match (model.is_presenting, model.learn.small_letters) {
+    let size = match (model.is_presenting, model.learn.is_large == Some(false)) {
         (false, _) => LessonTextSize::Reader,
         (true, false) => LessonTextSize::Presenter,
         (true, true) => LessonTextSize::SmallPresenter,

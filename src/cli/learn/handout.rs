@@ -10,19 +10,18 @@ use super::{incident, lesson_source};
 use crate::cli::common::output;
 use crate::cli::exit::{CliError, CliResult};
 use clap::Args;
-use kafkarium_command::Command;
 use kafkarium_lessons::course::{COURSES, Course};
 use kafkarium_player::build_forward_only_sim;
 use kafkarium_tui::driver::ConsoleModelDriver;
 use kafkarium_tui::model::{Model, Screen};
-use kafkarium_tui::screens::learn::lesson_picture_svg;
+use kafkarium_tui::screens::learn::{is_echo, lesson_picture_svg};
 use kafkarium_tui::screenshot::escape_xml;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_view::lesson_model::{
-    ColumnAlignment, Incident, Lesson, LessonCommandBlock, LessonScriptAction, LessonTextSpan,
-    Paragraph, ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
+    ColumnAlignment, Incident, Lesson, LessonCommandBlock, LessonTextSpan, Paragraph,
+    ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
 };
-use kafkarium_view::{LessonReaderAction, LessonState};
+use kafkarium_view::{LessonPage, LessonReaderAction, LessonState, LessonView};
 use std::sync::Arc;
 
 /// The columns and the most rows of a picture.
@@ -156,7 +155,7 @@ impl HandoutPage {
                     .iter()
                     .rposition(|page| matches!(page.part, ShownLessonPart::Command { .. }));
                 for (index, page) in pages.iter().enumerate() {
-                    self.add_part(&page.part, (view.scene == 0).then_some(&view.lesson.title));
+                    self.add_part(&view, page);
                     if last_command == Some(index) {
                         self.add_picture(&console.model, &mut last_picture);
                     }
@@ -180,25 +179,18 @@ impl HandoutPage {
         }
     }
 
-    /// Adds a part. `heading` is the one above it, if that is the lesson's title.
-    fn add_part(&mut self, part: &ShownLessonPart, heading: Option<&String>) {
-        match part {
-            ShownLessonPart::LessonScene(title) if heading == Some(title) => {}
+    fn add_part(&mut self, view: &LessonView, page: &LessonPage) {
+        match &page.part {
+            ShownLessonPart::LessonScene(title)
+                if view.scene == 0 && *title == view.lesson.title => {}
             ShownLessonPart::LessonScene(title) => {
                 self.body.push(format!("<h2>{}</h2>", escape_xml(title)))
             }
             ShownLessonPart::Text(paragraph) => self.body.push(paragraph_html(paragraph)),
             ShownLessonPart::Question(question) => self.add_question(question),
             ShownLessonPart::Command { line, output } => {
-                let (Some(typed), LessonScriptAction::Command(command)) =
-                    (line.typed_command(), &line.action)
-                else {
-                    return;
-                };
-                let shows_output = command.is_query()
-                    || line.must_fail
-                    || matches!(**command, Command::Consume(_));
-                let output = if shows_output { output } else { "" };
+                let Some(typed) = line.typed_command() else { return };
+                let output = if is_echo(view, page) { "" } else { output };
                 let lines = format!("<b>$ {}</b>\n{}", escape_xml(typed), escape_xml(output));
                 self.body.push(format!("<pre>{}</pre>", lines.trim_end()));
             }

@@ -94,10 +94,10 @@ pub(crate) struct PlayLessonArgs {
     node_command: Option<NodeCommand>,
     #[command(flatten)]
     cluster: ConnectionArgs,
-    /// Show the lesson to a class: large letters, and only the presenter's keys
+    /// Show the lesson to a class, with only the presenter's keys; Ctrl-Up enlarges its letters
     #[arg(long, conflicts_with_all = ["check", "update"])]
     present: bool,
-    /// Show only the picture, with the lesson's sentence as its caption: for --record and
+    /// Show only the picture and the lesson's text, without any keys: for --record and
     /// --screenshots
     #[arg(long, conflicts_with_all = ["check", "update", "sandbox"])]
     picture: bool,

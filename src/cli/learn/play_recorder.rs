@@ -16,7 +16,7 @@ use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Model;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
-use kafkarium_tui::screens::learn;
+use kafkarium_tui::screens::learn::PageText;
 use kafkarium_tui::terminal::animation::Animation;
 use kafkarium_tui::terminal::formats::is_svg;
 use kafkarium_tui::terminal::run::ConsoleOptions;
@@ -34,6 +34,8 @@ const FRAME_MS: u64 = 125;
 const PAGE_MS: u64 = 1_500;
 /// The time to read a new word, in milliseconds.
 const WORD_MS: u64 = 250;
+/// The time to look at a command or a row of its reply, in milliseconds.
+const COMMAND_ROW_MS: u64 = 250;
 /// The columns of a word in a script without blanks: two wide letters.
 const WORD_COLUMNS: usize = 4;
 
@@ -85,6 +87,7 @@ impl LessonRecorder<'_> {
         driver.model.screen = Screen::Learn;
         driver.model.is_unattended = true;
         self.console.apply_presentation(&mut driver.model);
+        driver.model.learn.is_for_svg = self.console.record.as_deref().is_some_and(is_svg);
         // As the last lesson of a course, it stays open.
         driver.model.learn.course = vec![lesson.name.clone()];
 
@@ -99,8 +102,7 @@ impl LessonRecorder<'_> {
             if shown_scene.replace(view.scene) != Some(view.scene) {
                 animation.add_marker(&lesson.scenes[view.scene].title)?;
             }
-            let frame =
-                draw_for_file(&driver.model, self.console.record.as_deref().is_some_and(is_svg));
+            let frame = draw_for_file(&driver.model, driver.model.learn.is_for_svg);
 
             match &view.state {
                 LessonState::Broken(reason) => return Err(CliError::failed(reason)),
@@ -116,19 +118,20 @@ impl LessonRecorder<'_> {
                 },
                 // The lesson waits for its reader, so the page stays until it can have been read.
                 state => {
-                    let earlier =
-                        std::mem::replace(&mut read_prose, learn::visible_prose(&driver.model));
-                    animation.add_frame(
-                        &frame,
-                        &theme,
-                        PAGE_MS + WORD_MS * count_new_words(&earlier, &read_prose),
-                    )?;
+                    let page = PageText::of(&driver.model).expect("a lesson has a page");
+                    let is_end = *state == LessonState::Finished && !page.has_next_part();
 
-                    let scroll = driver.model.learn.scroll;
-                    driver.dispatch_message(&mut sim, Msg::Key(KeyCode::PageDown.into()));
-                    if *state == LessonState::Finished && driver.model.learn.scroll == scroll {
+                    // A page that only introduces commands is shown with their result.
+                    if is_end || !page.is_empty() {
+                        let earlier = std::mem::replace(&mut read_prose, page.prose());
+                        let reading_ms = WORD_MS * count_new_words(&earlier, &read_prose)
+                            + COMMAND_ROW_MS * page.command_row_count() as u64;
+                        animation.add_frame(&frame, &theme, PAGE_MS + reading_ms)?;
+                    }
+                    if is_end {
                         return Ok(());
                     }
+                    driver.dispatch_message(&mut sim, Msg::Key(KeyCode::PageDown.into()));
                 }
             }
         }

@@ -498,7 +498,9 @@ impl AckAudit {
             })
         });
 
+        let with_losses = topics.iter().filter(|topic| topic.lost > 0);
         let report = LedgerReport {
+            lost_by_topic: with_losses.map(|topic| (topic.topic.clone(), topic.lost)).collect(),
             counts: LedgerView { lost: count, ..LedgerView::default() },
             lost,
             ..LedgerReport::default()

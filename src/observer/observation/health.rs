@@ -297,6 +297,7 @@ impl<'a> HealthReader<'a> {
                 Measured::Current(loss.count)
             },
             name: PartitionName::new(&loss.partition.topic, loss.partition.partition),
+            by_topic: self.ledger.lost_by_topic(),
             first_offset: loss.first_offset,
             last_offset: loss.last_offset,
             rule: self.describe_loss_cause(loss),

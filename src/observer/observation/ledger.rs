@@ -4,6 +4,7 @@
 
 use kafkarium_view::LedgerView;
 use kafkarium_view::ledger::LedgerReport;
+use std::collections::BTreeMap;
 
 /// The newest reports of the ledger and of the audit.
 #[derive(Debug, Clone, Default)]
@@ -46,6 +47,18 @@ impl ObservedLedger {
     /// How many acknowledged records are known to be lost.
     pub(crate) fn lost_count(&self) -> u64 {
         self.loss_report().map_or(0, |report| report.counts.lost)
+    }
+
+    /// The same for each topic that has lost some, by name.
+    pub(crate) fn lost_by_topic(&self) -> Vec<(String, u64)> {
+        let mut topics: BTreeMap<String, u64> = BTreeMap::new();
+        for report in self.audit.iter().chain(&self.report) {
+            for (topic, count) in &report.lost_by_topic {
+                let highest = topics.entry(topic.clone()).or_default();
+                *highest = (*highest).max(*count);
+            }
+        }
+        topics.into_iter().collect()
     }
 
     /// The ledger's counts with the losses of both reports. `unknown_since_ms` is the time of the

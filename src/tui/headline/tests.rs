@@ -111,6 +111,7 @@ fn records_lost(is_recent: bool) -> Option<LostRecords> {
     Some(LostRecords {
         count: kafkarium_view::Measured::Current(14),
         name,
+        by_topic: Vec::new(),
         first_offset: 12_840,
         last_offset: 12_853,
         rule,

@@ -24,6 +24,7 @@ impl SceneSymbol {
             SceneSymbol::Diverged => glyphs::CUT,
             SceneSymbol::Missing => glyphs::MISSING,
             SceneSymbol::Cross => glyphs::DEAD,
+            SceneSymbol::Gap => "+",
             SceneSymbol::Leader => glyphs::LEADER,
             SceneSymbol::HighWatermark => glyphs::BAR,
             SceneSymbol::Message(RecordTrafficKind::Records) => glyphs::ALIVE,

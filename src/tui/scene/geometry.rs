@@ -5,12 +5,17 @@
 //! racks, the boxes of brokers, and brokers without a replica.
 
 use super::SceneOptions;
+use super::clients::own_name;
 use super::script::SceneScript;
-use kafkarium_view::{BrokerCard, BrokerId, ClusterView, PartitionDetailView, SceneTopicView};
+use kafkarium_view::{
+    BrokerCard, BrokerId, ClusterView, PartitionDetailView, SceneLayer, SceneTopicView,
+};
 use ratatui::layout::{Constraint, Rect};
 
 const WIDTH_MAX: u16 = 132;
-const QUORUM_WIDTH: u16 = 60;
+const QUORUM_WIDTH: u16 = 76;
+/// A box of this width has room for `NOT_ENOUGH_REPLICAS`.
+const LESSON_PRODUCER_WIDTH: u16 = 23;
 /// From this width on, clients have boxes and brokers have several partitions.
 pub(super) const ROOMY_WIDTH: u16 = 70;
 /// Below this width the scene runs from top to bottom, if it has the rows.
@@ -80,10 +85,16 @@ impl SceneDensity {
 
 /// A use of the rows that remain when every broker, the sentence and the legend have their least
 /// height.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RowUse {
     /// A row for the producers above the brokers, and one for the consumers below them.
     VerticalLayout,
+    /// The row of the controllers, if one of them has failed or is selected.
+    UrgentQuorumRow,
+    /// The sentence of a lesson's scene, whose first row is its heading.
+    LessonSentenceRow,
+    /// The offsets below the brokers.
+    OffsetRow,
     QuorumRow,
     /// The second row of a sentence that is too narrow for one.
     NarrowSentenceRow,
@@ -122,8 +133,11 @@ impl RowUse {
 
 /// The order in which spare rows are used: content first, then borders, then blank rows. A use that
 /// does not fit is skipped, so a later one that needs fewer rows can still get them.
-const ROW_PRIORITY: [RowUse; 14] = [
+const ROW_PRIORITY: [RowUse; 17] = [
     RowUse::VerticalLayout,
+    RowUse::UrgentQuorumRow,
+    RowUse::LessonSentenceRow,
+    RowUse::OffsetRow,
     RowUse::QuorumRow,
     RowUse::NarrowSentenceRow,
     RowUse::SecondLegendRow,
@@ -143,13 +157,17 @@ const ROW_PRIORITY: [RowUse; 14] = [
 struct RowNeeds {
     density: SceneDensity,
     brokers: u16,
-    has_controllers: bool,
+    /// The use that gives the dedicated controllers their row; `None` without any.
+    quorum_row: Option<RowUse>,
     has_layers: bool,
+    has_offset_row: bool,
+    is_lesson: bool,
 }
 
 /// The heights of a scene's parts, in rows.
 #[derive(Debug, Clone, Copy, Default)]
 struct SceneRows {
+    heading: u16,
     sentence: u16,
     above_brokers: u16,
     /// Of the producers and of the consumers, each; 0 unless the scene is vertical.
@@ -157,6 +175,7 @@ struct SceneRows {
     /// Within each broker.
     padding: u16,
     between_brokers: u16,
+    offsets: u16,
     quorum: u16,
     above_legend: u16,
     legend: u16,
@@ -166,13 +185,15 @@ struct SceneRows {
 impl SceneRows {
     /// Distributes the rows of an area in the order of [`ROW_PRIORITY`].
     fn distribute(needs: &RowNeeds, area: Rect) -> SceneRows {
-        let RowNeeds { density, brokers, has_controllers, has_layers } = *needs;
+        let RowNeeds { density, brokers, quorum_row, has_layers, has_offset_row, is_lesson } =
+            *needs;
         let is_narrow = area.width < ROOMY_WIDTH;
         let has_partition_names = density.partitions > 1;
         let has_text = density.text == SceneText::Included;
         let mut rows = SceneRows::default();
         if has_text {
-            rows.sentence = 1;
+            rows.heading = u16::from(is_lesson);
+            rows.sentence = u16::from(!is_lesson);
             rows.legend = 1 + u16::from(has_partition_names);
         }
         let mut spare = area.height - density.height(brokers);
@@ -188,11 +209,22 @@ impl SceneRows {
                     &mut rows.clients,
                     1,
                 ),
-                RowUse::QuorumRow => (has_controllers, 1, &mut rows.quorum, 1),
+                RowUse::UrgentQuorumRow | RowUse::QuorumRow => {
+                    (quorum_row == Some(row_use), 1, &mut rows.quorum, 1)
+                }
+                RowUse::LessonSentenceRow => (is_lesson, 1, &mut rows.sentence, 1),
+                RowUse::OffsetRow => (
+                    has_offset_row && !has_partition_names && rows.clients == 0,
+                    1,
+                    &mut rows.offsets,
+                    1,
+                ),
                 RowUse::NarrowSentenceRow => (is_narrow, 1, &mut rows.sentence, 1),
                 RowUse::SecondLegendRow => (!has_partition_names, 1, &mut rows.legend, 1),
-                RowUse::WideSentenceRow => (!is_narrow, 1, &mut rows.sentence, 1),
-                RowUse::LongLegendRow => (is_narrow || has_layers, 1, &mut rows.legend, 1),
+                RowUse::WideSentenceRow => (!is_narrow && !is_lesson, 1, &mut rows.sentence, 1),
+                RowUse::LongLegendRow => {
+                    (is_narrow || (has_layers && !is_lesson), 1, &mut rows.legend, 1)
+                }
                 RowUse::QuorumBorders => {
                     (rows.quorum > 0 && density.has_boxes, 2, &mut rows.quorum, 2)
                 }
@@ -201,7 +233,7 @@ impl SceneRows {
                 RowUse::BlanksBetweenBrokers => {
                     (true, brokers.saturating_sub(1), &mut rows.between_brokers, 1)
                 }
-                RowUse::LastLegendRow => (true, 1, &mut rows.legend, 1),
+                RowUse::LastLegendRow => (!is_lesson, 1, &mut rows.legend, 1),
                 RowUse::BlankAboveBrokers => (true, 1, &mut rows.above_brokers, 1),
                 RowUse::BrokerPadding => (density.has_boxes, 2 * brokers, &mut rows.padding, 2),
             };
@@ -217,7 +249,11 @@ impl SceneRows {
 /// The areas of a scene.
 pub(super) struct SceneGeometry<'a> {
     pub area: Rect,
+    /// The row that names the topic; empty outside a lesson.
+    pub heading: Rect,
     pub sentence: Rect,
+    /// The row of the offsets. Without it, each record has its offset beside it.
+    pub offsets: Rect,
     pub legend: Rect,
     /// The room for the producers.
     pub producers: Rect,
@@ -244,6 +280,7 @@ fn expects_consumers(view: &ClusterView, options: &SceneOptions) -> bool {
         .pipelines
         .iter()
         .flat_map(|graph| &graph.applications)
+        .filter(|application| own_name(&application.name, &options.partition.topic).is_some())
         .flat_map(|application| &application.reads);
     SceneScript::of(view, options).is_none_or(SceneScript::may_consume)
         || reads.any(|edge| edge.topic == options.partition.topic)
@@ -265,42 +302,74 @@ impl<'a> SceneGeometry<'a> {
         cards.sort_by_key(|&card| &card.rack);
         let above_quorum = Rect { height: area.height - u16::from(has_controllers), ..area };
         let density =
-            SceneDensity::choose(&cards, topic.partitions.len() as u16, above_quorum, text);
+            SceneDensity::choose(&cards, topic.partitions.len().max(1) as u16, above_quorum, text);
 
         // The first partitions, or those that end with the selected one.
         let count = usize::from(density.partitions);
         let selected =
             topic.partitions.iter().position(|(one, _)| one.name == options.partition).unwrap_or(0);
-        let partitions = &topic.partitions[(selected + 1).saturating_sub(count)..][..count];
+        let first = (selected + 1).saturating_sub(count);
+        let partitions = topic.partitions.get(first..first + count).unwrap_or_default();
 
         // Not even a row for each broker fits. The sentence and the legend keep one row each.
         if density.height(cards.len() as u16) > area.height {
-            let (partition, _) = &partitions[0];
-            cards.retain(|card| partition.replicas.iter().any(|replica| replica.broker == card.id));
+            if let Some((partition, _)) = partitions.first() {
+                cards.retain(|card| {
+                    partition.replicas.iter().any(|replica| replica.broker == card.id)
+                });
+            }
             cards.truncate(usize::from(area.height - density.height(0)));
         }
 
-        let has_layers = !options.layers.is_empty();
-        let needs = RowNeeds { density, brokers: cards.len() as u16, has_controllers, has_layers };
+        let script =
+            if text == SceneText::Included { SceneScript::of(view, options) } else { None };
+        let is_lesson = script.is_some();
+        let is_quorum_urgent = view
+            .controllers
+            .iter()
+            .any(|card| card.state.is_dead() || options.selected_broker == Some(card.id));
+        let quorum_row = if is_quorum_urgent { RowUse::UrgentQuorumRow } else { RowUse::QuorumRow };
+        let needs = RowNeeds {
+            density,
+            brokers: cards.len() as u16,
+            quorum_row: has_controllers.then_some(quorum_row),
+            has_layers: !options.layers.is_empty(),
+            has_offset_row: script.is_some_and(|script| script.shows_layer(SceneLayer::Offsets)),
+            is_lesson,
+        };
         let rows = SceneRows::distribute(&needs, area);
-        let area = Rect { y: area.y + rows.unused / 3, height: area.height - rows.unused, ..area };
-        let top = area.y + rows.sentence + rows.above_brokers;
-        let bottom = area.bottom() - rows.legend - rows.above_legend - rows.quorum;
+
+        // A lesson's picture stays at the top, and its sentence is next to the text below it.
+        let margin = if is_lesson { 0 } else { rows.unused / 3 };
+        let area = Rect { y: area.y + margin, height: area.height - rows.unused, ..area };
+        let (sentence_y, top, legend_end) = if is_lesson {
+            let sentence_y = area.bottom() - rows.sentence;
+            (sentence_y, area.y + rows.heading, sentence_y)
+        } else {
+            (area.y, area.y + rows.sentence, area.bottom())
+        };
+        let top = top + rows.above_brokers;
+        let bottom = legend_end - rows.legend - rows.above_legend - rows.quorum - rows.offsets;
         let body = Rect { y: top, height: bottom - top, ..area };
 
         let has_client_boxes = density.has_boxes && width >= ROOMY_WIDTH && body.height >= 4;
         let client_width =
             if has_client_boxes { (width / 6).max(15) } else { (width / 8).clamp(8, 20) };
+        let has_consumers = expects_consumers(view, options);
+        let has_room_for_errors = is_lesson && has_client_boxes && (!has_consumers || width >= 100);
+        let producer_width = if has_room_for_errors { LESSON_PRODUCER_WIDTH } else { client_width };
         let mut geometry = SceneGeometry {
             area,
-            sentence: Rect { height: rows.sentence, ..area },
-            legend: Rect { y: area.bottom() - rows.legend, height: rows.legend, ..area },
-            producers: Rect { width: client_width, ..body },
+            heading: Rect { height: rows.heading, ..area },
+            sentence: Rect { y: sentence_y, height: rows.sentence, ..area },
+            offsets: Rect { y: bottom, height: rows.offsets, ..area },
+            legend: Rect { y: legend_end - rows.legend, height: rows.legend, ..area },
+            producers: Rect { width: producer_width, ..body },
             consumers: Rect { x: body.right() - client_width, width: client_width, ..body },
             partitions,
             brokers: Vec::new(),
             racks: Vec::new(),
-            quorum: Rect { y: bottom, height: rows.quorum, ..area }
+            quorum: Rect { y: bottom + rows.offsets, height: rows.quorum, ..area }
                 .centered_horizontally(Constraint::Max(QUORUM_WIDTH)),
             has_boxes: density.has_boxes,
             has_client_boxes,
@@ -315,16 +384,15 @@ impl<'a> SceneGeometry<'a> {
             geometry.consumers = Rect { y: bottom - rows.clients, ..producers };
             Rect { y: producers.bottom(), height: broker_height, ..producers }
         } else {
-            let client_lane = (width / 9).saturating_sub(3).max(3);
-            let consumer_columns =
-                if expects_consumers(view, options) { client_width + client_lane } else { 0 };
+            let client_lane = (width / 9).saturating_sub(3 + 2 * u16::from(is_lesson)).max(3);
+            let consumer_columns = if has_consumers { client_width + client_lane } else { 0 };
             if consumer_columns == 0 {
                 geometry.consumers = Rect::default();
             }
             // The frame of a rack needs a column beyond the lane.
             let broker_width =
-                width - (client_width + client_lane) - consumer_columns.max(1) - FOLLOWER_LANE;
-            Rect::new(body.x + client_width + client_lane, top, broker_width, broker_height)
+                width - (producer_width + client_lane) - consumer_columns.max(1) - FOLLOWER_LANE;
+            Rect::new(body.x + producer_width + client_lane, top, broker_width, broker_height)
         };
         geometry.stack_brokers(&cards, first_broker, rows.between_brokers, density.rack_frames > 0);
         geometry

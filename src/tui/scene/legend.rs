@@ -16,6 +16,7 @@ use kafkarium_view::{
 use ratatui::layout::Rect;
 
 const UNCOMMITTED: &str = "waits for followers";
+const NOT_DRAWN: &str = "records not drawn";
 
 impl SceneSymbol {
     /// Its colour, unless its broker is dead.
@@ -29,7 +30,9 @@ impl SceneSymbol {
             SceneSymbol::Leader => ColorRole::Lead,
             SceneSymbol::HighWatermark => ColorRole::Text,
             SceneSymbol::Message(RecordTrafficKind::Records) => ColorRole::Client,
-            SceneSymbol::Missing | SceneSymbol::Message(RecordTrafficKind::Fetch) => ColorRole::Dim,
+            SceneSymbol::Missing
+            | SceneSymbol::Gap
+            | SceneSymbol::Message(RecordTrafficKind::Fetch) => ColorRole::Dim,
             SceneSymbol::ArrowLeft | SceneSymbol::ArrowRight => ColorRole::Faint,
         }
     }
@@ -90,6 +93,7 @@ impl Scene {
             (SceneSymbol::Committed, cell.as_str()),
             (SceneSymbol::Diverged, "will be deleted"),
             (SceneSymbol::Cross, "deleted"),
+            (SceneSymbol::Gap, NOT_DRAWN),
             (SceneSymbol::Missing, "missing"),
             (SceneSymbol::Uncommitted, UNCOMMITTED),
         ];
@@ -121,11 +125,18 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
             pluralize(hidden as u64, "broker")
         )));
     }
-    entries.extend(describe_ledger(view).map(|(text, role)| LegendEntry {
-        symbol: None,
-        text,
-        role,
-    }));
+    if input.script.is_some() {
+        entries.extend(lesson_entries(scene, input));
+        entries.extend(message_entries(scene, input));
+        return entries;
+    }
+    entries.extend(
+        describe_ledger(view, &input.options.partition.topic).map(|(text, role)| LegendEntry {
+            symbol: None,
+            text,
+            role,
+        }),
+    );
 
     // The cells of the logs. A single partition has no name in its rows.
     let (missing, cells): (Vec<_>, Vec<_>) = scene
@@ -171,16 +182,74 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
             glyphs::CONTROLLER
         )));
     }
+    entries.extend(message_entries(scene, input));
+    entries
+}
+
+/// The entries of a lesson's logs. Its text explains the terms, and no entry predicts anything.
+fn lesson_entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
+    let committed = match scene.records_per_cell {
+        1 => "committed".to_owned(),
+        _ => format!("{}, committed", scene.describe_cell()),
+    };
+    let of_logs = [
+        (SceneSymbol::Committed, committed.as_str()),
+        (SceneSymbol::Uncommitted, "not committed"),
+        (SceneSymbol::Diverged, "not on the leader"),
+        (SceneSymbol::Cross, "truncated"),
+        (SceneSymbol::Gap, NOT_DRAWN),
+        (SceneSymbol::Missing, "missing"),
+    ];
+
+    // While time runs, uncommitted records come and go, so their entry keeps its place.
+    let is_running = input.script.is_some_and(|script| !script.is_narrated);
+    let mut entries = Vec::new();
+    for (symbol, text) in of_logs {
+        if scene.has_symbol(symbol, true) || (is_running && symbol == SceneSymbol::Uncommitted) {
+            entries.push(LegendEntry::of_symbol(symbol, text));
+        }
+    }
+
+    if scene.has_symbol(SceneSymbol::HighWatermark, false) {
+        entries.push(LegendEntry::of_symbol(SceneSymbol::HighWatermark, "high watermark"));
+    }
+    entries.extend(epoch_entry(scene, input));
+    if scene.has_text("ELR") {
+        entries.push(LegendEntry::of_text("ELR: eligible to lead"));
+    }
+    // A single leader has the word beside its name.
+    if scene.has_symbol(SceneSymbol::Leader, true) && !scene.has_text("leader") {
+        entries.push(LegendEntry::of_symbol(SceneSymbol::Leader, "leader"));
+    }
+    entries
+}
+
+/// Explains the digits beside the records.
+fn epoch_entry(scene: &Scene, input: &SceneInput<'_>) -> Option<LegendEntry> {
+    if !input.has_layer(SceneLayer::Epoch) {
+        return None;
+    }
+    let digits: Vec<&str> =
+        glyphs::EPOCH_DIGITS.into_iter().filter(|digit| scene.has_text(digit)).collect();
+    (!digits.is_empty())
+        .then(|| LegendEntry::of_text(&format!("{} a record's epoch", digits.join(" "))))
+}
+
+/// The entries of the dots on the links.
+fn message_entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
+    let view = input.view;
+    let mut entries = Vec::new();
 
     // A single dot is visible for a moment only, and its entry would flicker.
     let has_writes = input.partitions().any(|(_, partition)| partition.records_per_s > Some(0));
     let is_flowing =
         has_writes && view.wire.is_some() && matches!(view.clock, ViewTimeMode::Live { .. });
+    let has_responses = is_flowing && !input.script.is_some_and(|script| script.is_narrated);
     let has_followers = input.partitions().any(|(_, partition)| partition.isr.len() > 1);
     for (kind, text, is_expected) in [
         (RecordTrafficKind::Records, "in transit", is_flowing),
-        (RecordTrafficKind::Acknowledgement, "acknowledged", is_flowing),
-        (RecordTrafficKind::Fetch, "follower fetches", is_flowing && has_followers),
+        (RecordTrafficKind::Acknowledgement, "acknowledged", has_responses),
+        (RecordTrafficKind::Fetch, "follower fetches", has_responses && has_followers),
     ] {
         if is_expected || scene.has_symbol(SceneSymbol::Message(kind), false) {
             entries.push(LegendEntry::of_symbol(SceneSymbol::Message(kind), text));
@@ -189,48 +258,48 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
     entries
 }
 
-/// The terms of the layers. While a lesson asks a question they are not explained, which could give
-/// the answer away.
+/// The terms of the layers.
 fn layer_entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
-    let explains = !input.view.awaits_prediction();
     let mut entries = Vec::new();
     if input.has_layer(SceneLayer::Offsets) {
         entries.push(LegendEntry::of_text("0 1 2 offsets: the numbers of records"));
     }
     if input.has_layer(SceneLayer::Isr) {
-        entries.push(LegendEntry::of_text(if explains {
-            "ISR: in sync, the leader waits for it"
-        } else {
-            "ISR: in sync"
-        }));
+        entries.push(LegendEntry::of_text("ISR: in sync, the leader waits for it"));
         if input.partitions().any(|(_, partition)| !partition.elr.is_empty()) {
             entries.push(LegendEntry::of_text("ELR: eligible to lead"));
         }
     }
     if scene.has_symbol(SceneSymbol::HighWatermark, false) {
-        let text =
-            if explains { "high watermark: consumers read up to it" } else { "high watermark" };
+        let text = "high watermark: consumers read up to it";
         entries.push(LegendEntry::of_symbol(SceneSymbol::HighWatermark, text));
     }
     if input.has_layer(SceneLayer::Epoch) {
         entries.push(LegendEntry::of_text("epoch: rises with each new leader"));
     }
+    entries.extend(epoch_entry(scene, input));
     entries
 }
 
-/// How many records were acknowledged, and what has become of them; `None` before the first.
-fn describe_ledger(view: &ClusterView) -> Option<(String, ColorRole)> {
+/// How many records were acknowledged, and what has become of them; `None` before the first. A
+/// loss of other topics than `topic` has their names.
+pub(super) fn describe_ledger(view: &ClusterView, topic: &str) -> Option<(String, ColorRole)> {
+    let lost = view.health.lost.as_ref().map(|lost| match lost.in_topic(topic) {
+        Some(count) => (count, "lost".to_owned()),
+        None => (lost.count, format!("lost in {}", lost.describe_topics())),
+    });
     let Some(ledger) = view.ledger.filter(|ledger| ledger.acked > 0) else {
-        let lost = view.health.lost.as_ref()?;
+        let (count, fate) = lost?;
         return Some((
-            format!("{} lost", lost.count.format(|count| pluralize(count, "acknowledged record"))),
+            format!("{} {fate}", count.format(|count| pluralize(count, "acknowledged record"))),
             ColorRole::Dead,
         ));
     };
-    let lost = view.health.lost.as_ref().map_or(Measured::Current(ledger.lost), |lost| lost.count);
+
+    let (lost, fate) = lost.unwrap_or_else(|| (Measured::Current(ledger.lost), "lost".to_owned()));
     let (fate, role) = match ledger {
         _ if lost.value() > Some(0) => {
-            (format!("{} lost", lost.format(format_count)), ColorRole::Dead)
+            (format!("{} {fate}", lost.format(format_count)), ColorRole::Dead)
         }
         LedgerView { unknown_since_ms: Some(_), .. } => {
             ("losses unknown".to_owned(), ColorRole::Lag)
@@ -265,7 +334,9 @@ pub(super) fn add_legend(scene: &mut Scene, input: &SceneInput<'_>) {
     let is_uncommitted = |entry: &LegendEntry| entry.symbol == Some(SceneSymbol::Uncommitted);
     for (mut row, mut placed) in rows {
         // At the end of its row it moves no other entry when it comes and goes.
-        placed.sort_by_key(is_uncommitted);
+        if !input.script.is_some_and(|script| script.is_narrated) {
+            placed.sort_by_key(is_uncommitted);
+        }
         for entry in placed.iter().filter(|entry| has_uncommitted || !is_uncommitted(entry)) {
             if let Some(symbol) = entry.symbol {
                 scene.add_symbol(row.as_position(), symbol, symbol.role());

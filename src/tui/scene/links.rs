@@ -1,21 +1,16 @@
-//! The clients of a scene, the links on which records travel, and the messages on them.
+//! The links of a scene on which records travel, and the messages on them.
 //!
 //! Invariant: a dot is a captured message, or many of them on one link. While time passes, a
 //! message that is too fast for the eye is shown for [`DOT_MS`]; in a pause and in the past every
 //! dot is where its message is.
 
-use super::geometry::ROOMY_WIDTH;
-use super::{
-    Scene, SceneInput, SceneShape, SceneSymbol, is_audit_reader, row_inside, skip_columns,
-};
-use crate::numbers::format_count;
-use crate::pen::to_single_line;
+use super::clients::{add_consumers, add_producers};
+use super::{Scene, SceneInput, SceneShape, SceneSymbol, is_audit_reader};
 use crate::theme::ColorRole;
 use kafkarium_faults::{CLIENTS, FaultKind};
 use kafkarium_view::{
     BrokerId, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState,
-    PartitionDetailView, PipelineApplication, PipelineEdge, RecordTrafficKind, ViewTimeMode,
-    short_client_id,
+    PartitionDetailView, RecordTrafficKind, ViewTimeMode,
 };
 use ratatui::layout::{Position, Rect};
 
@@ -23,10 +18,6 @@ use ratatui::layout::{Position, Rect};
 const DOT_MS: u64 = 350;
 /// More messages of a kind on a link are drawn as a flow.
 const DOTS_MAX: usize = 3;
-/// A little more than Kafka's default of `auto.commit.interval.ms`.
-const USUAL_LAG_SECONDS: u64 = 6;
-/// The most lines about the producers, and about the consumers.
-const CLIENT_LINES_MAX: u16 = 5;
 
 /// The way of a partition's records from one end to another. [`CLIENTS`] stands for the producers
 /// or the consumers.
@@ -75,20 +66,8 @@ pub(super) fn route(
 
 /// Adds the clients, then the links, then the dots.
 pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
-    let mut producers = client_names(input, |application| &application.writes);
-    if producers.is_empty() {
-        // A producer is counted only after its first acknowledgement.
-        producers.extend(last_client_with_records(input, |message| &message.from));
-    }
-    let mut consumers = client_names(input, |application| &application.reads);
-    if consumers.is_empty() {
-        consumers.extend(last_client_with_records(input, |message| &message.to));
-    }
-
-    let source = add_clients(scene, input, "producer", &producers, None, input.geometry.producers);
-    let lag = consumer_lag(input);
-    let sink = (!consumers.is_empty() && !input.geometry.consumers.is_empty())
-        .then(|| add_clients(scene, input, "consumer", &consumers, lag, input.geometry.consumers));
+    let source = add_producers(scene, input);
+    let sink = add_consumers(scene, input);
 
     let links: Vec<SceneLink<'_>> = input
         .partitions()
@@ -132,140 +111,6 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
             add_dots(scene, input, link, kind);
         }
     }
-}
-
-/// The applications that have the topic among their `edges`.
-fn client_names(
-    input: &SceneInput<'_>,
-    edges: fn(&PipelineApplication) -> &[PipelineEdge],
-) -> Vec<String> {
-    let applications = input.view.pipelines.iter().flat_map(|graph| &graph.applications);
-    let of_topic = applications
-        .filter(|one| edges(one).iter().any(|edge| edge.topic == input.options.partition.topic));
-    of_topic.map(|application| to_single_line(short_client_id(&application.name))).collect()
-}
-
-/// The highest lag of the topic's consumers, if it is more than they read between two commits.
-fn consumer_lag(input: &SceneInput<'_>) -> Option<String> {
-    let reads = input
-        .view
-        .pipelines
-        .iter()
-        .flat_map(|graph| &graph.applications)
-        .flat_map(|application| &application.reads);
-    let lags =
-        reads.filter(|edge| edge.topic == input.options.partition.topic).filter_map(|edge| {
-            edge.waits.current().filter(|lag| {
-                *lag > edge.commits_per_s.or(edge.records_per_s).unwrap_or(0) * USUAL_LAG_SECONDS
-            })
-        });
-    Some(format!("lag {}", format_count(lags.max()?)))
-}
-
-/// The client at one `end` of the latest captured message with records for a shown partition.
-fn last_client_with_records(
-    input: &SceneInput<'_>,
-    end: fn(&NetworkMessageRow) -> &CapturedMessageEndpoint,
-) -> Option<String> {
-    input.view.wire.as_ref()?.messages.iter().rev().find_map(|message| {
-        let CapturedMessageEndpoint::Client(name) = end(message) else { return None };
-        let traffic = message.traffic.as_ref()?;
-        let has_records =
-            traffic.kind == RecordTrafficKind::Records && !traffic.partitions.is_empty();
-        let is_shown =
-            input.partitions().any(|(_, partition)| route(input, partition, message).is_some());
-        (has_records && is_shown).then(|| to_single_line(short_client_id(name)))
-    })
-}
-
-/// Adds the producers or the consumers in the middle of their column. Returns the row at which
-/// links end.
-fn add_clients(
-    scene: &mut Scene,
-    input: &SceneInput<'_>,
-    noun: &str,
-    clients: &[String],
-    lag: Option<String>,
-    column: Rect,
-) -> Rect {
-    if input.geometry.is_vertical {
-        return add_client_row(scene, noun, clients, lag, column);
-    }
-
-    let has_box = input.geometry.has_client_boxes;
-    let border = 1 + u16::from(has_box);
-    let room = usize::from(column.height.saturating_sub(border).min(CLIENT_LINES_MAX));
-    let named = if clients.len() > room { room.saturating_sub(1).max(1) } else { clients.len() };
-    let mut lines: Vec<_> =
-        clients.iter().take(named).map(|name| (name.clone(), ColorRole::Client)).collect();
-    let last = match clients.len() {
-        // An attached cluster reports only groups.
-        0 if input.view.host.attached.is_some() => "unknown".to_owned(),
-        0 => "none".to_owned(),
-        count if count > named => format!("+{} more", count - named),
-        _ => String::new(),
-    };
-    lines.push(lag.map_or((last, ColorRole::Dim), |lag| (lag, ColorRole::Lag)));
-    lines.truncate(room);
-
-    let height = (lines.len() as u16).max(2).saturating_add(border).min(column.height);
-    let area = Rect { y: column.y + (column.height - height).div_ceil(2), height, ..column };
-    let title =
-        if clients.len() > 1 && area.width > 8 { format!("{noun}s") } else { noun.to_owned() };
-    if has_box {
-        scene.shapes.push(SceneShape::Frame {
-            area,
-            role: ColorRole::Dim,
-            is_dashed: false,
-            broker: None,
-        });
-        scene.add_text(row_inside(area, area.y, 0), &format!(" {title} "), ColorRole::Text, true);
-    } else {
-        scene.add_text(area, &title, ColorRole::Text, true);
-    }
-    for ((text, role), y) in lines.iter().zip(area.y + 1..) {
-        scene.add_text(
-            if has_box { row_inside(area, y, 1) } else { Rect { y, ..area } },
-            text,
-            *role,
-            false,
-        );
-    }
-
-    // A text keeps a column away from its link.
-    let gap = u16::from(!has_box && input.geometry.area.width >= ROOMY_WIDTH);
-    Rect::new(area.x.saturating_sub(gap), area.y + u16::from(height > 1), area.width + gap, 1)
-}
-
-/// Adds the producers or the consumers of a vertical scene. Returns the row at which links end.
-fn add_client_row(
-    scene: &mut Scene,
-    noun: &str,
-    clients: &[String],
-    lag: Option<String>,
-    area: Rect,
-) -> Rect {
-    scene.shapes.push(SceneShape::Frame {
-        area,
-        role: ColorRole::Dim,
-        is_dashed: false,
-        broker: None,
-    });
-    let middle = Rect { y: area.y + area.height / 2, height: 1, ..area };
-    let rest =
-        scene.add_text(row_inside(area, area.y, 0), &format!(" {noun} "), ColorRole::Text, true);
-    let row = if area.height == 1 { rest } else { row_inside(area, middle.y, 1) };
-
-    let last = match clients.len() {
-        0 => "none".to_owned(),
-        1 => String::new(),
-        count => format!("+{} more", count - 1),
-    };
-    let rest =
-        scene.add_text(row, clients.first().map_or("", String::as_str), ColorRole::Client, false);
-    let (last, role) = lag.map_or((last, ColorRole::Dim), |lag| (lag, ColorRole::Lag));
-    scene.add_text(skip_columns(rest, u16::from(!clients.is_empty())), &last, role, false);
-    middle
 }
 
 /// The links of the partition with this index: none without a leader. Only the selected partition
@@ -370,7 +215,9 @@ fn add_dots(
     kind: RecordTrafficKind,
 ) {
     let is_along = kind == RecordTrafficKind::Records;
-    let is_shown = is_along || link.partition.name == input.options.partition;
+    // At a pause of a lesson, the routine of fetches would only distract.
+    let is_narrated = input.script.is_some_and(|script| script.is_narrated);
+    let is_shown = is_along || (link.partition.name == input.options.partition && !is_narrated);
     let Some(wire) = input.view.wire.as_ref().filter(|_| is_shown) else { return };
     let least_us = match input.view.clock {
         ViewTimeMode::Live { speed_permille } => DOT_MS * u64::from(speed_permille),

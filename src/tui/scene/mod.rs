@@ -9,7 +9,8 @@
 //! ╰───────────╯       │    ■ ■ ■                  │◄──╯     ╰───────────╯
 //!                     ╰───────────────────────────╯
 //! ```
-//! On a phone the producers are above the brokers, and the consumers below them.
+//! On a phone the producers are above the brokers, and the consumers below them. In a lesson the
+//! first row names the topic, and the sentence is the last row.
 //!
 //! [`Scene::new`] lays out shapes on a grid of cells. `cells` paints them in a terminal, and `svg`
 //! as a drawing.
@@ -19,16 +20,21 @@
 //!
 //! Not here: the keys (`screens/cluster`).
 
+mod axis;
 mod brokers;
 mod cells;
+mod clients;
 mod geometry;
+mod heading;
 mod legend;
 mod links;
 mod log_cells;
+mod logs;
 mod script;
 mod sentence;
 mod svg;
 
+pub(crate) use heading::shown_losses;
 pub use log_cells::scene_log_cells;
 
 use crate::pen::{truncate_end, truncate_middle, width};
@@ -41,6 +47,7 @@ use kafkarium_view::{
     short_client_id,
 };
 use ratatui::layout::{Position, Rect};
+use script::SceneScript;
 use std::ops::Range;
 
 /// How many samples of the last minute decide how many records a cell stands for.
@@ -93,6 +100,8 @@ pub enum SceneSymbol {
     Missing,
     /// Records that were just truncated, or the place where a link is cut.
     Cross,
+    /// Records that are left out, so that a short log and a long one fit together.
+    Gap,
     Leader,
     HighWatermark,
     Message(RecordTrafficKind),
@@ -165,10 +174,14 @@ impl Scene {
     /// Lays out a view within an area. The view is the response to
     /// [`SceneOptions::add_to_request`].
     pub fn new(view: &ClusterView, options: &SceneOptions, area: Rect) -> Scene {
-        let Some(topic) =
-            view.scene.as_ref().filter(|_| area.height >= HEIGHT_MIN && area.width >= WIDTH_MIN)
+        // A lesson shows its brokers before it has created the topic.
+        let script = SceneScript::of(view, options);
+        let no_topic = script.map(|_| SceneTopicView::missing());
+        let topic = view.scene.as_ref().or(no_topic.as_ref());
+
+        let (Some(topic), true) = (topic, area.height >= HEIGHT_MIN && area.width >= WIDTH_MIN)
         else {
-            let text = if view.scene.is_some() {
+            let text = if topic.is_some() {
                 "The scene needs more space."
             } else {
                 "There is no topic to show."
@@ -180,8 +193,9 @@ impl Scene {
         };
 
         let geometry = SceneGeometry::new(view, topic, options, area, SceneText::Included);
-        let input = SceneInput { view, findings: assess(view), topic, options, geometry };
+        let input = SceneInput { view, findings: assess(view), script, topic, options, geometry };
         let mut scene = Scene::picture(&input);
+        heading::add_heading(&mut scene, &input);
         sentence::add_sentence(&mut scene, &input);
         // The legend comes last, because it explains the symbols that the other parts have added.
         legend::add_legend(&mut scene, &input);
@@ -197,7 +211,14 @@ impl Scene {
     ) -> Option<Scene> {
         let topic = view.scene.as_ref().filter(|_| !area.is_empty() && area.width >= WIDTH_MIN)?;
         let geometry = SceneGeometry::new(view, topic, options, area, SceneText::LeftOut);
-        Some(Scene::picture(&SceneInput { view, findings: Vec::new(), topic, options, geometry }))
+        Some(Scene::picture(&SceneInput {
+            view,
+            findings: Vec::new(),
+            script: None,
+            topic,
+            options,
+            geometry,
+        }))
     }
 
     fn empty(area: Rect) -> Scene {
@@ -216,7 +237,8 @@ impl Scene {
             partitions_shown: input.geometry.partitions.len(),
             ..Scene::empty(input.geometry.area)
         };
-        scene.records_per_cell = brokers::add_brokers(&mut scene, input);
+        brokers::add_brokers(&mut scene, input);
+        scene.records_per_cell = logs::add_logs(&mut scene, input);
         links::add_clients_and_links(&mut scene, input);
         scene
     }
@@ -274,6 +296,8 @@ fn row_inside(frame: Rect, y: u16, margin: u16) -> Rect {
 struct SceneInput<'a> {
     view: &'a ClusterView,
     findings: Vec<Finding>,
+    /// The lesson whose picture it is.
+    script: Option<SceneScript<'a>>,
     topic: &'a SceneTopicView,
     options: &'a SceneOptions,
     geometry: SceneGeometry<'a>,
@@ -287,6 +311,25 @@ impl SceneInput<'_> {
 
     fn has_layer(&self, layer: SceneLayer) -> bool {
         self.options.layers.contains(&layer)
+    }
+
+    /// Whether a layer is shown now, or on another page of the lesson.
+    fn reserves_layer(&self, layer: SceneLayer) -> bool {
+        self.has_layer(layer) || self.script.is_some_and(|script| script.shows_layer(layer))
+    }
+
+    /// Whether a replica still acts as the leader, although another one has replaced it.
+    fn is_old_leader(&self, partition: &PartitionDetailView, broker: BrokerId) -> bool {
+        let Some(stale) = &self.view.health.stale_leader else { return false };
+        let replica = partition.replicas.iter().find(|replica| replica.broker == broker);
+        let epoch = replica.and_then(|replica| replica.leader_epoch);
+
+        // The observer names only the first of the broker's partitions.
+        let is_among_others =
+            stale.count.user > 1 && epoch.is_some_and(|epoch| epoch < partition.leader_epoch);
+        stale.broker == broker
+            && partition.leader != Some(broker)
+            && (stale.name == partition.name || is_among_others)
     }
 
     fn card(&self, broker: BrokerId) -> Option<&BrokerCard> {

@@ -5,23 +5,48 @@
 
 use super::SceneOptions;
 use kafkarium_command::values::RateTimeUnit;
-use kafkarium_command::{Command, ProduceOrStopCommand};
+use kafkarium_command::{Command, ConsumeCommand, ProduceOrStopCommand};
 use kafkarium_view::lesson_model::{Lesson, LessonFocus, LessonScriptAction};
-use kafkarium_view::{ClusterView, SceneLayer};
+use kafkarium_view::{ClusterView, LessonState, SceneLayer};
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The time that a `wait` is assumed to take.
+const USUAL_WAIT: Duration = Duration::from_millis(500);
+/// A row has room for at most this much of a load, so that it still grows visibly.
+const ROW_DURATION_MAX: Duration = Duration::from_secs(20);
+
+/// What a script writes to a topic.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct PlannedWrites {
+    /// An estimate if it has loads.
+    pub records: u64,
+    /// The highest total rate of its loads, in records a second.
+    pub peak_rate: u64,
+}
 
 /// The lesson that a scene illustrates, and the scene's topic.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SceneScript<'a> {
     lesson: &'a Lesson,
     topic: &'a str,
+    /// Whether the author's text describes this moment, so that the scene needs no sentence.
+    pub is_narrated: bool,
 }
 
 impl<'a> SceneScript<'a> {
     /// `None` outside a lesson, and in an incident, whose learner decides what happens.
     pub(super) fn of(view: &'a ClusterView, options: &'a SceneOptions) -> Option<SceneScript<'a>> {
-        let lesson = &*view.lesson.as_ref()?.lesson;
-        lesson.incident.is_none().then_some(SceneScript { lesson, topic: &options.partition.topic })
+        let shown = view.lesson.as_ref()?;
+        let lesson = &*shown.lesson;
+        let is_pause = !matches!(shown.state, LessonState::Running(_)) && !shown.is_away;
+        let has_text = lesson.prose().next().is_some() || shown.state == LessonState::Asking;
+        let is_narrated = (is_pause && has_text) || shown.running_screenshot().is_some();
+        lesson.incident.is_none().then_some(SceneScript {
+            lesson,
+            topic: &options.partition.topic,
+            is_narrated,
+        })
     }
 
     fn commands(self) -> impl Iterator<Item = &'a Command> {
@@ -40,44 +65,71 @@ impl<'a> SceneScript<'a> {
         })
     }
 
-    /// Whether any line can start a consumer.
+    /// Whether any line can start a consumer that has a name or a group.
     pub(super) fn may_consume(self) -> bool {
         self.lesson.plan.is_some()
-            || self.commands().any(|command| matches!(command, Command::Consume(_) | Command::Demo))
+            || self.commands().any(|command| match command {
+                Command::Consume(ConsumeCommand::Records(options)) => {
+                    options.membership.group.is_some()
+                }
+                Command::Consume(ConsumeCommand::Join(_)) | Command::Demo => true,
+                _ => false,
+            })
     }
 
-    /// How many records it writes to the topic; `u64::MAX` with a load that has no limit.
-    pub(super) fn record_count(self) -> u64 {
-        let counts = self.commands().map(|command| match command {
-            Command::Produce(ProduceOrStopCommand::Records(load)) if load.topic == self.topic => {
-                load.records.count.unwrap_or(if load.records.rate.is_some() { u64::MAX } else { 1 })
-            }
-            _ => 0,
-        });
-        counts.fold(0, u64::saturating_add)
+    /// Whether a load writes to another topic. The ledger's counts then include its records.
+    pub(super) fn has_other_loads(self) -> bool {
+        self.lesson.plan.is_some()
+            || self.commands().any(|command| match command {
+                Command::Produce(ProduceOrStopCommand::Records(load)) => {
+                    load.records.rate.is_some() && load.topic != self.topic
+                }
+                Command::Demo => true,
+                _ => false,
+            })
     }
 
-    /// The highest total rate at which its loads write to the topic.
-    pub(super) fn records_per_s(self) -> u64 {
-        let mut loads = BTreeMap::new();
-        let mut peak = 0;
-        for command in self.commands() {
-            match command {
-                Command::Produce(ProduceOrStopCommand::Records(load))
-                    if load.topic == self.topic =>
-                {
-                    loads.extend(load.records.rate.map(|rate| (load.workload_name(), rate)));
-                }
-                Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }) => {
-                    _ = loads.remove(name.as_str())
-                }
-                Command::Produce(ProduceOrStopCommand::Stop { name: None }) => loads.clear(),
-                _ => continue,
+    pub(super) fn planned_writes(self) -> PlannedWrites {
+        let mut planned = PlannedWrites::default();
+        let mut rates = BTreeMap::new();
+        let mut time_left = ROW_DURATION_MAX;
+
+        for line in self.lesson.command_lines() {
+            let mut passed = Duration::ZERO;
+            match &line.action {
+                LessonScriptAction::Advance(time) => passed = *time,
+                LessonScriptAction::Command(command) => match &**command {
+                    Command::Wait { .. } => passed = USUAL_WAIT,
+                    Command::Produce(ProduceOrStopCommand::Records(load))
+                        if load.topic == self.topic =>
+                    {
+                        match (load.records.count, load.records.rate) {
+                            (None, Some(rate)) if rate.per == RateTimeUnit::Second => {
+                                rates.insert(load.workload_name(), u64::from(rate.count));
+                            }
+                            (count, _) => {
+                                planned.records = planned.records.saturating_add(count.unwrap_or(1))
+                            }
+                        }
+                    }
+                    Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }) => {
+                        rates.remove(name.as_str());
+                    }
+                    Command::Produce(ProduceOrStopCommand::Stop { name: None }) => rates.clear(),
+                    _ => {}
+                },
+                _ => {}
             }
 
-            let per_second = loads.values().filter(|rate| rate.per == RateTimeUnit::Second);
-            peak = peak.max(per_second.map(|rate| u64::from(rate.count)).sum());
+            let rate: u64 = rates.values().sum();
+            if rate > 0 {
+                let passed = passed.min(time_left);
+                time_left -= passed;
+                planned.peak_rate = planned.peak_rate.max(rate);
+                planned.records =
+                    planned.records.saturating_add(rate * passed.as_millis() as u64 / 1_000);
+            }
         }
-        peak
+        planned
     }
 }

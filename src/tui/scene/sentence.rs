@@ -1,4 +1,4 @@
-//! The sentence above a scene, and the controller's timer.
+//! The sentence of a scene, and the controller's timer.
 //!
 //! Invariant: the sentence uses only words that the picture shows, and fits into 78 columns with
 //! short names.
@@ -87,6 +87,9 @@ fn choose_sentence(input: &SceneInput<'_>) -> (String, ColorRole) {
     if input.view.awaits_prediction() {
         return ("The clock waits for your answer.".to_owned(), ColorRole::Dim);
     }
+    if input.geometry.partitions.is_empty() {
+        return ("The brokers wait for the topic.".to_owned(), ColorRole::Dim);
+    }
     // The picture is old.
     if let Some(finding) = input.findings.first().filter(|one| one.problem == Problem::NoResponse) {
         return (finding.symptom(), ColorRole::Dead);
@@ -109,6 +112,10 @@ fn choose_sentence(input: &SceneInput<'_>) -> (String, ColorRole) {
 
 pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
     let (text, role) = choose_sentence(input);
+    if input.script.is_some_and(|script| script.is_narrated) {
+        scene.sentence = text;
+        return;
+    }
 
     // If the sentence does not fit, it is tried without the name of its partition.
     let area = input.geometry.sentence;
@@ -122,7 +129,7 @@ pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
     }
     scene.sentence = text;
 
-    if !input.geometry.has_boxes {
+    if !input.geometry.has_boxes && !area.is_empty() {
         add_timer(scene, input, skip_columns(rest, 1));
     }
 }
@@ -239,7 +246,8 @@ fn describe_stale_leader(
 fn describe_refused_writes(_: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
     match partition.writes {
         PartitionWriteState::NotEnoughReplicas => Some(format!(
-            "The leader refuses new records with acks=all, which needs {} brokers.",
+            "The leader refuses acks=all: {} in sync, but min.insync.replicas is {}.",
+            pluralize(partition.isr.len() as u64, "replica"),
             partition.min_isr
         )),
         PartitionWriteState::DiskFull => {
@@ -249,9 +257,11 @@ fn describe_refused_writes(_: &SceneInput<'_>, partition: &PartitionDetailView) 
     }
 }
 
-fn describe_truncation(_: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
+fn describe_truncation(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
     let truncation = partition.truncation.as_ref()?;
     let verb = match truncation.stage {
+        // A lesson may ask what becomes of them.
+        TruncationStage::Diverged if input.script.is_some() => "has",
         TruncationStage::Diverged | TruncationStage::FindingDivergence => "will delete",
         TruncationStage::Truncated => "has deleted",
         TruncationStage::Rejoining => return None,

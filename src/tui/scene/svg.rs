@@ -29,6 +29,7 @@ impl SceneSymbol {
             SceneSymbol::Diverged => ("m-6-6h12v12h-12zm0 12 12-12", false),
             SceneSymbol::Missing => ("m-1-1h2v2h-2z", true),
             SceneSymbol::Cross => ("m-5-5 10 10m0-10-10 10", false),
+            SceneSymbol::Gap => ("m-4 0h8m-4-4v8", false),
             SceneSymbol::Leader => ("m0-6 6 6-6 6-6-6z", true),
             SceneSymbol::HighWatermark => ("m0-10v20", false),
             SceneSymbol::Message(RecordTrafficKind::Records) => {

@@ -109,7 +109,6 @@ impl ConsoleOptions {
     pub fn apply_presentation(&self, model: &mut Model) {
         model.is_presenting = self.is_presenting || self.is_picture_only;
         model.is_picture_only = self.is_picture_only;
-        model.learn.small_letters = self.is_picture_only && !self.is_presenting;
     }
 }
 

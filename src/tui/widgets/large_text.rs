@@ -1,9 +1,10 @@
 //! Text in large letters: each is four cells wide and four high, from a font of eight by eight
 //! points.
 //!
-//! Not here: how many letters fit, and the text (`screens/learn/presenter`).
+//! Not here: how many letters fit, and the text (`screens/learn/page`).
 
 use crate::pen::Pen;
+use crate::screenshot::SvgLargeText;
 use font8x8::{
     BASIC_FONTS, BLOCK_FONTS, BOX_FONTS, GREEK_FONTS, LATIN_FONTS, MISC_FONTS, UnicodeFonts,
 };
@@ -35,22 +36,24 @@ pub(crate) fn has_large_letters(text: &str) -> bool {
     text.chars().all(|letter| glyph_bitmap(letter).is_some())
 }
 
-/// Draws lines of text. What does not fit in the area is cut off.
-pub(crate) fn draw_large_text(pen: &mut Pen<'_>, area: Rect, lines: &[String], style: Style) {
+/// Draws a line in letters of blocks, or for an SVG as large text. What does not fit in the area is
+/// cut off.
+pub(crate) fn draw_enlarged_line(pen: &mut Pen<'_>, area: Rect, line: &str, style: Style) {
+    if let Some(texts) = &mut pen.svg_texts {
+        return texts.push(SvgLargeText { at: area.as_position(), text: line.to_owned(), style });
+    }
+
     let area = area.intersection(pen.buffer.area);
-    let tops = (area.y..area.bottom()).step_by(usize::from(LARGE_LETTER_CELLS));
-    for (line, top) in lines.iter().zip(tops) {
-        let lefts = (area.x..area.right()).step_by(usize::from(LARGE_LETTER_CELLS));
-        for (letter, left) in line.chars().zip(lefts) {
-            let Some(bitmap) = glyph_bitmap(letter) else { continue };
-            let place =
-                Rect::new(left, top, LARGE_LETTER_CELLS, LARGE_LETTER_CELLS).intersection(area);
-            for cell in place.positions() {
-                let pair = |row: u8| usize::from(row >> (2 * (cell.x - left)) & 3);
-                let row = usize::from(2 * (cell.y - top));
-                let quadrant = pair(bitmap[row]) | pair(bitmap[row + 1]) << 2;
-                pen.buffer[cell].set_char(QUADRANTS[quadrant]).set_style(style);
-            }
+    let lefts = (area.x..area.right()).step_by(usize::from(LARGE_LETTER_CELLS));
+    for (letter, left) in line.chars().zip(lefts) {
+        let Some(bitmap) = glyph_bitmap(letter) else { continue };
+        let place =
+            Rect::new(left, area.y, LARGE_LETTER_CELLS, LARGE_LETTER_CELLS).intersection(area);
+        for cell in place.positions() {
+            let pair = |row: u8| usize::from(row >> (2 * (cell.x - left)) & 3);
+            let row = usize::from(2 * (cell.y - area.y));
+            let quadrant = pair(bitmap[row]) | pair(bitmap[row + 1]) << 2;
+            pen.buffer[cell].set_char(QUADRANTS[quadrant]).set_style(style);
         }
     }
 }

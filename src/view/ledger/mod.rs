@@ -95,6 +95,9 @@ pub struct LedgerReport {
     /// How many of the lost records had `acks=1`.
     #[serde(default)]
     pub lost_with_acks_1: u64,
+    /// The lost records of each topic that has some. Earlier recordings lack them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub lost_by_topic: BTreeMap<String, u64>,
     /// The readable records of each partition.
     #[serde(skip)]
     pub readable_in: RecordsByPartition,
@@ -136,9 +139,13 @@ impl LedgerReport {
         for (group, count) in other.reprocessed.iter() {
             *Arc::make_mut(&mut self.reprocessed).entry(group.clone()).or_default() += count;
         }
+        for (topic, count) in other.lost_by_topic {
+            *self.lost_by_topic.entry(topic).or_default() += count;
+        }
 
         LedgerReport {
             counts,
+            lost_by_topic: self.lost_by_topic,
             reprocessed: self.reprocessed,
             lost: self.lost.or(other.lost),
             lost_with_acks_1: self.lost_with_acks_1 + other.lost_with_acks_1,
@@ -463,8 +470,18 @@ impl Ledger {
             self.loads.get(&tag.load).is_some_and(|load| load.acks == Acks::Leader)
         };
         let lost_with_acks_1 = self.lost.keys().filter(has_acks_1).count() as u64;
+
+        let mut by_topic: BTreeMap<&str, u64> = BTreeMap::new();
+        for (partition, _) in self.lost.values() {
+            *by_topic.entry(&partition.topic).or_default() += 1;
+        }
+
         LedgerReport {
             counts: self.counts,
+            lost_by_topic: by_topic
+                .into_iter()
+                .map(|(topic, count)| (topic.to_owned(), count))
+                .collect(),
             lost,
             lost_with_acks_1,
             readable_in: Arc::clone(&self.readable_in),

@@ -11,7 +11,7 @@ fn a_whole_lesson_by_keys_in_a_terminal() {
     command.args(["play", "leader-failover"]);
     let mut terminal = PtyTerminal::start(command, 160, 45);
     terminal.wait_for_text("Every partition has one leader");
-    terminal.wait_for_text("WAITS FOR YOU");
+    terminal.wait_for_text("↵ continue");
     terminal.keys("\r");
     terminal.wait_for_text("All three replicas are");
     terminal.keys("\r");
@@ -31,7 +31,7 @@ fn a_whole_lesson_by_keys_in_a_terminal() {
     terminal.keys("9");
     terminal.wait_for_text("You are elsewhere.");
     terminal.keys("\r");
-    terminal.wait_for_text("WAITS FOR YOU");
+    terminal.wait_for_text("1 of 1 right");
     for _ in 0..40 {
         if terminal.text().contains("The end") {
             break;
@@ -52,7 +52,7 @@ fn sigterm_ends_a_series_of_lessons() {
     let mut command = kafkarium_command(home.path());
     command.args(["play", "leader-failover", "price-of-acks"]);
     let mut terminal = PtyTerminal::start(command, 160, 45);
-    terminal.wait_for_text("WAITS FOR YOU");
+    terminal.wait_for_text("↵ continue");
 
     terminal.signal(rustix::process::Signal::TERM);
     assert_eq!(terminal.wait_exit(), 0);

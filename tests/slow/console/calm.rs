@@ -136,6 +136,7 @@ fn the_ledger_shows_the_losses_of_other_programs() {
         view.health.lost = Some(LostRecords {
             count: kafkarium_view::Measured::Current(214),
             name,
+            by_topic: Vec::new(),
             first_offset: 0,
             last_offset: 213,
             rule: String::new(),

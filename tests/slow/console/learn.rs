@@ -15,17 +15,12 @@ use kafkarium_tui::input::{
 };
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::screens::learn::is_echo;
-use kafkarium_tui::screens::learn::lesson_panes;
-use kafkarium_tui::screens::learn::text::RenderedLesson;
 use kafkarium_tui::screens::learn::votes::QuizVotes;
 use kafkarium_tui::screenshot;
-use kafkarium_tui::theme::{Theme, ThemeName};
+use kafkarium_tui::theme::ThemeName;
 use kafkarium_tui::update::update;
-use kafkarium_view::lesson_model::{LessonSceneElement, ShownLessonPart};
-use kafkarium_view::{ConsoleBackend, LessonPage, LessonReaderAction, LessonState, LessonView};
+use kafkarium_view::{ConsoleBackend, LessonReaderAction, LessonState};
 use ratatui::buffer::Buffer;
-use ratatui::layout::Rect;
 use std::sync::Arc;
 
 #[test]
@@ -64,38 +59,14 @@ fn an_answer_in_every_theme() {
 fn other_pictures_than_a_partition_and_large_letters() {
     let mut reader = LessonConsole::new("one-to-four-consumers", ThemeName::Dark, 160, 45);
     reader.advance_until(|state| *state == LessonState::Asking);
-    assert_shows(&reader.snapshot(), &["Group ", "COMMITTED"]);
+    assert_shows(&reader.snapshot(), &["app", "COMMITTED"]);
     reader.press(KeyCode::Char('P'));
+    assert!(!reader.text().contains(['▛', '▙', '▜', '▟']), "letters of blocks need a request");
+    reader.send(Msg::Key(KeyEvent::new(KeyCode::Up, KeyModifiers::CONTROL)));
     insta::assert_snapshot!("learn_presenter_160x45", reader.snapshot());
     let mut reader = LessonConsole::new("split-vote", ThemeName::Dark, 160, 45);
     reader.advance_until(|state| *state == LessonState::Asking);
-    assert_shows(&reader.snapshot(), &["The quorum", "Metadata log"]);
-}
-
-#[test]
-fn the_copies_beside_a_lesson_are_large_and_say_what_they_have() {
-    let mut reader = LessonConsole::new("wiped-disk", ThemeName::Dark, 160, 45);
-    while reader.model.view.lesson.as_ref().expect("a lesson").scene < 2 {
-        reader.press(KeyCode::Enter);
-        reader.wait_for_step();
-    }
-    assert_shows(&reader.snapshot(), &["OFFSET", "broker 1", "broker 2", "broker 3"]);
-    reader.press(KeyCode::Char('P'));
-    assert_shows(&reader.snapshot(), &["OFFSET", "broker 1", "leave presenter"]);
-}
-
-#[test]
-fn a_leader_that_comes_back_cuts_off_what_nobody_copied() {
-    let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 160, 45);
-    for scene in [5, 6] {
-        while reader.model.view.lesson.as_ref().expect("a lesson").scene < scene {
-            reader.press(KeyCode::Enter);
-            reader.wait_for_step();
-        }
-        reader.press(KeyCode::Enter);
-        reader.wait_for_step();
-        assert_shows(&reader.snapshot(), &[&format!(" {} / ", scene + 1), "orders"]);
-    }
+    assert_shows(&reader.snapshot(), &["Metadata log"]);
 }
 
 #[test]
@@ -180,89 +151,39 @@ fn the_last_page_is_in_view_before_the_next_lesson_opens() {
     );
 }
 
-/// The texts of a scene, and those in view while the lesson waited.
-#[derive(Default)]
-struct SceneText {
-    written: Vec<String>,
-    visible: Vec<String>,
-}
-
-/// The rows of a lesson's text, without its current state.
-fn text_rows(lesson: &LessonView, width: u16) -> Vec<String> {
-    // The echo of a command gives way to the explanation.
-    let pages = lesson.pages.iter().filter(|page| !is_echo(lesson, page)).cloned().collect();
-    let lesson = LessonView { state: LessonState::Waiting, pages, ..lesson.clone() };
-    let rows = RenderedLesson::new(&lesson, &Theme::new(ThemeName::Dark), width).rows;
-    let texts = rows
-        .iter()
-        .map(|row| row.iter().map(|(text, _)| &**text).collect::<String>().trim().to_owned());
-    texts.filter(|text| !text.is_empty()).collect()
-}
-
-/// A reader who only presses `↵` sees every line of a lesson, no pane covers another, and the
-/// smallest picture shows what its page names.
+/// A reader or a class that only turns the pages sees every paragraph whole. The picture shows what
+/// its page names, and only a question changes its size.
 #[test]
 fn each_lesson_passes_and_shows_every_line_and_subject() {
-    let cases = lessons().iter().flat_map(|lesson| [(lesson, 80, 24), (lesson, 160, 45)]);
-    on_all_cores(&sample(cases, 15), |(definition, columns, rows)| {
+    let letters = |text: &str| String::from_iter(text.chars().filter(char::is_ascii_alphanumeric));
+    let cases = lessons().iter().flat_map(|lesson| [(lesson, false), (lesson, true)]);
+    on_all_cores(&sample(cases, 11), |(definition, is_presenting)| {
+        let mut reader = LessonConsole::new(&definition.name, ThemeName::Dark, 80, 24);
+        reader.model.is_presenting = *is_presenting;
+        let usual = reader.page().layout;
+
         let mut pictures = PictureCheck::default();
-        let mut unseen = Vec::new();
-        let mut reader = LessonConsole::new(&definition.name, ThemeName::Dark, *columns, *rows);
-        let [_, Rect { width, .. }, ..] = lesson_panes(&reader.model).expect("a lesson");
-        let mut scenes: Vec<SceneText> =
-            definition.scenes.iter().map(|_| SceneText::default()).collect();
-        for _ in 0..400 {
-            while matches!(reader.state(), LessonState::Running(_)) {
-                // The key skips the waiting of a step.
-                reader.press(KeyCode::Enter);
-            }
-            if *columns == 80 {
-                pictures.check_new_pages(&mut reader);
-            }
-            let panes = lesson_panes(&reader.model).expect("a lesson");
-            for (index, pane) in panes.iter().enumerate() {
-                assert!(
-                    panes[..index].iter().all(|other| other.intersection(*pane).is_empty()),
-                    "{}: {panes:?}",
-                    definition.name
-                );
-            }
-            let lesson = reader.model.view.lesson.clone().expect("a lesson");
-            let scene = &mut scenes[lesson.scene];
-            scene.written = text_rows(&lesson, width);
-            scene.visible.extend(
-                screenshot::to_text(&reader.buffer()).lines().map(|line| line.trim().to_owned()),
-            );
-            let is_read = scene
-                .written
-                .iter()
-                .all(|row| scene.visible.iter().any(|line| line.contains(row.as_str())));
-            if lesson.state == LessonState::Finished && is_read {
+        let mut screens = Vec::new();
+        loop {
+            let screen = reader.text();
+            assert!(reader.page().layout == usual || screen.contains("Predict"), "{screen}");
+            screens.push(letters(&screen));
+            pictures.check_new_pages(&mut reader);
+            if !reader.turn_page() {
                 break;
             }
-            reader.press(KeyCode::Enter);
         }
-        assert_eq!(reader.state(), LessonState::Finished, "{}", definition.name);
+
         assert!(pictures.problems.is_empty(), "{}", pictures.problems.join("\n"));
-        for (scene, SceneText { written, visible }) in definition.scenes.iter().zip(scenes) {
-            // Includes texts that were replaced at once.
-            let paragraphs = scene.parts.iter().filter_map(|part| match part {
-                LessonSceneElement::Text(paragraph) => Some(LessonPage {
-                    part: ShownLessonPart::Text(paragraph.clone()),
-                    chosen: None,
-                    is_revealed: false,
-                }),
-                _ => None,
-            });
-            let lesson = reader.model.view.lesson.clone().expect("a lesson");
-            let all_rows = text_rows(&LessonView { pages: paragraphs.collect(), ..lesson }, width);
-            for line in written.iter().chain(&all_rows) {
-                if !visible.iter().any(|row| row.contains(line.as_str())) {
-                    unseen.push(format!("{}, {}: {line}", definition.name, scene.title));
-                }
-            }
+        for paragraph in definition.prose() {
+            let text = letters(&paragraph.text());
+            assert!(
+                screens.iter().any(|screen| screen.contains(&text)),
+                "{}: {}",
+                definition.name,
+                paragraph.text()
+            );
         }
-        assert!(unseen.is_empty(), "{} lines:\n{}", unseen.len(), unseen.join("\n"));
     });
 }
 

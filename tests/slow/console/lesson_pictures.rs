@@ -1,4 +1,4 @@
-//! The picture beside a lesson shows what the page names.
+//! The picture of a lesson shows what the page names.
 
 use crate::support::console::lesson::LessonConsole;
 use kafkarium_command::values::LinkSelector;
@@ -6,7 +6,6 @@ use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClusterPredicate, Command, GroupCommand, resolve_selector,
 };
 use kafkarium_tui::input::KeyCode;
-use kafkarium_tui::screens::learn::cluster_pane_layout;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::LessonState;
@@ -96,15 +95,14 @@ fn named_by_part(part: &ShownLessonPart) -> Vec<Named> {
     }
 }
 
-/// The rows of the screen from the title of the picture to its end.
+/// The rows of the screen that have the picture.
 fn picture(reader: &mut LessonConsole) -> String {
-    let steps = reader.model.view.lesson.as_ref().expect("a lesson").lesson.scenes.len();
-    let pane = cluster_pane_layout(reader.model.layout().expect("large enough"), steps).body;
+    let pane = reader.page().layout.picture;
     let screen = screenshot::to_text(&reader.buffer());
     screen
         .lines()
-        .skip(usize::from(pane.y) - 1)
-        .take(usize::from(pane.height) + 1)
+        .skip(usize::from(pane.y))
+        .take(usize::from(pane.height))
         .collect::<Vec<_>>()
         .join("\n")
 }
@@ -187,7 +185,7 @@ fn the_first_lesson_shows_the_record_the_death_and_the_new_leader() {
             });
             states.push(brokers.collect::<Vec<_>>().join("|"));
         }
-        states.retain(|glyphs| !glyphs.is_empty());
+        states.retain(|glyphs| glyphs != "||");
         states.dedup();
         let expected = ["|◆|", "■|◆■|■", "■|✕◆■|■", "■|✕■|◆■", "■■|✕■|◆■■", "■■|■■|◆■■"];
         assert_eq!(states, expected, "presenting: {is_presenting}");

@@ -12,6 +12,7 @@ mod habits;
 mod incidents;
 mod learn;
 mod lesson_markdown;
+mod lesson_pages;
 mod lesson_pictures;
 mod messages;
 mod partition;

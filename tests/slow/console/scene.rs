@@ -94,7 +94,13 @@ fn assert_agreement(scene: &Scene, world: &World, number: i32, context: &str) ->
         Some((report.high_watermark, stored_epochs(world, leader, id)))
     });
     let is_record = |symbol| {
-        matches!(symbol, SceneSymbol::Committed | SceneSymbol::Uncommitted | SceneSymbol::Diverged)
+        matches!(
+            symbol,
+            SceneSymbol::Committed
+                | SceneSymbol::Uncommitted
+                | SceneSymbol::Diverged
+                | SceneSymbol::Gap
+        )
     };
     let records: Vec<_> = drawn.iter().filter(|(_, symbol, _)| is_record(*symbol)).collect();
     let first = records.iter().map(|(.., log)| log.offsets.start).min().unwrap_or(0);
@@ -112,6 +118,7 @@ fn assert_agreement(scene: &Scene, world: &World, number: i32, context: &str) ->
             assert!(same_offset.all(|(other, ..)| other.x == at.x), "{context}: {log:?}");
             let last = usize::try_from(next - 1).expect("an offset");
             let expected = match &leader {
+                _ if *symbol == SceneSymbol::Gap => continue,
                 Some((_, of_leader)) if of_leader.get(last) != epochs.get(last) => {
                     SceneSymbol::Diverged
                 }
@@ -377,7 +384,7 @@ fn the_sentence_and_the_findings_agree_on_writes() {
         (
             "kill 3",
             "diagnosed",
-            "The leader refuses new records with acks=all, which needs 2 brokers.",
+            "The leader refuses acks=all: 1 replica in sync, but min.insync.replicas is 2.",
         ),
     ] {
         let mut sim = InteractiveSim::new(SimRun::interactive(7, 3), 7);

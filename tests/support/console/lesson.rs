@@ -9,6 +9,7 @@ use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::screens::learn::PageText;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
@@ -96,6 +97,36 @@ impl LessonConsole {
             self.wait_for_step();
         }
         panic!("{:?}:\n{}", self.state(), self.snapshot());
+    }
+
+    pub fn page(&self) -> PageText {
+        PageText::of(&self.model).expect("a page")
+    }
+
+    /// Turns to the next page or part, without watching the time between them. False at the end.
+    pub fn turn_page(&mut self) -> bool {
+        assert!(!matches!(self.state(), LessonState::Broken(_)), "{:?}", self.state());
+        if self.state() == LessonState::Finished && !self.page().has_next_part() {
+            return false;
+        }
+        self.press(KeyCode::PageDown);
+        while matches!(self.state(), LessonState::Running(_)) {
+            self.press(KeyCode::PageDown);
+        }
+        true
+    }
+
+    /// The screens from this page to the end.
+    pub fn remaining_pages(&mut self) -> Vec<String> {
+        let mut pages = vec![self.text()];
+        while self.turn_page() {
+            pages.push(self.text());
+        }
+        pages
+    }
+
+    pub fn text(&mut self) -> String {
+        screenshot::to_text(&self.buffer())
     }
 
     pub fn buffer(&mut self) -> Buffer {

@@ -192,10 +192,18 @@ fn round_trip_warning(
     host: &mut impl ClusterCommandHost,
     links: &[(BrokerId, BrokerId)],
 ) -> Option<String> {
-    let between_nodes = links.iter().filter(|(from, to)| *from != CLIENTS && *to != CLIENTS);
+    // With dedicated controllers, the quorum uses no link between two brokers.
+    let mut controllers = host.node_ids();
+    controllers.retain(|id| host.is_dedicated_controller(*id));
+    let of_quorum = links.iter().filter(|(from, to)| *from != CLIENTS && *to != CLIENTS).filter(
+        |(from, to)| {
+            controllers.is_empty() || controllers.contains(from) || controllers.contains(to)
+        },
+    );
+
     let round_trip = host.with_faults(|faults| {
         let longest_delay = |link| faults.link_faults(link).delay + faults.link_faults(link).jitter;
-        between_nodes.map(|&(from, to)| longest_delay((from, to)) + longest_delay((to, from))).max()
+        of_quorum.map(|&(from, to)| longest_delay((from, to)) + longest_delay((to, from))).max()
     })?;
 
     let round_trip_ms = u64::try_from(round_trip.as_millis()).unwrap_or(u64::MAX);

@@ -1,24 +1,33 @@
-//! The values of short logs, for the scene. The observer knows no contents, so they come from the
+//! The values of a few records, for the scene. The observer knows no contents, so they come from the
 //! simulated disks.
 
 use crate::world::World;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::records;
-use kafkarium_view::{SCENE_VALUES_MAX, SceneTopicView};
+use kafkarium_view::{PartitionDetailView, SCENE_VALUES_MAX, SceneTopicView};
 
 /// A longer value does not fit beside its record, in bytes.
 const VALUE_BYTES_MAX: usize = 12;
 
-/// Adds the values that are short texts, of each log with few records.
+/// The first offset whose value is of interest: the start of a short log, or else the first of a
+/// few records that not every replica has.
+fn first_offset_with_value(partition: &PartitionDetailView) -> Option<i64> {
+    let replicas = || partition.replicas.iter();
+    let end = replicas().filter_map(|replica| replica.log_end).max()?;
+    let start = replicas().map(|replica| replica.log_start).min()?;
+    let shared_end =
+        replicas().filter_map(|replica| replica.diverges_at.or(replica.log_end)).min()?;
+    [start, shared_end].into_iter().find(|first| end - first <= SCENE_VALUES_MAX)
+}
+
+/// Adds the values that are short texts.
 pub(super) fn add_scene_values(topic: &mut SceneTopicView, world: &World) {
     for (partition, _) in &topic.partitions {
         let id = PartitionId::new(topic.id, partition.name.partition);
-        let replicas = partition.replicas.iter();
-        for replica in replicas
-            .filter(|one| one.log_end.is_some_and(|end| end - one.log_start <= SCENE_VALUES_MAX))
-        {
+        let Some(first) = first_offset_with_value(partition) else { continue };
+        for replica in &partition.replicas {
             let log = world.nodes.get(&replica.broker).and_then(|node| node.disk.partition_log(id));
-            let batches = log.iter().flat_map(|log| log.batches_from(replica.log_start));
+            let batches = log.iter().flat_map(|log| log.batches_from(first.max(replica.log_start)));
             let data =
                 batches.take(SCENE_VALUES_MAX as usize).filter(|batch| !batch.header.is_control());
             for record in data.flat_map(|batch| records::decode(batch).unwrap_or_default()) {

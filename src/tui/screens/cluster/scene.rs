@@ -28,7 +28,7 @@ impl Model {
             return Some(SceneOptions {
                 partition,
                 layers: layers.clone(),
-                selected_broker: None,
+                selected_broker: if self.is_in_page { None } else { self.marked_broker() },
                 reduced_motion,
             });
         }

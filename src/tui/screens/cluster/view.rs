@@ -31,7 +31,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let layout = ClusterLayout::new(model, view, frame);
     let table = PartitionTable::new(model, view, &layout);
     draw_corner(pen, &layout, model, view, frame);
-    controller_row::draw(pen, layout.controllers, view, model.cluster.broker);
+    controller_row::draw(pen, layout.controllers, view, model.marked_broker());
     draw_brokers(pen, &layout, &table, model, view);
     table.draw(pen);
     clients::draw(pen, model, view, &layout);
@@ -123,7 +123,7 @@ fn draw_brokers(
     (first_separator..=layout.headings).for_each(|y| table.draw_separators(pen, y));
     for column in &layout.columns {
         let card = &view.brokers[column.index];
-        let is_selected = model.cluster.broker == Some(card.id);
+        let is_selected = model.marked_broker() == Some(card.id);
         // On a low terminal the headings are in the row of the brokers' status, where a fault
         // matters more.
         let is_row_shared = layout.headings < layout.brokers.bottom();

@@ -1,14 +1,14 @@
-//! Chooses the sentence that stands for a page or a slide in presenter mode.
+//! Chooses the caption of a slide whose line `screenshot` has none.
 
 use kafkarium_view::lesson_model::{
-    Lesson, LessonScene, LessonSceneElement, LessonScriptAction, LessonTextSpan, Paragraph,
-    ParagraphContainer, ParagraphKind, QuizQuestion,
+    LessonScene, LessonSceneElement, LessonScriptAction, LessonTextSpan, Paragraph,
+    ParagraphContainer, ParagraphKind,
 };
 use unicode_segmentation::UnicodeSegmentation;
 
 /// Whether one sentence can stand for a paragraph. Code, tables, quotes and numbered or nested
 /// lists have to be read whole.
-pub(super) fn can_be_shortened(paragraph: &Paragraph) -> bool {
+fn can_be_shortened(paragraph: &Paragraph) -> bool {
     paragraph.kind == ParagraphKind::Prose
         && matches!(paragraph.containers[..], [] | [ParagraphContainer::Item(None)])
         && !paragraph.spans.contains(&LessonTextSpan::LineBreak)
@@ -16,7 +16,7 @@ pub(super) fn can_be_shortened(paragraph: &Paragraph) -> bool {
 
 /// The first sentence with a bold word, or else the first of all. Without such prose, it is the
 /// whole first paragraph.
-pub(super) fn main_point(paragraphs: &[&Paragraph]) -> String {
+fn main_point(paragraphs: &[&Paragraph]) -> String {
     let prose = || paragraphs.iter().filter(|paragraph| can_be_shortened(paragraph));
 
     // Each candidate is a paragraph, and the position in its text that the sentence has to contain.
@@ -36,18 +36,6 @@ pub(super) fn main_point(paragraphs: &[&Paragraph]) -> String {
     let text = paragraph.text();
     let sentences = text.split_sentence_bound_indices().take_while(|(start, _)| *start <= position);
     sentences.last().map_or("", |(_, sentence)| sentence).trim().to_owned()
-}
-
-/// The sentences of a question before its last one, and the last one. That is empty if the question
-/// ends with another block, such as code.
-pub(super) fn split_question(question: &str) -> (&str, &str) {
-    let question = question.trim_end();
-    if question.contains('\n') && !question.ends_with(['?', '？']) {
-        return (question, "");
-    }
-
-    let (start, last) = question.split_sentence_bound_indices().last().unwrap_or_default();
-    (question[..start].trim_end(), last)
 }
 
 /// What a scene shows, with the paragraphs in a row as one page.
@@ -80,18 +68,6 @@ impl ScenePart<'_> {
             ScenePart::Other(_) => None,
         }
     }
-}
-
-/// The sentence of each page of a lesson.
-pub(super) fn page_sentences(lesson: &Lesson) -> impl Iterator<Item = String> {
-    lesson.scenes.iter().flat_map(scene_parts).filter_map(|part| part.sentence())
-}
-
-pub(super) fn questions(lesson: &Lesson) -> impl Iterator<Item = &QuizQuestion> {
-    lesson.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
-        LessonSceneElement::Question(question) => Some(question),
-        _ => None,
-    })
 }
 
 /// The line of each `screenshot` of a scene, and its caption; empty if the scene has no text for
@@ -130,21 +106,6 @@ pub(super) fn slide_captions(scene: &LessonScene) -> Vec<(usize, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn presenter_mode_enlarges_the_last_sentence_of_a_question() {
-        assert_eq!(
-            split_question("We kill the leader. Who leads next?"),
-            ("We kill the leader.", "Who leads next?")
-        );
-        for whole in [
-            "Who leads next?",
-            "Two leaders: which one is right?",
-            "Is min.insync.replicas met after 0.6 s?",
-        ] {
-            assert_eq!(split_question(whole), ("", whole));
-        }
-    }
 
     #[test]
     fn a_slide_has_its_own_caption_the_result_or_the_sentence_before_it() {

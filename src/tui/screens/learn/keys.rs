@@ -1,5 +1,6 @@
 //! The keys of the Learn screen. Keys for faults act on the lesson's cluster, after `t`.
 
+use super::page::PageText;
 use super::update::{self, run_if_free_play, run_if_lesson_open};
 use crate::key_binding::{
     KeyBinding, help_only_binding, hint_only_binding, key_binding, label_if, pause_key_hint,
@@ -23,7 +24,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("← PgUp", "one step back")
         .with_hint(3, "←", |model| rewind_hint(model, "back")),
     key_binding("r", "repeat this step", update::replay_step).overriding_global().with_hint(
-        4,
+        7,
         "r",
         |model| if model.learn.incident.is_some() { "" } else { rewind_hint(model, "again") },
     ),
@@ -34,7 +35,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     }),
     help_only_binding("1 – 8", "other screens; 9 returns")
         .with_hint(6, "1–8", |model| hint_if_lesson_open(model, |_| "look around")),
-    key_binding("t", "try it yourself", update::toggle_free_play).with_hint(7, "t", free_play_hint),
+    key_binding("t", "try it yourself", update::toggle_free_play).with_hint(4, "t", free_play_hint),
     key_binding("/", "", update::open_search)
         .with_hint(5, "/", |model| if model.view.lesson.is_some() { "" } else { "search" }),
     help_only_binding("P", "presenter mode, for a class")
@@ -57,10 +58,22 @@ pub(super) const KEYS: &[KeyBinding] = &[
     DELETE_TOPIC.with_unlisted_action(|model| {
         run_if_lesson_open(model, |model| run_if_free_play(model, changes::delete_topic))
     }),
+    help_only_binding("h l", "select a broker, after t")
+        .with_hint(2, "h l", |model| label_if(update::selects_brokers(model), "broker")),
+    hint_only_binding("K", 2, |model| {
+        label_if(update::selects_brokers(model) && !changes::is_selected_broker_dead(model), "kill")
+    }),
+    hint_only_binding("R", 2, |model| {
+        label_if(update::selects_brokers(model) && changes::is_selected_broker_dead(model), "start")
+    }),
     help_only_binding("K R S O X x", "inject faults, after t"),
     hint_only_binding("Space", 5, |model| {
         if model.view.host.world.is_some() {
-            hint_if_lesson_open(model, |_| pause_key_hint(&model.view))
+            hint_if_lesson_open(model, |lesson| {
+                let can_run =
+                    lesson.is_hands_on() || matches!(lesson.state, LessonState::Running(_));
+                label_if(can_run, pause_key_hint(&model.view))
+            })
         } else {
             ""
         }
@@ -96,8 +109,8 @@ fn enter_hint(model: &Model) -> &'static str {
     match &lesson.state {
         LessonState::Broken(_) => "",
         _ if lesson.is_away => "return",
-        LessonState::Asking
-            if lesson.incident.is_none() && update::has_more_text(model, lesson) =>
+        LessonState::Asking | LessonState::Finished
+            if PageText::of(model).is_some_and(|page| page.has_next_part()) =>
         {
             "continue"
         }
@@ -108,7 +121,7 @@ fn enter_hint(model: &Model) -> &'static str {
         LessonState::Waiting if lesson.conceals_cause() => "check the repair",
         LessonState::Waiting if lesson.incident.is_some() => "replay what happened",
         LessonState::Finished if lesson.incident.is_some() => "next incident",
-        LessonState::Asking => "show what happens",
+        LessonState::Asking => "show the answer",
         LessonState::Running(_) => "hurry",
         LessonState::Finished => "next lesson",
         LessonState::Waiting => "continue",

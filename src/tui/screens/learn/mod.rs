@@ -1,10 +1,13 @@
-//! The Learn screen: a lesson beside the cluster on which it runs.
+//! The Learn screen: a lesson with a picture of the cluster on which it runs.
 
 mod activity;
 mod captions;
 mod help;
 mod keys;
+mod layout;
 pub mod list;
+mod page;
+mod picture;
 pub(crate) mod presenter;
 mod state;
 pub mod text;
@@ -12,15 +15,14 @@ mod update;
 mod view;
 pub mod votes;
 
+pub use layout::LessonLayout;
+pub use page::{PageText, is_echo};
+pub use picture::{lesson_picture_svg, lesson_scene_options, screen_for_focus};
 pub use state::{LearnScreen, LessonScores};
-pub use view::{
-    cluster_pane_layout, lesson_panes, lesson_picture_svg, lesson_scene_options, replay_rows,
-    screen_for_focus,
-};
+pub use view::replay_rows;
 
 pub(crate) use update::open_lesson;
-pub use update::{is_echo, visible_prose};
-pub(crate) use view::{answer_keys, draw_headline, layout_below_title, layout_for_lesson};
+pub(crate) use view::{answer_keys, draw_title};
 
 use super::{ScreenSpec, wire};
 use crate::key_binding::{ScreenKeymap, key_binding};

@@ -20,19 +20,23 @@ pub struct LearnScreen {
     pub list: ListCursor,
     /// The finished lessons, with the number of right predictions and of all.
     pub scores: LessonScores,
-    /// The first visible row of the text.
+    /// The index of the visible part of a page. One that is too high means the last part.
+    pub part: usize,
+    /// The reader has asked for the previous page, which opens at its last part.
+    pub is_going_back: bool,
+    /// The first visible row of an incident's text.
     pub scroll: usize,
     /// The state of the text at the last view: the step, the number of pages, and whether the
     /// answer was shown.
     pub last_text_state: (usize, usize, bool),
-    /// The first page that the reader has not finished: new text starts there, however long it is.
-    pub first_unread_page: usize,
     /// The part that the lesson showed when the selections followed it.
     pub focus: Option<LessonFocus>,
     /// The phase of an incident at the last view.
     pub incident: Option<IncidentPhase>,
-    /// Presenter mode has small letters.
-    pub small_letters: bool,
+    /// Whether the presenter has asked for large letters or for small ones; `None` before that.
+    pub is_large: Option<bool>,
+    /// Whether the pages go into an animated SVG, which can enlarge text.
+    pub is_for_svg: bool,
     /// The votes of a class.
     pub votes: QuizVotes,
     /// The names of the lessons that follow each other. The last one stays on its last page.
@@ -40,8 +44,6 @@ pub struct LearnScreen {
     /// The title of the lesson that the command line names after this one. Its console opens when
     /// this one ends.
     pub next_title: Option<String>,
-    /// Presenter mode has shown the text before each question up to this line of the file.
-    pub introduced_line: usize,
 }
 
 impl LearnScreen {
@@ -89,7 +91,7 @@ impl LearnScreen {
         self.votes = QuizVotes::default();
         self.scroll = 0;
         self.last_text_state = (0, 0, false);
-        self.first_unread_page = 0;
-        self.introduced_line = 0;
+        self.part = 0;
+        self.is_going_back = false;
     }
 }

@@ -20,8 +20,7 @@ use std::ops::Range;
 /// The most rows of a command's output; the text has the important parts.
 const OUTPUT_ROWS: usize = 12;
 /// Longer lines are hard to read.
-pub(crate) const MAX_WIDTH: u16 = 60;
-const INCIDENT_MAX_WIDTH: u16 = 78;
+const MAX_WIDTH: u16 = 78;
 /// The width for a front end that wraps text itself.
 pub const UNWRAPPED_WIDTH: u16 = u16::MAX / 2;
 /// The width of its tables and rules, which it cannot wrap: that of a phone.
@@ -33,6 +32,8 @@ pub struct RenderedLesson {
     pub rows: Vec<StyledLine>,
     /// The first row of each page.
     pub pages: Vec<usize>,
+    /// The first row after the pages, where the lesson's state begins.
+    pub status: usize,
     /// The rows of each answer of the last question, from and to.
     pub choices: Vec<(usize, usize)>,
     /// The selected answer, if one can be selected.
@@ -54,21 +55,25 @@ pub(super) fn choice_keys(count: usize) -> String {
 impl RenderedLesson {
     /// The rows of the present scene, so far.
     pub fn new(lesson: &LessonView, theme: &Theme, cells: u16) -> RenderedLesson {
-        // The symptom and the possible causes of an incident have to fit a small terminal.
-        let cells =
-            cells.clamp(8, if lesson.incident.is_some() { INCIDENT_MAX_WIDTH } else { MAX_WIDTH });
-        RenderedLesson::with_width(lesson, theme, cells)
+        RenderedLesson::of_pages(lesson, &lesson.pages, theme, cells.clamp(8, MAX_WIDTH))
     }
 
     /// The same with a row for each paragraph, for a front end that wraps text itself.
     pub fn unwrapped(lesson: &LessonView, theme: &Theme) -> RenderedLesson {
-        RenderedLesson::with_width(lesson, theme, UNWRAPPED_WIDTH)
+        RenderedLesson::of_pages(lesson, &lesson.pages, theme, UNWRAPPED_WIDTH)
     }
 
-    fn with_width(lesson: &LessonView, theme: &Theme, cells: u16) -> RenderedLesson {
+    /// The rows of some pages, and of the lesson's state.
+    pub fn of_pages(
+        lesson: &LessonView,
+        pages: &[LessonPage],
+        theme: &Theme,
+        cells: u16,
+    ) -> RenderedLesson {
         let mut text = RenderedLesson::default();
         let mut previous = None;
-        for page in lesson.pages.iter() {
+        let mut follows_command = false;
+        for page in pages {
             text.pages.push(text.rows.len());
             previous = previous.filter(|_| matches!(page.part, ShownLessonPart::Text(_)));
             match &page.part {
@@ -78,18 +83,21 @@ impl RenderedLesson {
                     text.push_paragraph(paragraph, theme, cells);
                 }
                 ShownLessonPart::Command { line, output } => {
-                    text.push_command(line, output, theme, cells)
+                    let Some(typed) = line.typed_command() else { continue };
+                    if !follows_command {
+                        text.push_blank_row();
+                    }
+                    text.push_command(typed, output, theme, cells);
                 }
                 ShownLessonPart::Question(question) => {
                     text.push_blank_row();
-                    if lesson.incident.is_none() {
-                        text.rows
-                            .push(vec![styled(" Predict ", theme.badge_style(ColorRole::Focus))]);
-                    }
-                    text.push_question(question, page, theme, cells);
+                    let label = if lesson.incident.is_none() { "Predict: " } else { "" };
+                    text.push_question(label, question, page, theme, cells);
                 }
             }
+            follows_command = matches!(page.part, ShownLessonPart::Command { .. });
         }
+        text.status = text.rows.len();
         text.push_lesson_status(lesson, theme, cells);
         text
     }
@@ -188,15 +196,7 @@ impl RenderedLesson {
     }
 
     /// `$ kill leader of orders-0`, and the output of the cluster.
-    fn push_command(&mut self, line: &LessonScriptLine, output: &str, theme: &Theme, cells: u16) {
-        let Some(typed) = line.typed_command() else { return };
-        let follows = self
-            .rows
-            .last()
-            .is_some_and(|row| row.first().is_some_and(|(text, _)| text.starts_with("$ ")));
-        if !follows {
-            self.push_blank_row();
-        }
+    fn push_command(&mut self, typed: &str, output: &str, theme: &Theme, cells: u16) {
         self.push_wrapped(
             styled("$ ", theme.fg(ColorRole::Faint)),
             &[styled(typed, theme.fg(ColorRole::Client))],
@@ -226,6 +226,7 @@ impl RenderedLesson {
 
     fn push_question(
         &mut self,
+        label: &str,
         question: &QuizQuestion,
         page: &LessonPage,
         theme: &Theme,
@@ -233,10 +234,15 @@ impl RenderedLesson {
     ) {
         self.push_wrapped(
             styled("", theme.bold(ColorRole::Text)),
-            &[styled(question.text.as_str(), theme.bold(ColorRole::Text))],
+            &[
+                styled(label, theme.bold(ColorRole::Focus)),
+                styled(question.text.as_str(), theme.bold(ColorRole::Text)),
+            ],
             cells,
         );
-        self.push_blank_row();
+        if !page.is_revealed {
+            self.push_blank_row();
+        }
         self.choices.clear();
         for (index, choice) in question.choices.iter().enumerate() {
             let is_chosen = page.chosen == Some(index);
@@ -310,18 +316,13 @@ impl RenderedLesson {
             }
             LessonState::Finished => {
                 self.push_blank_row();
-                self.rows.push(vec![styled(" The end ", theme.badge_style(ColorRole::Sync))]);
-                let (right, answered) = lesson.score;
-                if answered > 0 {
-                    let score = format!("You got {right} of {answered} predictions right.");
-                    self.push_wrapped(
-                        styled("", theme.fg(ColorRole::Text)),
-                        &[styled(score, theme.fg(ColorRole::Text))],
-                        cells,
-                    );
+                let mut end = vec![styled(" The end ", theme.badge_style(ColorRole::Sync))];
+                if let (right, answered @ 1..) = lesson.score {
+                    let score = format!(" You got {right} of {answered} predictions right.");
+                    end.push(styled(score, theme.fg(ColorRole::Text)));
                 }
+                self.rows.push(end);
                 if let Some(next) = next_lesson(&lesson.lesson.name) {
-                    self.push_blank_row();
                     let pieces = [
                         styled("Next: ", theme.fg(ColorRole::Dim)),
                         styled(next.title.as_str(), theme.bold(ColorRole::Text)),

@@ -3,9 +3,11 @@
 //! Invariants: new text is visible before the lesson continues. A lesson has its own cluster, so
 //! selections and marks are not shared with the user's cluster.
 
-use super::presenter::{self, is_presented};
+use super::layout::LessonLayout;
+use super::page::PageText;
+use super::presenter::is_presented;
 use super::text::RenderedLesson;
-use super::{LearnScreen, list, view as look};
+use super::{LearnScreen, list, picture};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::key_binding::KeyAction;
@@ -19,14 +21,14 @@ use crate::overlays::confirm::ConfirmDialog;
 use crate::screen::Screen;
 use crate::screens::{MouseClick, partition};
 use crate::update::actions::{dismiss_notices, open_help, show_toast};
+use crate::update::changes;
 use kafkarium_lessons::next_lesson;
-use kafkarium_view::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
-use kafkarium_view::{
-    IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView, PartitionName,
-};
+use kafkarium_view::lesson_model::{Lesson, LessonFocus};
+use kafkarium_view::{IncidentPhase, LessonReaderAction, LessonState, LessonView, PartitionName};
 use std::sync::Arc;
 
-/// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.
+/// A key of this screen alone: the letter of an answer, the size of the presenter's letters, or the
+/// selection of a broker.
 pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let lesson = view.lesson.as_ref()?;
@@ -34,13 +36,17 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
     if model.is_presenting && !is_control && awaits_answer(lesson) {
         let choices = model.learn.choice_count(lesson);
         if let Some(cmds) = model.learn.votes.on_key(lesson, choices, key.code) {
+            model.learn.part = usize::MAX;
             return Some(cmds);
         }
     }
     match key.code {
         KeyCode::Up | KeyCode::Down if is_control => {
-            model.learn.small_letters = key.code == KeyCode::Down;
+            model.learn.is_large = Some(key.code == KeyCode::Up);
             Some(Vec::new())
+        }
+        KeyCode::Char(letter @ ('h' | 'l')) if !is_control && selects_brokers(model) => {
+            Some(changes::select_adjacent_broker(model, letter == 'l'))
         }
         KeyCode::Char(letter @ 'a'..='z') if !is_control && awaits_answer(lesson) => {
             let choice = usize::from(letter as u8 - b'a');
@@ -51,29 +57,23 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
     }
 }
 
+/// Whether the learner has pressed `t`, so that keys act on a broker of the picture. In a web page,
+/// a click on a broker offers its faults.
+pub(super) fn selects_brokers(model: &Model) -> bool {
+    let is_trying = |lesson: &LessonView| lesson.allows_experiments && lesson.incident.is_none();
+    !model.is_in_page && model.view.lesson.as_ref().is_some_and(is_trying)
+}
+
 fn awaits_answer(lesson: &LessonView) -> bool {
     lesson.state == LessonState::Asking && !lesson.is_away
 }
 
-/// Whether a page only shows that a command has run. An output that the lesson spells out belongs
-/// to its text.
-pub fn is_echo(lesson: &LessonView, page: &LessonPage) -> bool {
-    match &page.part {
-        ShownLessonPart::Command { line, .. } => {
-            let mut with_output =
-                lesson.lesson.command_blocks().filter(|block| block.expected.is_some());
-            line.typed_command().is_none()
-                || !with_output
-                    .any(|block| block.lines.last().is_some_and(|last| last.number == line.number))
-        }
-        ShownLessonPart::LessonScene(_) => true,
-        ShownLessonPart::Text(_) | ShownLessonPart::Question(_) => false,
-    }
-}
-
 /// Selects an answer, and scrolls so that the reader sees it.
 fn choose_answer(model: &mut Model, lesson: &LessonView, choice: usize) -> Vec<Cmd> {
-    if let Some((text, _)) = render_lesson(model, lesson).filter(|_| !shows_choices(model, lesson))
+    if let Some(page) = PageText::of(model) {
+        model.learn.part = page.part_of_choice(choice).unwrap_or(page.part);
+    } else if let Some((text, _)) = render_incident(model, lesson)
+        && !shows_choices(model, lesson)
     {
         scroll(model, lesson, true, usize::MAX);
         let first_row = text.choices.get(choice).map_or(usize::MAX, |(from, _)| *from);
@@ -84,9 +84,10 @@ fn choose_answer(model: &mut Model, lesson: &LessonView, choice: usize) -> Vec<C
 
 /// Whether all answers of the last question are on the screen.
 pub(super) fn shows_choices(model: &Model, lesson: &LessonView) -> bool {
-    let Some((text, height)) =
-        render_lesson(model, lesson).filter(|_| !is_presented(model, lesson))
-    else {
+    if let Some(page) = PageText::of(model) {
+        return page.part_of_choice(0).is_none_or(|part| part <= page.part);
+    }
+    let Some((text, height)) = render_incident(model, lesson) else {
         return true;
     };
     let (Some((first, _)), Some((_, end))) = (text.choices.first(), text.choices.last()) else {
@@ -97,33 +98,6 @@ pub(super) fn shows_choices(model: &Model, lesson: &LessonView) -> bool {
     let bottom = model.learn.scroll + height;
     let visible_end = bottom - usize::from(bottom < text.rows.len());
     *first >= model.learn.scroll && *end <= visible_end
-}
-
-/// Whether text follows below the visible rows, which `↵` shows first.
-pub(super) fn has_more_text(model: &Model, lesson: &LessonView) -> bool {
-    let text = render_lesson(model, lesson).filter(|_| !is_presented(model, lesson));
-    text.is_some_and(|(text, height)| model.learn.scroll + height < text.rows.len())
-}
-
-/// The lines of the open lesson's text that are on the screen, without commands and their output.
-pub fn visible_prose(model: &Model) -> Vec<String> {
-    let Some(lesson) = &model.view.lesson else { return Vec::new() };
-    if is_presented(model, lesson) {
-        return presenter::visible_prose(model, lesson);
-    }
-    let Some((text, height)) = render_lesson(model, lesson) else { return Vec::new() };
-
-    let is_prose = |row: usize| {
-        let page = text.pages.partition_point(|first| *first <= row).saturating_sub(1);
-        lesson
-            .pages
-            .get(page)
-            .is_some_and(|page| !matches!(page.part, ShownLessonPart::Command { .. }))
-    };
-    let rows = text.rows.iter().enumerate().skip(model.learn.scroll).take(height);
-    rows.filter(|(index, _)| is_prose(*index))
-        .map(|(_, row)| row.iter().map(|(text, _)| &**text).collect())
-        .collect()
 }
 
 /// A key of movement: in the list of lessons; in a lesson through its steps, the answers or the
@@ -141,7 +115,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         SelectionMove::Right => return open_or_advance_lesson(model),
         SelectionMove::Left => return previous_page(model, lesson),
         SelectionMove::First => {
-            model.learn.introduced_line = 0;
+            model.learn.part = 0;
             return vec![Cmd::Lesson(LessonReaderAction::Restart)];
         }
         SelectionMove::Up | SelectionMove::Down if awaits_answer(lesson) => {
@@ -161,9 +135,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         SelectionMove::PageDown if lesson.incident.is_none() => {
             return open_or_advance_lesson(model);
         }
-        SelectionMove::PageUp
-            if lesson.incident.is_none() && (model.is_presenting || model.learn.scroll == 0) =>
-        {
+        SelectionMove::PageUp if lesson.incident.is_none() => {
             return previous_page(model, lesson);
         }
         SelectionMove::PageUp => scroll(model, lesson, false, 8),
@@ -176,14 +148,15 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Goes back by one page. In presenter mode, the text before a question is a page of its own.
+/// Goes back by one part of a page, or to the end of the previous page.
 fn previous_page(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
-    if let Some(line) = presenter::question_after_text(model, lesson)
-        && model.learn.introduced_line >= line
+    if let Some(PageText { part: part @ 1.., .. }) = PageText::of(model)
+        && !lesson.is_away
     {
-        model.learn.introduced_line = line - 1;
+        model.learn.part = part - 1;
         return Vec::new();
     }
+    model.learn.is_going_back = lesson.can_go_back && !lesson.is_away;
     vec![Cmd::Lesson(LessonReaderAction::Back)]
 }
 
@@ -204,12 +177,7 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
             .selected_lesson()
             .map_or_else(Vec::new, |lesson| open_lesson(model, lesson));
     };
-    if let Some(line) = presenter::question_after_text(model, lesson)
-        && model.learn.introduced_line < line
-    {
-        model.learn.introduced_line = line;
-        return Vec::new();
-    }
+    model.learn.is_going_back = false;
 
     let is_answering = lesson.conceals_cause() && chosen_answer(lesson).is_some();
     if !lesson.is_away && !is_answering && try_page_down(model, lesson) {
@@ -234,10 +202,6 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
             || vec![Cmd::Lesson(LessonReaderAction::Leave)],
             |next| open_lesson(model, next),
         );
-    }
-    if !lesson.is_away && !matches!(lesson.state, LessonState::Running(_)) {
-        // The answer to a question is on the page of the question.
-        model.learn.first_unread_page = lesson.pages.len() - usize::from(awaits_answer(lesson));
     }
     vec![Cmd::Lesson(LessonReaderAction::Next)]
 }
@@ -335,18 +299,24 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// The text as it is drawn, and the number of visible rows; `None` if the console does not draw it.
-fn render_lesson(model: &Model, lesson: &LessonView) -> Option<(RenderedLesson, usize)> {
-    let area =
-        look::layout_for_lesson(model, model.layout().filter(|_| !model.is_in_page)?, lesson).text;
+/// The text of an incident as it is drawn, and the number of visible rows; `None` if no text
+/// scrolls.
+fn render_incident(model: &Model, lesson: &LessonView) -> Option<(RenderedLesson, usize)> {
+    if lesson.incident.is_none() || model.is_in_page || is_presented(model) {
+        return None;
+    }
+    let area = LessonLayout::new(model, model.layout()?, lesson).text;
     Some((RenderedLesson::new(lesson, &model.theme, area.width), usize::from(area.height)))
 }
 
-/// Scrolls down. False if the end was visible.
+/// Shows the text that follows. False if the end was visible.
 fn try_page_down(model: &mut Model, lesson: &LessonView) -> bool {
-    let Some((text, height)) =
-        render_lesson(model, lesson).filter(|_| !is_presented(model, lesson))
-    else {
+    if let Some(page) = PageText::of(model) {
+        let turns = page.has_next_part() && !matches!(lesson.state, LessonState::Running(_));
+        model.learn.part = page.part + usize::from(turns);
+        return turns;
+    }
+    let Some((text, height)) = render_incident(model, lesson) else {
         return false;
     };
     let last = text.rows.len().saturating_sub(height);
@@ -359,7 +329,11 @@ fn try_page_down(model: &mut Model, lesson: &LessonView) -> bool {
 }
 
 fn scroll(model: &mut Model, lesson: &LessonView, is_down: bool, by: usize) {
-    let Some((text, height)) = render_lesson(model, lesson) else { return };
+    if let Some(page) = PageText::of(model) {
+        model.learn.part =
+            if is_down { page.part.saturating_add(by) } else { page.part.saturating_sub(1) };
+    }
+    let Some((text, height)) = render_incident(model, lesson) else { return };
     let last = text.rows.len().saturating_sub(height);
     let now = model.learn.scroll;
     model.learn.scroll =
@@ -409,23 +383,22 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     if before == now && phase_before == lesson.incident {
         return;
     }
-    let is_later = before.0 == now.0 && before.1 <= now.1;
-    if lesson.incident.is_some() {
-        // Hints, feedback and the result are at the end of the text.
-        let is_new_text = phase_before.is_none() || before.0 != now.0;
-        model.learn.first_unread_page = if is_new_text { 0 } else { lesson.pages.len() };
-    } else if !is_later {
-        model.learn.first_unread_page = 0;
-    }
-    let Some((text, height)) = render_lesson(model, lesson) else { return };
 
-    // If the new rows do not fit, the explanation comes first, and the echo of the commands before
-    // it is scrolled out.
-    let unread = model.learn.first_unread_page;
-    let first_to_read = lesson.pages.iter().skip(unread).position(|page| !is_echo(lesson, page));
-    // Echoes alone scroll like a terminal, so that the newest one is visible.
-    let first_new = first_to_read.map_or(text.rows.len(), |index| text.pages[unread + index]);
-    model.learn.scroll = text.rows.len().saturating_sub(height).min(first_new);
+    // Hints, feedback and the result of an incident are at the end of its text. A script without
+    // text shows its newest commands.
+    let is_addition = phase_before.is_some() && before.0 == now.0;
+    let is_going_back = std::mem::take(&mut model.learn.is_going_back);
+    let shows_end = is_addition || is_going_back || lesson.lesson.prose().next().is_none();
+    model.learn.part = if shows_end { usize::MAX } else { 0 };
+    model.learn.scroll = 0;
+    if is_addition {
+        scroll(model, lesson, true, usize::MAX);
+
+        // A class has to see a hint that stands before the question.
+        if let Some(question) = PageText::of(model).and_then(|page| page.part_of_choice(0)) {
+            model.learn.part = question.saturating_sub(1);
+        }
+    }
 }
 
 /// Selects what the lesson shows, also on the other screens.
@@ -444,7 +417,7 @@ fn select_lesson_focus(model: &mut Model, focus: &LessonFocus) {
     }
 }
 
-/// A click selects an answer.
+/// A click selects an answer, or after `t` a broker.
 pub(super) fn on_click(
     model: &mut Model,
     frame: ScreenLayout,
@@ -452,11 +425,25 @@ pub(super) fn on_click(
 ) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let lesson = view.lesson.as_ref()?;
-    let area = look::layout_for_lesson(model, frame, lesson).text;
+    if let Some(page) = PageText::of(model) {
+        let scene = picture::placed_scene(model, &view, page.layout);
+        if let Some(broker) = scene.and_then(|scene| scene.broker_at(click.at.into()))
+            && selects_brokers(model)
+        {
+            model.cluster.broker = Some(broker);
+            return Some(changes::request_broker_forecast(model));
+        }
+        return Some(match page.choice_at(click.at.into()) {
+            Some(choice) if awaits_answer(lesson) => choose_answer(model, lesson, choice),
+            _ => Vec::new(),
+        });
+    }
+
+    let area = LessonLayout::new(model, frame, lesson).text;
     if !awaits_answer(lesson) || !area.contains(click.at.into()) {
         return Some(Vec::new());
     }
-    let (text, _) = render_lesson(model, lesson)?;
+    let (text, _) = render_incident(model, lesson)?;
     let row = model.learn.scroll + usize::from(click.at.1 - area.y);
     let choice = text.choices.iter().position(|(from, to)| (*from..*to).contains(&row));
     Some(choice.map(|choice| Cmd::Lesson(LessonReaderAction::Choose(choice))).into_iter().collect())

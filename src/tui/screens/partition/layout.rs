@@ -176,7 +176,8 @@ pub(super) fn current_layout(
     frame: ScreenLayout,
 ) -> PartitionScreenLayout {
     let selected = selected_replica_index(model, detail).unwrap_or(0);
-    layout(frame, detail.replicas.len(), selected, detail.truncation.is_some())
+    let has_truncation = detail.truncation.is_some() && !model.is_watching_lesson();
+    layout(frame, detail.replicas.len(), selected, has_truncation)
 }
 
 /// The replica on the selected broker.

@@ -6,12 +6,11 @@
 
 use super::layout::{PartitionScreenLayout, ReplicaRowSpan, name_width, selected_replica_index};
 use crate::glyphs;
-use crate::layout::{ScreenLayout, WidthBreakpoint};
+use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_lag, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::theme::ColorRole;
-use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::widgets::mark;
 use crate::widgets::offset_axis::OffsetAxis;
 use kafkarium_view::Measured;
@@ -22,14 +21,11 @@ use kafkarium_view::{
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 /// Last stable offset.
 const LSO: &str = "┊";
 /// The point of a truncation.
 const CUT_POINT: &str = "⇤";
-/// For records that only other replicas have.
-const NOTHING_HERE_LABEL: &str = "nothing here";
 /// For records that were deleted by compaction.
 const COMPACTED: &str = " compacted ";
 /// For a replica whose log was not read before its broker died.
@@ -119,8 +115,8 @@ pub(super) fn draw_replica_logs(
 ) {
     draw_offset_ruler(pen, axis, layout, frame);
 
-    // Beside a lesson there is no selected replica.
-    let selected = selected_replica_index(model, detail).filter(|_| !frame.is_lesson_view);
+    let is_watched = model.is_watching_lesson();
+    let selected = if is_watched { None } else { selected_replica_index(model, detail) };
     let replay_step = model.partition.current_replay_step(model.now_ms);
     for track in &layout.tracks {
         let replica = &detail.replicas[track.index];
@@ -129,16 +125,21 @@ pub(super) fn draw_replica_logs(
             if view.host.attached.is_some() { LAST_REPORTED_LABEL } else { NOT_READ_LABEL };
         draw_log(pen, replica, track, axis, dead_label);
         draw_compacted_offsets(pen, replica, track, axis);
-        draw_log_end(pen, view, detail, replica, track, layout);
-        if frame.is_lesson_view && track.height > 2 {
-            draw_annotations(pen, detail, replica, track, axis);
+        if layout.right < frame.body.right() {
+            draw_log_end(pen, view, detail, replica, track, layout);
         }
     }
 
     // The lines cover the logs, and the hatching covers the lines.
     draw_watermarks(pen, detail, axis, layout);
     for track in &layout.tracks {
-        draw_divergent_tail(pen, detail, &detail.replicas[track.index], track, axis, replay_step);
+        let replica = &detail.replicas[track.index];
+        let Some(mut range) = hatched_range(detail, replica, replay_step) else { continue };
+        // A lesson may ask what becomes of these records.
+        if is_watched && replica.diverges_at.is_some() {
+            range.word = "only here";
+        }
+        draw_divergent_tail(pen, replica, track, axis, range);
     }
 
     if layout.hidden > 0 {
@@ -195,9 +196,7 @@ fn draw_replica_name(
     let mark = mark::replica_indicator(replica.role);
     let card = view.brokers.iter().find(|card| card.id == replica.broker);
 
-    let has_cut =
-        replica.role != ReplicaSyncStatus::InSync && truncated_range(detail, replica).is_some();
-    let is_cutting = replica.diverges_at.is_some() || has_cut;
+    let has_cut = !replica.in_isr && truncated_range(detail, replica).is_some();
     let is_stale_leader = replica.role != ReplicaSyncStatus::Leader
         && replica.diverges_at.is_some()
         && card.is_some_and(|card| card.state.is_responsive());
@@ -209,7 +208,8 @@ fn draw_replica_name(
         }
         (ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete, _) => mark.label,
         (_, Some(BrokerState::Starting)) => "starting",
-        _ if is_cutting => "truncating",
+        _ if replica.diverges_at.is_some() => "truncating",
+        _ if has_cut => "truncated",
         _ => mark.label,
     };
 
@@ -223,25 +223,6 @@ fn draw_replica_name(
         for y in track.y..track.y + track.height {
             pen.draw_text(x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
-    }
-
-    if frame.is_lesson_view
-        && track.height >= LARGE_LETTER_CELLS
-        && frame.width >= WidthBreakpoint::Full
-    {
-        let number = replica.broker.to_string();
-        let after = x + 2 + LARGE_LETTER_CELLS * width(&number);
-        let area = Rect { x: x + 1, y: track.y, width: after - x, height: LARGE_LETTER_CELLS };
-        draw_large_text(pen, area, &[number], theme.bold(mark.role));
-        pen.draw_text(after, track.y + 1, 1, mark.glyph, theme.bold(mark.role));
-        pen.draw_text(
-            after + 2,
-            track.y + 1,
-            cells,
-            fitted((x + 3 + cells).saturating_sub(after + 2)),
-            theme.fg(ColorRole::Dim),
-        );
-        return;
     }
 
     pen.draw_text(x + 1, track.y, 1, mark.glyph, theme.bold(mark.role));
@@ -390,74 +371,8 @@ fn draw_batches(
     }
 }
 
-/// Describes the records of a replica with a text on its log, for the reader of a lesson who sees
-/// the diagram for the first time.
-fn draw_annotations(
-    pen: &mut Pen<'_>,
-    detail: &PartitionDetailView,
-    replica: &ReplicaLogView,
-    track: &ReplicaRowSpan,
-    axis: &OffsetAxis,
-) {
-    let theme = pen.theme;
-    let (Some(_), Some(end), None) = (detail.leader, replica.log_end, replica.diverges_at) else {
-        return;
-    };
-    if truncated_range(detail, replica).is_some() {
-        // `draw_divergent_tail` describes the truncated records.
-        return;
-    }
-
-    let y = track.y + track.height - 1 - track.height / 5;
-    let is_leader = detail.leader == Some(replica.broker);
-    let texts = match is_leader {
-        true => vec![
-            format!("written by broker {}", replica.broker),
-            format!("written by {}", replica.broker),
-        ],
-        false => vec!["same records".to_owned()],
-    };
-    let high_watermark = detail.high_watermark.and_then(|high| axis.column_of(high));
-    // The text ends at the line of the high watermark.
-    let up_to_line = |columns: Range<u16>| match high_watermark {
-        Some(high) if high > columns.start && high < columns.end => columns.start..high,
-        _ => columns,
-    };
-
-    // The newest range that has room for a text gets it. A leader has written only the records of
-    // its own epoch.
-    let spans = epoch_spans(replica, axis).into_iter().rev();
-    let spans = spans.filter(|span| !is_leader || span.epoch == detail.leader_epoch);
-    let known: Vec<_> =
-        spans.map(|span| (span.epoch, up_to_line(axis.columns_of(span.from, span.to)))).collect();
-    let fitting = texts.iter().find_map(|text| {
-        let (epoch, columns) =
-            known.iter().find(|(_, columns)| columns.len() > usize::from(width(text)))?;
-        Some((text, *epoch, columns.start + 1))
-    });
-    if let Some((text, epoch, x)) = fitting {
-        pen.draw_text(x, y, width(text), text, theme.epoch_style(epoch));
-    }
-
-    if detail.log_end() == Some(0) && is_leader {
-        pen.draw_text(axis.x + 2, y, axis.cells, "no records yet", theme.fg(ColorRole::Dim));
-        return;
-    }
-
-    let is_behind =
-        detail.replicas.iter().any(|other| other.log_end.is_some_and(|other| other > end));
-    let Some(column) = axis.column_of(end).filter(|_| is_behind) else { return };
-    let cells = width(NOTHING_HERE_LABEL);
-    let x = match high_watermark {
-        Some(high) if (column + 1..column + 2 + cells).contains(&high) => high + 2,
-        _ => column + 2,
-    };
-    if x + cells <= axis.end_column() {
-        pen.draw_text(x, y, cells, NOTHING_HERE_LABEL, theme.fg(ColorRole::Dim));
-    }
-}
-
 /// The end of a log that is hatched.
+#[derive(Debug, Clone, Copy)]
 struct HatchedRange {
     from: i64,
     /// The offset after the last.
@@ -495,16 +410,13 @@ fn hatched_range(
 /// Draws the [`hatched_range`] of a replica, with the number of its records.
 fn draw_divergent_tail(
     pen: &mut Pen<'_>,
-    detail: &PartitionDetailView,
     replica: &ReplicaLogView,
     track: &ReplicaRowSpan,
     axis: &OffsetAxis,
-    replay_step: Option<u8>,
+    range: HatchedRange,
 ) {
     let theme = pen.theme;
-    let Some(HatchedRange { from, to, word }) = hatched_range(detail, replica, replay_step) else {
-        return;
-    };
+    let HatchedRange { from, to, word } = range;
     let columns = axis.columns_of(from, to);
     let cells = columns.end.saturating_sub(columns.start);
     if cells == 0 {

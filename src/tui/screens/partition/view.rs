@@ -83,7 +83,16 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
             frame,
         );
     }
-    tables::draw_partition_tables(pen, view, detail, model.partition.pane, layout.tables, frame);
+    if !model.is_watching_lesson() {
+        tables::draw_partition_tables(
+            pen,
+            view,
+            detail,
+            model.partition.pane,
+            layout.tables,
+            frame,
+        );
+    }
 }
 
 /// Whether the content of the logs is unknown because it was not recorded at the time that is
@@ -246,7 +255,7 @@ fn legend_pieces(
     }
     if detail.replicas.iter().any(|replica| replica.diverges_at.is_some()) {
         legend.push(styled("╱╱", theme.fg(ColorRole::Dead)));
-        legend.push(styled(" will be removed   ", dim));
+        legend.push(styled(" not on the leader   ", dim));
     }
     legend.push(styled(scale, theme.fg(ColorRole::Text)));
     legend

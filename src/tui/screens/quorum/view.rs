@@ -68,7 +68,7 @@ fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
     let (around, bottom_least) = if bordered {
         (3, if is_spacious { 8 } else { 7 })
     } else {
-        (1 + u16::from(body.height >= 18), 2)
+        (1 + u16::from(body.height >= 18), if frame.is_lesson_view { 0 } else { 2 })
     };
     let available = body.height.saturating_sub(card_rows + votes + around + bottom_least);
     let voters = quorum.replicas.iter().filter(|replica| replica.is_voter).count();
@@ -120,7 +120,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     if layout.log.height > 1 {
         metadata_logs::draw_metadata_logs(pen, view, quorum, layout.log, shape, frame);
     }
-    lists::draw_quorum_lists(pen, model, view, quorum, layout.bottom, is_bordered(frame));
+    if !model.is_watching_lesson() {
+        lists::draw_quorum_lists(pen, model, view, quorum, layout.bottom, is_bordered(frame));
+    }
 }
 
 fn draw_empty_state(pen: &mut Pen<'_>, body: Rect) {
@@ -215,7 +217,7 @@ fn draw_voter_cards(
     let each = card_stride(quorum, area);
     for (at, replica) in (0..).zip(voters(quorum)) {
         let card = Rect { x: area.x + at * each, width: each.saturating_sub(1), ..area };
-        let is_selected = model.cluster.broker == Some(replica.broker);
+        let is_selected = model.marked_broker() == Some(replica.broker);
         if bordered {
             draw_big_card(pen, view, quorum, replica, card, is_selected);
         } else {
@@ -372,6 +374,14 @@ fn draw_vote_badge(pen: &mut Pen<'_>, quorum: &QuorumView, voter: BrokerId, insi
     pen.draw_text(inside.x + 1, inside.y, inside.width, &text, theme.bold(role));
 }
 
+fn leads_majority(quorum: &QuorumView, voter: BrokerId) -> bool {
+    voters(quorum).any(|replica| {
+        replica.broker == voter
+            && replica.state == QuorumState::Leader
+            && replica.reach == QuorumReachability::Majority
+    })
+}
+
 fn draw_votes(
     pen: &mut Pen<'_>,
     view: &ClusterView,
@@ -382,6 +392,30 @@ fn draw_votes(
     let area = layout.votes;
     let theme = pen.theme;
     let count = voters(quorum).count();
+    let details =
+        [styled(format!("majority = {} of {count}", quorum.needed), theme.fg(ColorRole::Dim))];
+
+    // The last election says nothing about the present once its winner has lost the quorum.
+    if let Some(outage) = &view.health.election
+        && quorum
+            .ballots
+            .first()
+            .is_some_and(|ballot| ballot.is_won && !leads_majority(quorum, ballot.candidate))
+    {
+        let (state, role) = if outage.reachable < outage.needed {
+            ("No majority", ColorRole::Dead)
+        } else {
+            ("No candidate yet", ColorRole::Lag)
+        };
+        let text = format!(
+            "{state}: {} of {count} voters can take part in an election.",
+            outage.reachable
+        );
+        pen.draw_heading(area, area.y, "Votes", &details);
+        pen.draw_text(area.x, area.y + 1, area.width, &text, theme.fg(role));
+        return;
+    }
+
     let title = match quorum.ballots.first() {
         Some(ballot) if ballot.is_pre_vote => format!("Pre-votes for epoch {}", ballot.epoch),
         Some(ballot) if ballot.is_won => {
@@ -390,8 +424,6 @@ fn draw_votes(
         Some(ballot) => format!("Votes for epoch {}", ballot.epoch),
         None => format!("Votes for epoch {}", quorum.epoch),
     };
-    let details =
-        [styled(format!("majority = {} of {count}", quorum.needed), theme.fg(ColorRole::Dim))];
     pen.draw_heading(area, area.y, title, &details);
     if quorum.ballots.is_empty() {
         let is_outside = view.host.attached.is_some();

@@ -1,0 +1,122 @@
+//! A page is one text and one picture, and they agree.
+
+use crate::support::console::assert_shows;
+use crate::support::console::lesson::LessonConsole;
+use kafkarium_lessons::parse_lesson;
+use kafkarium_tui::input::KeyCode;
+use kafkarium_tui::theme::ThemeName;
+use kafkarium_view::{BrokerId, LessonState};
+use std::path::Path;
+use std::{env, fs};
+
+fn open(name: &str, source: &str) -> LessonConsole {
+    let lesson = parse_lesson(name, source).expect("a lesson");
+    LessonConsole::with_lesson(lesson.into(), ThemeName::Dark, 80, 24)
+}
+
+/// The page after some commands.
+fn page_after(header: &str, commands: &str) -> String {
+    let source =
+        format!("---\n{header}\n---\nLook.\n\n```kafkarium\n{commands}\n```\nThat is all.\n");
+    open("a.md", &source).remaining_pages().pop().expect("a page")
+}
+
+/// All pages of a lesson file.
+fn story(file: &str) -> String {
+    let source = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect(file);
+    open(file, &source).remaining_pages().join(&format!("{}\n", "=".repeat(80)))
+}
+
+/// With `LESSON_FILES`, it prints the pages of these files, for an author who has changed them.
+#[test]
+fn the_pages_of_a_lesson_tell_its_story() {
+    if let Ok(files) = env::var("LESSON_FILES") {
+        return files.split_whitespace().for_each(|file| println!("{file}\n{}", story(file)));
+    }
+    for name in ["leader-failover", "price-of-acks", "zombie-leader"] {
+        insta::assert_snapshot!(name, story(&format!("demos/{name}.md")));
+    }
+}
+
+#[test]
+fn a_loss_stands_once_with_its_topic() {
+    let commands = "topic create flimsy --assignment 2:3:1\ntopic create sturdy --assignment 1:2:3\nrun 100ms\n\
+                    link cut 2 1,3\nproduce flimsy --value a --acks 1\nkill 2\nrun 2s\nexpect lost = 1";
+    for (focus, notice) in [
+        ("scene flimsy", Some("flimsy-0  ✕ 1 acknowledged record lost")),
+        ("quorum", Some("flimsy: 1 acknowledged record lost")),
+        ("scene sturdy", None),
+        ("partition sturdy-0", None),
+    ] {
+        let page = page_after("seed: 7", &format!("focus {focus}\n{commands}"));
+        assert_eq!(page.matches("lost").count(), usize::from(notice.is_some()), "{page}");
+        assert_shows(&page, notice.as_slice());
+    }
+}
+
+#[test]
+fn a_dead_broker_keeps_its_records_and_the_gap_is_counted() {
+    let commands = "topic create t --assignment 2:3:1\nproduce t --rate 20/s\nrun 1s\nkill 2\nwait acked >= 120 --within 20s";
+    let page = page_after("seed: 7", commands);
+    let logs: Vec<&str> = page.lines().filter(|row| row.contains("■ ■ ■ ■")).collect();
+    assert_eq!(logs.len(), 3, "{page}");
+    assert!(logs[1].contains(" missing") && logs[2].contains("■ +"), "{page}");
+}
+
+#[test]
+fn a_long_log_has_its_values_where_the_replicas_differ() {
+    let commands = "topic create t --assignment 2:3:1\nproduce t --count 14\nlink cut 2 1,3\nproduce t --value doomed --acks 1";
+    assert_shows(&page_after("seed: 7", commands), &["■ ■ □ doomed"]);
+}
+
+#[test]
+fn the_producer_has_the_error_beside_the_minimum_that_causes_it() {
+    let commands = "focus scene t isr\ntopic create t --assignment 2:3 --set min.insync.replicas=2\nstop 3\nproduce t --rate 5/s\nrun 1s";
+    let page = page_after("seed: 7", commands);
+    assert_shows(&page, &["│ NOT_ENOUGH_REPLICAS │", " ELR "]);
+    assert!(page.lines().nth(1).is_some_and(|row| row.contains("min.insync.replicas=2")), "{page}");
+}
+
+#[test]
+fn every_picture_of_the_controllers_reports_a_lost_majority() {
+    for focus in ["scene t", "quorum"] {
+        for (killed, is_lost) in [("101", false), ("101 102", true), ("102 103", true)] {
+            let commands =
+                format!("focus {focus}\ntopic create t --assignment 1\nkill {killed}\nrun 1s");
+            let page = page_after("dedicated-controllers: 3", &commands).to_lowercase();
+            assert!(!is_lost || !page.contains("of 3 voted"), "{page}");
+            assert_eq!(
+                page.contains("no majority") || page.contains("1 of 2 needed"),
+                is_lost,
+                "{page}"
+            );
+        }
+    }
+}
+
+#[test]
+fn an_animation_shows_a_sentence_with_the_result_of_its_commands() {
+    let source = "We begin.\n```kafkarium\ntopic create t --assignment 2:3:1\n```\nWe kill it.\n```kafkarium\nkill 2\n```\n";
+    let mut viewer = open("a.md", source);
+    viewer.model.is_unattended = true;
+    assert!(viewer.page().is_empty());
+
+    let pages = viewer.remaining_pages();
+    assert_shows(&pages[0], &["broker 1"]);
+    assert_shows(&pages[1], &["We begin.", "t is created"]);
+    assert_shows(&pages[2], &["We kill it.", "✕ dead"]);
+    assert!(!pages[1].contains("We kill it."), "{}", pages[1]);
+}
+
+#[test]
+fn after_t_the_console_returns_and_any_broker_can_be_selected() {
+    let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 80, 24);
+    reader.advance_until(|state| *state == LessonState::Asking);
+    assert!(!reader.text().contains("1 Cluster") && !reader.text().contains("[broker"));
+
+    "tll".chars().for_each(|key| reader.press(KeyCode::Char(key)));
+    assert_shows(&reader.text(), &["1 Cluster", "[broker 3]", "h l broker"]);
+    "hK".chars().for_each(|key| reader.press(KeyCode::Char(key)));
+    let dead = reader.model.view.brokers.iter().filter(|card| card.state.is_dead());
+    assert_eq!(Vec::from_iter(dead.map(|card| card.id)), [BrokerId(2)]);
+}
