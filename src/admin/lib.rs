@@ -13,6 +13,7 @@ pub mod acls;
 mod brokers;
 mod configs;
 pub mod current_metadata;
+mod delete_records;
 pub mod groups;
 mod last_records;
 pub mod lookup;
@@ -242,8 +243,12 @@ fn run_topic_command(
         TopicCommand::Delete { name } => {
             with_retries(transport, |transport| topics::delete(name, transport))
         }
+        TopicCommand::Empty { name } => {
+            with_retries(transport, |transport| delete_records::empty_topic(name, transport))
+                .map(Reply::from)
+        }
         TopicCommand::DeleteRecords { partition, before } => with_retries(transport, |transport| {
-            partitions::delete_records(partition, *before, transport)
+            delete_records::delete_records(partition, *before, transport).map(Reply::from)
         }),
     }
 }

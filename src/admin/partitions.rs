@@ -1,4 +1,4 @@
-//! Reassignments, elections and `topic delete-records`.
+//! Reassignments and elections.
 //!
 //! Invariant: the first error is returned with the name of its partition. Completed changes of
 //! other partitions stay.
@@ -13,14 +13,10 @@ use kafka_protocol::messages::MetadataRequest;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
-use kafka_protocol::messages::delete_records_request::{
-    DeleteRecordsPartition, DeleteRecordsTopic,
-};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::list_partition_reassignments_response::OngoingTopicReassignment;
 use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, DeleteRecordsRequest, ElectLeadersRequest,
-    ListPartitionReassignmentsRequest,
+    AlterPartitionReassignmentsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
 };
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
@@ -305,44 +301,4 @@ fn request_elections(
         }
     }
     Ok(unchanged)
-}
-
-pub(super) fn delete_records(
-    partition: &PartitionArg,
-    before: Option<i64>,
-    transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
-    let topic = super::topics::fetch_current_topic(&partition.topic, transport)?;
-    let found = topic.partitions.iter().find(|part| part.partition_index == partition.partition);
-    let leader = match found {
-        Some(part) if part.leader_id.0 >= 0 => BrokerId(part.leader_id.0),
-        Some(_) => {
-            return Err(AdminError::from_code(
-                &partition.to_string(),
-                ErrorCode::LeaderNotAvailable,
-                None,
-            ));
-        }
-        None => return Err(AdminError::new(format!("there is no partition {partition}"))),
-    };
-
-    // −1 is the high watermark.
-    let part = DeleteRecordsPartition::default()
-        .with_partition_index(partition.partition)
-        .with_offset(before.unwrap_or(-1));
-    let topic = DeleteRecordsTopic::default()
-        .with_name(to_topic_name(&partition.topic))
-        .with_partitions(vec![part]);
-    let request =
-        DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-    let response =
-        send_request!(transport, DestinationBroker::Broker(leader), DeleteRecords, request)?;
-
-    let mut start = -1;
-    for part in response.topics.iter().flat_map(|topic| &topic.partitions) {
-        check_error(&partition.to_string(), part.error_code, None)?;
-        start = part.low_watermark;
-    }
-    let data = json!({"partition": partition.to_string(), "log_start_offset": start});
-    Ok(Reply::success_with_data(format!("{partition} begins at offset {start} now."), data))
 }

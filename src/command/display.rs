@@ -15,7 +15,8 @@ use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
 use super::{ClientLibrary, Command, ConsoleCommand, PartitionArg, values};
 use crate::consume::{AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocolArg};
 use crate::produce::{
-    CompressionArg, ProduceOrStopCommand, ProduceRecordOptions, ProduceRecordsCommandArgs,
+    CompressionArg, LoadControlAction, ProduceOrStopCommand, ProduceRecordOptions,
+    ProduceRecordsCommandArgs,
 };
 use crate::{Acks, BrokerSelector};
 use clap::ValueEnum;
@@ -206,7 +207,13 @@ fn build_command_line(command: &Command) -> CommandLine {
             with_optional_arg(CommandLine::new("produce stop"), name.as_deref())
         }
         Command::Produce(ProduceOrStopCommand::Control { name, action }) => {
-            CommandLine::new("produce").arg(name).flag_if(&format!("--{}", action.option().0), true)
+            let line = CommandLine::new("produce").arg(name);
+            match action {
+                LoadControlAction::Pause => line.flag_if("--pause", true),
+                LoadControlAction::Resume => line.flag_if("--resume", true),
+                LoadControlAction::Kill => line.flag_if("--kill", true),
+                LoadControlAction::SetRate(rate) => line.flag("--set-rate", rate),
+            }
         }
         Command::Produce(ProduceOrStopCommand::Records(records)) => produce_command_line(records),
         Command::Consume(command) => command.to_line(),
@@ -357,6 +364,7 @@ fn topic_command_line(command: &TopicCommand) -> CommandLine {
             .with_words(replicas)
             .with_reassign_flags(moving),
         TopicCommand::Delete { name } => CommandLine::new("topic delete").arg(name),
+        TopicCommand::Empty { name } => CommandLine::new("topic empty").arg(name),
         TopicCommand::DeleteRecords { partition, before } => {
             CommandLine::new("topic delete-records")
                 .arg(&partition.to_string())

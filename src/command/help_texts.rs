@@ -407,14 +407,21 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "Its records are deleted on every broker. A new topic of the same name gets another topic \
          id.",
         &["topic delete orders"],
-        &["topic delete-records"],
+        &["topic empty", "topic delete-records"],
     ),
     define_help(
         "topic delete-records",
         "The log start offset rises on every replica. A consumer below it gets \
          OFFSET_OUT_OF_RANGE.",
         &["topic delete-records orders-0 --before 1000", "topic delete-records orders-0"],
-        &["topic delete"],
+        &["topic empty", "topic delete"],
+    ),
+    define_help(
+        "topic empty",
+        "Every partition then starts at its high watermark. Settings and committed offsets stay. \
+         Refused while a partition has no leader, and for a topic that is only compacted.",
+        &["topic empty orders"],
+        &["topic delete-records", "topic delete"],
     ),
     define_help(
         "config describe",
@@ -570,6 +577,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
             "produce orders --key user-%n --count 100",
             "produce orders --key alice --tombstone",
             "produce orders --pause",
+            "produce orders --set-rate 5/s",
             "produce stop",
         ],
         &["consume", "expect"],

@@ -58,7 +58,7 @@ pub const RECORD_RATE: Limit = limit(
     "a rate of records",
     100_000_000,
     Unit::RecordsPerSecond,
-    &["produce --rate", "consume --rate", "consume slow N/s"],
+    &["produce --rate", "produce --set-rate", "consume --rate", "consume slow N/s"],
 );
 pub const PRODUCED_BYTES: Limit =
     limit("the data of one `produce` without `--rate`", 32 << 30, Unit::Bytes, &[]);

@@ -26,7 +26,7 @@ pub enum ProduceOrStopCommand {
         /// The load's name: `--name`, or else the topic.
         name: Option<String>,
     },
-    /// Pause, resume or kill a steady load.
+    /// Pause, resume or kill a steady load, or change its rate.
     Control {
         /// The load's name.
         name: String,
@@ -36,31 +36,29 @@ pub enum ProduceOrStopCommand {
 
 /// What a command can do to a load, besides stopping it. These are options, because verbs would
 /// take the names of topics.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::VariantArray)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LoadControlAction {
     /// It sends no new records.
     Pause,
     Resume,
     /// It ends at once, without waiting for the records in flight.
     Kill,
+    /// It continues at another rate. A paused load stays paused.
+    SetRate(RecordRate),
 }
 
-impl LoadControlAction {
-    pub const ALL: &[LoadControlAction] = <LoadControlAction as strum::VariantArray>::VARIANTS;
-
-    /// The name of its option, and the help text.
-    pub(crate) fn option(self) -> (&'static str, &'static str) {
-        match self {
-            LoadControlAction::Pause => {
-                ("pause", "Pause the load with this name: it sends no new records")
-            }
-            LoadControlAction::Resume => ("resume", "Resume the paused load with this name"),
-            LoadControlAction::Kill => {
-                ("kill", "End the load with this name without waiting for the records in flight")
-            }
-        }
-    }
-}
+/// The options that control a load and take no value, with their help texts.
+const CONTROL_FLAGS: [(&str, LoadControlAction, &str); 3] = [
+    ("pause", LoadControlAction::Pause, "Pause the load with this name: it sends no new records"),
+    ("resume", LoadControlAction::Resume, "Resume the paused load with this name"),
+    (
+        "kill",
+        LoadControlAction::Kill,
+        "End the load with this name without waiting for the records in flight",
+    ),
+];
+/// The option of [`LoadControlAction::SetRate`].
+const SET_RATE: &str = "set-rate";
 
 /// The arguments of `produce TOPIC`. Outside the shell, a topic with the name `stop` has to follow
 /// an option.
@@ -252,17 +250,22 @@ impl RecordsVerb for ProduceOrStopCommand {
     const NAME: &str = "produce";
 
     fn augment_options(command: Command) -> Command {
+        let flags = CONTROL_FLAGS.map(|(name, _, help)| {
+            Arg::new(name).long(name).action(clap::ArgAction::SetTrue).help(help)
+        });
+        let set_rate = Arg::new(SET_RATE)
+            .long(SET_RATE)
+            .value_name("N/s")
+            .value_parser(str::parse::<RecordRate>)
+            .help("Change the rate of the load with this name");
+
         let mut command = ProduceRecordsCommandArgs::augment_args(command);
-        for action in LoadControlAction::ALL {
-            let (name, help) = action.option();
+        for control in flags.into_iter().chain([set_rate]) {
             let options =
                 command.get_arguments().filter(|arg| !arg.is_positional() && !arg.is_global_set());
             let others: Vec<_> = options.map(|arg| arg.get_id().clone()).collect();
-            let flag = Arg::new(name)
-                .long(name)
-                .action(clap::ArgAction::SetTrue)
-                .conflicts_with_all(others);
-            command = command.arg(flag.help(help).help_heading("A load that runs"));
+            command =
+                command.arg(control.conflicts_with_all(others).help_heading("A load that runs"));
         }
         command
     }
@@ -283,16 +286,12 @@ impl FromArgMatches for ProduceOrStopCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ProduceOrStopCommand, Error> {
         if matches.subcommand_name().is_none() {
             let produce = ProduceRecordsCommandArgs::from_arg_matches(matches)?;
-            return Ok(
-                match LoadControlAction::ALL
-                    .iter()
-                    .copied()
-                    .find(|action| matches.get_flag(action.option().0))
-                {
-                    Some(action) => ProduceOrStopCommand::Control { name: produce.topic, action },
-                    None => ProduceOrStopCommand::Records(produce),
-                },
-            );
+            let flag = CONTROL_FLAGS.into_iter().find(|(name, ..)| matches.get_flag(name));
+            let set_rate = matches.get_one(SET_RATE).copied().map(LoadControlAction::SetRate);
+            return Ok(match flag.map(|(_, action, _)| action).or(set_rate) {
+                Some(action) => ProduceOrStopCommand::Control { name: produce.topic, action },
+                None => ProduceOrStopCommand::Records(produce),
+            });
         }
         let ProduceSubcommand::Stop { name } = ProduceSubcommand::from_arg_matches(matches)?;
         Ok(ProduceOrStopCommand::Stop { name })

@@ -155,9 +155,9 @@ impl Command {
                 TopicCommand::Create { .. }
                 | TopicCommand::Alter { .. }
                 | TopicCommand::Replicate { .. } => Properties::SETUP.with_clock(),
-                TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. } => {
-                    Properties::SETUP.destructive().with_clock()
-                }
+                TopicCommand::Delete { .. }
+                | TopicCommand::DeleteRecords { .. }
+                | TopicCommand::Empty { .. } => Properties::SETUP.destructive().with_clock(),
             },
             Command::Config(command) => match command {
                 ConfigCommand::Describe { .. } => Properties::QUERY,

@@ -445,6 +445,12 @@ pub enum TopicCommand {
         #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
         before: Option<i64>,
     },
+    /// Delete all records of a topic, and keep the topic
+    Empty {
+        /// The topic
+        #[arg(value_name = "TOPIC")]
+        name: String,
+    },
 }
 
 /// A resource with settings: `topic orders`, `group billing`, `broker 2`, `brokers`.

@@ -748,6 +748,7 @@ fn any_topic_command() -> impl Strategy<Value = TopicCommand> {
             TopicCommand::Alter { name, partitions: Some(count), config }
         }),
         any_name().prop_map(|name| TopicCommand::Delete { name }),
+        any_name().prop_map(|name| TopicCommand::Empty { name }),
         (any_partition(), proptest::option::of(0..i64::MAX))
             .prop_map(|(partition, before)| TopicCommand::DeleteRecords { partition, before }),
     ]

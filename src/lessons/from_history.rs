@@ -52,7 +52,11 @@ fn command_topics(command: &Command) -> Vec<String> {
         | Command::Restart { who: BrokerSelector::LeaderOf(partition) }
         | Command::Disk(DiskFaultCommand::Corrupt { partition: Some(partition), .. })
         | Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => topic(partition),
-        Command::Topic(TopicCommand::Alter { name, .. } | TopicCommand::Delete { name })
+        Command::Topic(
+            TopicCommand::Alter { name, .. }
+            | TopicCommand::Delete { name }
+            | TopicCommand::Empty { name },
+        )
         | Command::Config(ConfigCommand::Alter {
             entity: ConfigResourceArg::Topic(name), ..
         }) => vec![name.clone()],

@@ -11,6 +11,7 @@ use kafkarium_client::DestinationBroker;
 use kafkarium_client::admin::RetryingAdminRequest;
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_client::metadata::ClientMetadataCache;
+use kafkarium_command::values::RecordRate;
 use kafkarium_command::{LoadControlAction, ProduceRecordsCommandArgs};
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::{Request, Response};
@@ -41,8 +42,9 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 pub(crate) struct LoadProducerTask {
     task: JoinHandle<()>,
     stop: watch::Sender<bool>,
-    /// The last action of a command.
+    /// Whether a command has last paused, resumed or killed it.
     action: watch::Sender<LoadControlAction>,
+    rate: watch::Sender<RecordRate>,
     status: Arc<Mutex<BackgroundProducerStatus>>,
     source: LoadRecordSource,
 }
@@ -63,6 +65,7 @@ impl LoadProducerTask {
     ) -> LoadProducerTask {
         let (stop, stopped) = watch::channel(false);
         let action = watch::Sender::new(LoadControlAction::Resume);
+        let rate = watch::Sender::new(source.rate());
         let status = Arc::new(Mutex::new(BackgroundProducerStatus {
             is_running: true,
             ..BackgroundProducerStatus::default()
@@ -77,10 +80,11 @@ impl LoadProducerTask {
             status: Arc::clone(&status),
             stopped,
             action: action.subscribe(),
+            rate: rate.subscribe(),
             client_id,
         };
         let task = runtime.spawn(run.run(load));
-        LoadProducerTask { task, stop, action, status, source }
+        LoadProducerTask { task, stop, action, rate, status, source }
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -89,7 +93,9 @@ impl LoadProducerTask {
 
     /// Its command and the number of its acknowledged records; `None` for the demo workload.
     pub(crate) fn command_and_acked(&self) -> Option<(ProduceRecordsCommandArgs, u64)> {
-        Some((self.source.command()?.clone(), lock_ignoring_poison(&self.status).acked))
+        let mut command = self.source.command()?.clone();
+        command.records.rate = Some(*self.rate.borrow());
+        Some((command, lock_ignoring_poison(&self.status).acked))
     }
 
     pub(crate) fn to_own_client(&self, name: &str) -> OwnClient {
@@ -97,13 +103,18 @@ impl LoadProducerTask {
         OwnClient::load(
             name,
             self.source.topics(),
+            *self.rate.borrow(),
             lock_ignoring_poison(&self.status).acked,
             is_paused,
         )
     }
 
     pub(crate) fn control(&self, action: LoadControlAction) {
-        self.action.send_replace(action);
+        if let LoadControlAction::SetRate(rate) = action {
+            self.rate.send_replace(rate);
+        } else {
+            self.action.send_replace(action);
+        }
     }
 
     pub(crate) fn stop(&self) {
@@ -129,6 +140,7 @@ struct LoadTaskRunner {
     status: Arc<Mutex<BackgroundProducerStatus>>,
     stopped: watch::Receiver<bool>,
     action: watch::Receiver<LoadControlAction>,
+    rate: watch::Receiver<RecordRate>,
     client_id: String,
 }
 
@@ -277,6 +289,7 @@ impl LoadTaskRunner {
         loop {
             let now = Instant::from_millis(driver.now_ms());
             driver.client.control(*self.action.borrow());
+            driver.client.control(LoadControlAction::SetRate(*self.rate.borrow()));
             if *self.stopped.borrow() {
                 driver.client.stop(now);
             }

@@ -1,5 +1,6 @@
 //! The producers and consumers that commands have started on the console's side.
 
+use kafkarium_command::values::RecordRate;
 use std::sync::Arc;
 
 /// A load, or a member of a group, that runs in the background.
@@ -11,6 +12,8 @@ pub struct OwnClient {
     pub group: Option<Arc<str>>,
     /// The topics of a load.
     pub topics: Vec<String>,
+    /// The rate that a load tries to keep.
+    pub rate: Option<RecordRate>,
     /// The acknowledged records of a load.
     pub acked: u64,
     /// Their rate, which the observer measures.
@@ -20,8 +23,21 @@ pub struct OwnClient {
 }
 
 impl OwnClient {
-    pub fn load(name: &str, topics: Vec<String>, acked: u64, is_paused: bool) -> OwnClient {
-        OwnClient { name: name.into(), topics, acked, is_paused, ..OwnClient::default() }
+    pub fn load(
+        name: &str,
+        topics: Vec<String>,
+        rate: RecordRate,
+        acked: u64,
+        is_paused: bool,
+    ) -> OwnClient {
+        OwnClient {
+            name: name.into(),
+            topics,
+            rate: Some(rate),
+            acked,
+            is_paused,
+            ..OwnClient::default()
+        }
     }
 
     pub fn consumer(name: &str, group: &str) -> OwnClient {

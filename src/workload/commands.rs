@@ -52,7 +52,7 @@ pub trait WorkloadLauncher {
     fn start_load(&mut self, produce: &ProduceRecordsCommandArgs) -> bool;
     /// Ends the load with a name, or all. Returns a description of each.
     fn stop_loads(&mut self, name: Option<&str>) -> Vec<String>;
-    /// Pauses, resumes or kills a load; false if none with the name runs.
+    /// Applies an action to a load; false if none with the name runs.
     fn control_load(&mut self, name: &str, action: LoadControlAction) -> bool;
     /// Writes records and waits until they are acknowledged or given up.
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply;
@@ -142,6 +142,7 @@ pub fn execute_produce(
                 LoadControlAction::Pause => "is paused",
                 LoadControlAction::Resume => "writes again",
                 LoadControlAction::Kill => "is dead",
+                LoadControlAction::SetRate(rate) => &format!("has the rate {rate} now"),
             };
             Reply::success_with_data(format!("{name} {done}"), json!({ "load": name }))
         }

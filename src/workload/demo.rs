@@ -20,13 +20,13 @@ use kafkarium_client::member::GroupMemberClientOptions;
 use kafkarium_client::member::assignor::ClientSideAssignor;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::producer::ProducerRecord;
+use kafkarium_command::values::{RateTimeUnit, RecordRate};
 use kafkarium_command::{DEMO_TOPICS as TOPICS, DisplayRecord};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_view::ledger::TAG_HEADER;
-use std::time::Duration;
 
-/// From one record to the next: 200 a second over all topics.
-pub(crate) const INTERVAL: Duration = Duration::from_millis(5);
+/// Its first rate, over all topics.
+pub(crate) const RATE: RecordRate = RecordRate { count: 200, per: RateTimeUnit::Second };
 /// The share of each topic in twenty records.
 const SHARES: [(&str, u64); 3] = [("clicks", 11), ("orders", 6), ("payments", 3)];
 const CUSTOMERS: u64 = 240;

@@ -14,6 +14,7 @@ use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{Producer, ProducerOptions};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::limits::RECORD_OVERHEAD_BYTES;
+use kafkarium_command::values::RecordRate;
 use kafkarium_command::{LoadControlAction, ProduceRecordsCommandArgs};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
@@ -57,6 +58,7 @@ pub struct LoadProducer {
     producer: Producer,
     source: LoadRecordSource,
     id: WorkloadId,
+    rate: RecordRate,
     pacer: RecordPacer,
     /// Records of this much time go in one batch: fewer requests, without a visible delay.
     tick: Duration,
@@ -100,7 +102,8 @@ impl LoadProducer {
             name: name.to_owned(),
             client_id: format!("kafkarium-{name}"),
             producer: Producer::new(options),
-            pacer: RecordPacer::new(source.interval()),
+            rate: source.rate(),
+            pacer: RecordPacer::new(source.rate().interval()),
             source,
             id,
             tick,
@@ -131,13 +134,31 @@ impl LoadProducer {
         self.status.is_running = false;
     }
 
-    /// Pauses, resumes or kills it. A kill takes effect when it is stopped.
+    /// Applies the action of a command. A kill takes effect when it is stopped.
     pub fn control(&mut self, action: LoadControlAction) {
         match action {
             LoadControlAction::Pause => self.status.is_paused = true,
             LoadControlAction::Resume => self.status.is_paused = false,
             LoadControlAction::Kill => self.is_killed = true,
+            LoadControlAction::SetRate(rate) => self.set_rate(rate),
         }
+    }
+
+    fn set_rate(&mut self, rate: RecordRate) {
+        if rate == self.rate {
+            return;
+        }
+
+        self.rate = rate;
+        self.pacer = RecordPacer::new(rate.interval());
+        if let LoadRecordSource::Command(produce) = &mut self.source {
+            produce.records.rate = Some(rate);
+        }
+    }
+
+    /// The rate that it tries to keep.
+    pub fn rate(&self) -> RecordRate {
+        self.rate
     }
 
     /// Whether it writes to a topic and to no other.
@@ -206,7 +227,7 @@ impl LoadProducer {
         }
     }
 
-    /// The command that has started it; `None` for the demo workload.
+    /// The command that has started it, with its present rate; `None` for the demo workload.
     pub fn command(&self) -> Option<&ProduceRecordsCommandArgs> {
         self.source.command()
     }

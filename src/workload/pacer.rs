@@ -9,6 +9,8 @@ use std::time::Duration;
 
 /// The most missed time that is made up for: earlier records are not sent later.
 const CATCH_UP_MAX: Duration = Duration::from_millis(500);
+/// The longest wait of a slow load.
+const DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// The speed of cluster time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +43,10 @@ impl RecordPacer {
 
     /// How many records are due after this much more real time.
     pub(crate) fn take_due_count(&mut self, elapsed: Duration, speed: ClockSpeed) -> u64 {
-        self.passed += elapsed.min(CATCH_UP_MAX) * speed.permille / 1_000;
+        // The wait that `next_delay` has asked for is not missed time, even if it ends late.
+        let counted_max = CATCH_UP_MAX.max(2 * self.interval.min(DELAY_MAX));
+        self.passed += elapsed.min(counted_max) * speed.permille / 1_000;
+
         let due = self.passed.as_nanos() / self.interval.as_nanos();
         let due = u64::try_from(due).unwrap_or(u64::MAX);
         let left = self.passed.as_nanos() % self.interval.as_nanos();
@@ -55,7 +60,7 @@ impl RecordPacer {
         let left = self.interval.saturating_sub(self.passed);
         // In real time; a paused clock is checked again after a tick.
         let real = left.checked_mul(1_000).map_or(left, |left| left / speed.permille.max(1));
-        if speed.permille == 0 { tick } else { real.clamp(tick, tick.max(Duration::from_secs(1))) }
+        if speed.permille == 0 { tick } else { real.clamp(tick, tick.max(DELAY_MAX)) }
     }
 }
 
@@ -75,6 +80,21 @@ mod tests {
             .sum();
         let passed: u64 = steps.iter().sum::<u64>() * 100;
         assert_eq!(sent, passed / 7 + 1, "the first one is due at once");
+    }
+
+    #[test]
+    fn a_slow_load_that_waits_as_long_as_asked_keeps_its_rate() {
+        for interval_s in [1, 5, 60] {
+            let mut pacer = RecordPacer::new(Duration::from_secs(interval_s));
+            let mut passed = Duration::ZERO;
+            let mut sent = 0;
+            while passed < Duration::from_secs(600) {
+                let delay = pacer.next_delay(Duration::from_millis(100), ClockSpeed::default());
+                passed += delay;
+                sent += pacer.take_due_count(delay, ClockSpeed::default());
+            }
+            assert_eq!(sent, 600 / interval_s + 1);
+        }
     }
 
     #[test]

@@ -8,8 +8,8 @@
 use super::demo::{self, DemoScope};
 use super::job::RecordTemplate;
 use kafkarium_client::producer::ProducerRecord;
+use kafkarium_command::values::{RateTimeUnit, RecordRate};
 use kafkarium_command::{Acks, Entrance, ProduceRecordsCommandArgs};
-use std::time::Duration;
 
 /// The records of a background producer.
 #[derive(Debug, Clone)]
@@ -40,12 +40,12 @@ impl LoadRecordSource {
         }
     }
 
-    /// From one record to the next.
-    pub fn interval(&self) -> Duration {
+    /// The rate at which its load starts.
+    pub fn rate(&self) -> RecordRate {
         match self {
-            LoadRecordSource::Demo(_) => demo::INTERVAL,
+            LoadRecordSource::Demo(_) => demo::RATE,
             LoadRecordSource::Command(produce) => {
-                produce.records.rate.map_or(Duration::from_secs(1), |rate| rate.interval())
+                produce.records.rate.unwrap_or(RecordRate { count: 1, per: RateTimeUnit::Second })
             }
         }
     }

@@ -47,6 +47,8 @@ const SCRIPT: &str = "
     produce nothing-of-this-name --value x --partition 3
     produce orders --rate 20/s --name shop
     produce orders --rate 20/s --name shop
+    produce shop --set-rate 5/s
+    produce nobody --set-rate 5/s
     produce stop shop
     produce stop shop
     produce stop
@@ -75,6 +77,9 @@ const SCRIPT: &str = "
     transaction describe nobody
     transaction abort nobody
     topic delete-records orders-0 --before 1
+    topic empty orders
+    consume orders --from earliest
+    topic empty nothing
     reassign list
     reassign start spare-0 --to 1,2
     wait isr spare-0 = 1,2 --within 60s
@@ -318,7 +323,9 @@ fn command_of(line: &str) -> Command {
 fn is_job(line: &str) -> bool {
     line.split(' ').nth(1) == Some("orders")
         && matches!(command_of(line), Command::Produce(_) | Command::Consume(_))
-        && !["--name", "--rate", "--pause", "--follow"].iter().any(|flag| line.contains(flag))
+        && !["--name", "--rate", "--pause", "--set-rate", "--follow"]
+            .iter()
+            .any(|flag| line.contains(flag))
 }
 
 /// The program with a line between `before` and the option that names its cluster.

@@ -27,7 +27,8 @@ pub(crate) fn names_in(command: &Command) -> Vec<UsedName<'_>> {
             TopicCommand::Describe { name }
             | TopicCommand::Alter { name, .. }
             | TopicCommand::Replicate { name, .. }
-            | TopicCommand::Delete { name },
+            | TopicCommand::Delete { name }
+            | TopicCommand::Empty { name },
         )
         | Command::Config(
             ConfigCommand::Describe { entity: ConfigResourceArg::Topic(name), .. }

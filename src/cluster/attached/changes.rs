@@ -188,7 +188,8 @@ fn topic_change(command: &TopicCommand) -> Option<Change> {
         TopicCommand::Create { name, .. } => Some(Change::Create(Resource::topic(name))),
         TopicCommand::Alter { name, .. }
         | TopicCommand::Replicate { name, .. }
-        | TopicCommand::Delete { name } => Some(Change::Alter(Resource::topic(name))),
+        | TopicCommand::Delete { name }
+        | TopicCommand::Empty { name } => Some(Change::Alter(Resource::topic(name))),
         TopicCommand::DeleteRecords { partition, .. } => {
             Some(Change::Alter(Resource::topic(&partition.topic)))
         }

@@ -45,6 +45,7 @@ impl AttachedObserverState {
             Command::Group(group) if group.is_mutating() => self.unknown_group_warning(group),
             Command::Topic(
                 TopicCommand::Delete { name }
+                | TopicCommand::Empty { name }
                 | TopicCommand::Alter { name, .. }
                 | TopicCommand::DeleteRecords {
                     partition: kafkarium_command::PartitionArg { topic: name, .. },

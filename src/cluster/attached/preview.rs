@@ -180,6 +180,17 @@ fn preview_destructive_command(
                 format_offsets_file_flag(partition, before.unwrap_or(-1)),
             ),
         },
+        Command::Topic(TopicCommand::Empty { name }) => DeleteCommandPreview {
+            effect: String::new(),
+            name: name.clone(),
+            users: observer.describe_topic_usage(name),
+            request: format!("DeleteRecords {name}, each partition before its high watermark"),
+            to: "the leaders of its partitions".to_owned(),
+            same_as: tool(
+                "kafka-delete-records",
+                "--offset-json-file FILE, with the offset -1 for each partition".to_owned(),
+            ),
+        },
         Command::Elect(ElectCommand::Unclean { partitions }) => DeleteCommandPreview {
             effect: String::new(),
             name: join_partitions(partitions),
@@ -329,7 +340,11 @@ impl AttachedObserverState {
     fn unknown_consumers_warning(&self, command: &Command) -> Option<String> {
         let is_read = matches!(
             command,
-            Command::Topic(TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. })
+            Command::Topic(
+                TopicCommand::Delete { .. }
+                    | TopicCommand::DeleteRecords { .. }
+                    | TopicCommand::Empty { .. }
+            )
         );
         let unavailable = |part| {
             self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part)
@@ -414,6 +429,7 @@ mod tests {
         for (line, name) in [
             ("topic delete payments", "payments"),
             ("topic delete-records orders-0 --before 12", "orders-0"),
+            ("topic empty orders", "orders"),
             ("elect unclean orders-0", "orders-0"),
             ("group delete billing", "billing"),
             ("group reset billing orders --to earliest --execute", "billing"),

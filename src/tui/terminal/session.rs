@@ -564,7 +564,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             return !attached.may_change;
         };
         let topic = match command {
-            Command::Topic(TopicCommand::Delete { name }) => name.clone(),
+            Command::Topic(TopicCommand::Delete { name } | TopicCommand::Empty { name }) => {
+                name.clone()
+            }
             Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => {
                 partition.topic.clone()
             }

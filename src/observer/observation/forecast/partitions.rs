@@ -72,6 +72,14 @@ impl Forecaster<'_> {
                     "Keys go to other partitions from then on; their order holds only within one.",
                 )
             }
+            TopicCommand::Empty { name } => {
+                let Some(topic) = find(name) else { return missing(name) };
+                let partitions = format_partition_count(topic.partitions.len());
+                predicted_effect(
+                    CommandEffectSeverity::Severe,
+                    format!("This removes all records in {partitions}. The topic stays."),
+                )
+            }
             TopicCommand::DeleteRecords { partition, before } => {
                 let Some(known) = self.partitions.find(partition) else {
                     return predicted_effect(

@@ -55,6 +55,7 @@ impl SimWorkloadClient {
             SimWorkloadClient::Load(load) if load.status.is_running => Some(OwnClient::load(
                 &load.name,
                 load.topics(),
+                load.rate(),
                 load.status.acked,
                 load.status.is_paused,
             )),

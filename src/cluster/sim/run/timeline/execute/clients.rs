@@ -321,7 +321,7 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
     let id = WorkloadId(u64::from(world.next_client_id().0));
     world.command_ledger.start_workload(id, source.acks());
     // A wake-up costs little here, and lessons show single records.
-    let tick = LOAD_INTERVAL.min(source.interval());
+    let tick = LOAD_INTERVAL.min(source.rate().interval());
     let load = LoadProducer::new(name, source, count, id, tick, now);
     add_client(world, SimClientRole::Command(SimWorkloadClient::Load(Box::new(load))));
 }
