@@ -42,6 +42,7 @@ pub mod screen;
 pub mod screens;
 pub mod screenshot;
 mod search;
+mod selection;
 #[cfg(not(target_family = "wasm"))]
 pub mod terminal;
 pub mod text_input;

@@ -17,6 +17,7 @@ use super::screens::records::RecordsScreen;
 use super::screens::{
     access, cluster, faults, groups, learn, partition, pipelines, quorum, topics, wire,
 };
+use super::selection::SelectionTracker;
 use super::theme::{ColorDepth, Theme};
 use super::update::kill_preview::{self, KillPreview};
 use super::widgets::ledger_row;
@@ -74,6 +75,7 @@ pub struct Model {
     pub pipelines: pipelines::PipelinesScreen,
     pub learn: learn::LearnScreen,
     pub access: access::AccessScreen,
+    pub selection: SelectionTracker,
     /// Dialogs, the top one last.
     pub overlays: Vec<Dialog>,
     /// Short messages. Only the last one, which is the newest, is shown.
@@ -367,7 +369,7 @@ impl Model {
 
     /// The selected partition's row, if it is in the window.
     pub(crate) fn selected_partition_row(&self) -> Option<&PartitionRow> {
-        let name = self.cluster.list.selected.as_ref()?;
+        let name = self.cluster.list.current()?;
         self.view.rows.rows.iter().find(|row| row.name == *name)
     }
 
@@ -424,7 +426,7 @@ impl Model {
                 Some(ExplanationSubject::Partition(partition.name.clone()))
             }
             Screen::Groups => {
-                let detail = self.view.groups.as_ref()?.detail.as_ref()?;
+                let detail = groups::selected_group(self)?;
                 let has_near = detail.partitions.iter().any(|one| one.follower.is_some());
                 let mut members = detail.members.iter();
                 let has_details =

@@ -14,15 +14,25 @@ use std::sync::Arc;
 /// The index of each group in an order.
 pub type GroupRanks = std::collections::BTreeMap<Arc<str>, usize>;
 
+/// An order of groups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum GroupSort {
+    #[default]
+    Name,
+    /// As on the first screen, and then by lag.
+    WorstFirst,
+    /// The largest lag first.
+    Lag,
+    /// The one with the most members first.
+    Members,
+}
+
 /// The data about groups that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupsViewParameters {
     /// Text that the name contains, or after `!` does not contain; empty: all.
     pub filter: String,
-    /// Order by lag, the largest first, instead of by name.
-    pub by_lag: bool,
-    /// Order them as the first screen does, and then by lag.
-    pub is_worst_first: bool,
+    pub sort: GroupSort,
     /// An earlier order, which replaces any other.
     pub ranks: Option<Arc<GroupRanks>>,
     /// Return the order in [`GroupsScreenData::ranks`].

@@ -70,7 +70,7 @@ pub use forecast::{
 };
 pub use groups::{
     FIRST_COMMIT_TIMEOUT_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView,
-    GroupRanks, GroupRebalance, GroupRow, GroupState, GroupSummaries, GroupSummary,
+    GroupRanks, GroupRebalance, GroupRow, GroupSort, GroupState, GroupSummaries, GroupSummary,
     GroupsScreenData, GroupsViewParameters, OpenTransaction, RebalanceOutcome, STUCK_AFTER_MS,
     SharePartitionView, StuckGroup, TransactionRow, shorten_member_ids,
 };
@@ -234,7 +234,7 @@ impl Default for ViewRequest {
 /// ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum PartitionRowOrder {
-    /// By severity, then by name.
+    /// By severity, then by the lag of unhealthy partitions, then by name.
     #[default]
     WorstFirst,
     Name,

@@ -42,6 +42,14 @@ pub enum TopicSort {
     Partitions,
     /// The one with the most records a second first.
     Rate,
+    /// The one with the most records first.
+    Records,
+    /// The one in which a group has the largest lag first.
+    Lag,
+    /// The highest replication factor first.
+    Replicas,
+    /// The highest `min.insync.replicas` first.
+    MinIsr,
 }
 
 /// The topics at one moment.

@@ -24,9 +24,9 @@ use kafkarium_tasks::WorkloadTasks;
 use kafkarium_view::GroupDetail;
 use kafkarium_view::Measured;
 use kafkarium_view::{
-    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupState,
+    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupSort, GroupState,
     HostCapabilities, PartitionName, ReplicaSyncStatus, ReplicaView, TimelineEventKind,
-    TopicConfigRow, TopicConfigSourceView, TopicListView, ViewRequest,
+    TopicConfigRow, TopicConfigSourceView, TopicListView, TopicSort, ViewRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -544,9 +544,16 @@ impl AttachedObserverState {
         let transactions = groups.is_some()
             || !view.health.lagging.is_empty()
             || view.health.long_transaction.is_some();
-        self.shows_topic_rates = request.group_summaries.is_some() && can_poll_all_ends(view);
-        self.sorts_by_lag =
-            self.shows_topic_rates || request.groups.as_ref().is_some_and(|request| request.by_lag);
+        let sorts_topics_by_offsets = request.topics.as_ref().is_some_and(|request| {
+            matches!(request.sort, TopicSort::Records | TopicSort::Lag | TopicSort::Rate)
+        });
+        self.shows_topic_rates = (request.group_summaries.is_some() || sorts_topics_by_offsets)
+            && can_poll_all_ends(view);
+        self.sorts_by_lag = self.shows_topic_rates
+            || request
+                .groups
+                .as_ref()
+                .is_some_and(|request| matches!(request.sort, GroupSort::Lag | GroupSort::Members));
         let topics = view.topics.iter().flat_map(|topics| {
             let detail = topics.detail.iter().map(|detail| detail.row.name.to_string());
             detail.chain(topics.rows.iter().map(|row| row.name.to_string()))

@@ -14,7 +14,7 @@ use kafkarium_view::assessment::Finding;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::{
     BrokerCard, ClusterHostView, ClusterView, PartitionDetailRequest, PartitionDetailView,
-    PartitionHealthCounts, PipelineGraph, ViewChangeLevel, ViewRequest,
+    PartitionHealthCounts, PipelineGraph, TopicSort, ViewChangeLevel, ViewRequest,
 };
 use std::sync::Arc;
 
@@ -31,6 +31,9 @@ impl Observer {
 
         // These two lists keep their order between views. Everything below them only reads.
         let rows = self.partitions.rows(request, self.brokers.liveness());
+        if let Some(request) = &request.topics {
+            self.refresh_topic_order(request.sort);
+        }
         let image = self.metadata.image();
         let setup = self.host.setup();
         let mut topics = request
@@ -108,6 +111,16 @@ impl Observer {
             link: request.link.map(|link| Box::new(link_view(self, link))),
             brokers,
             controllers: self.controller_cards(),
+        }
+    }
+
+    /// Gives the list of topics the values of an order that it cannot keep up to date itself.
+    fn refresh_topic_order(&mut self, sort: TopicSort) {
+        let at_ms = self.timeline.time().at_ms;
+        if self.partitions.topics_mut().needs_sort_values(sort, at_ms) {
+            let values =
+                ClientReader::new(self).topic_sort_values(sort, &self.host.setup().cluster);
+            self.partitions.topics_mut().set_sort_values(sort, at_ms, values);
         }
     }
 

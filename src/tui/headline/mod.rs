@@ -167,7 +167,9 @@ fn choose_subject<'a>(
         _ => false,
     };
 
-    preferred(&|finding| Some(finding.subject()) == selected_group)
+    let is_broker_down =
+        worst.is_some_and(|worst| matches!(worst.problem, Problem::NodeDown { .. }));
+    preferred(&|finding| !is_broker_down && Some(finding.subject()) == selected_group)
         .or_else(|| activity().filter(|_| !has_alarm).map(Subject::Activity))
         .or_else(|| preferred(&is_of_screen))
         .or(worst.map(Subject::Finding))

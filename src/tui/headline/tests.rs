@@ -574,3 +574,13 @@ fn a_broker_whose_disk_is_full_is_not_offered_a_start() {
     view.brokers[1].faults.push(chip);
     assert_eq!(keys(&view), ["H heals its disk."; 3]);
 }
+
+#[test]
+fn a_dead_broker_comes_before_a_stuck_consumer() {
+    let mut view = view([BrokerState::Running, BrokerState::Stopped, BrokerState::Running]);
+    view.health.last_outage = outage(BrokerState::Stopped, 134_000, 3);
+    view.health.stuck = Some(stuck());
+
+    let headline = cluster_headline(&view);
+    assert_eq!((broker_id_of(&headline.subject), headline.more_count), (2, 1));
+}

@@ -216,15 +216,28 @@ impl<'a, T> Column<'a, T> {
         Column { is_sortable: true, ..self }
     }
 
-    /// What it claims of the width, given its widest cell and the width of its heading.
-    pub(super) fn demand(&self, content: u16, heading: u16, priority: u8) -> ColumnDemand {
+    /// What it claims of the width, given its widest cell, the same without unusually long names,
+    /// and the width of its heading.
+    pub(super) fn demand(
+        &self,
+        content: u16,
+        usual: u16,
+        heading: u16,
+        priority: u8,
+    ) -> ColumnDemand {
         let whole = content.max(heading).max(self.least);
         let (least, whole) = match self.kind {
             ColumnKind::Word | ColumnKind::Number => (whole, whole),
             ColumnKind::Name | ColumnKind::Text | ColumnKind::Data => (self.least, whole),
             ColumnKind::Picture => (self.least, self.most.max(self.least)),
         };
-        ColumnDemand { least, preferred: self.preferred.clamp(least, whole), whole, priority }
+
+        let preferred = self.preferred.clamp(least, whole);
+        let usual = match self.kind {
+            ColumnKind::Name => usual.max(heading).clamp(least, preferred),
+            _ => preferred,
+        };
+        ColumnDemand { least, usual, preferred, whole, priority }
     }
 }
 
@@ -232,6 +245,8 @@ impl<'a, T> Column<'a, T> {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ColumnDemand {
     least: u16,
+    /// What it gets while other columns still wait for their least width.
+    usual: u16,
     preferred: u16,
     whole: u16,
     priority: u8,
@@ -248,9 +263,10 @@ pub(super) fn column_widths(demands: &[ColumnDemand], cells: u16) -> Vec<u16> {
     let mut order: Vec<usize> = (0..demands.len()).collect();
     order.sort_by_key(|index| demands[*index].priority);
 
-    for same_priority in
-        order.chunk_by(|one, other| demands[*one].priority == demands[*other].priority)
-    {
+    let by_priority =
+        || order.chunk_by(|one, other| demands[*one].priority == demands[*other].priority);
+
+    for same_priority in by_priority() {
         for index in same_priority {
             let Some(rest) = spare.checked_sub(demands[*index].least.saturating_add(GAP)) else {
                 return widths;
@@ -258,6 +274,14 @@ pub(super) fn column_widths(demands: &[ColumnDemand], cells: u16) -> Vec<u16> {
             spare = rest;
             widths[*index] = demands[*index].least;
         }
+        let is_last = same_priority.last() == order.last();
+        if !is_last && !widen(&mut widths, &mut spare, same_priority, |index| demands[index].usual)
+        {
+            return widths;
+        }
+    }
+
+    for same_priority in by_priority() {
         if !widen(&mut widths, &mut spare, same_priority, |index| demands[index].preferred) {
             return widths;
         }
@@ -292,8 +316,13 @@ mod tests {
 
     #[test]
     fn the_name_comes_first_and_no_column_shrinks_on_a_wider_terminal() {
-        let demand =
-            |least, preferred, whole, priority| ColumnDemand { least, preferred, whole, priority };
+        let demand = |least, preferred, whole, priority| ColumnDemand {
+            least,
+            usual: preferred,
+            preferred,
+            whole,
+            priority,
+        };
         let demands =
             [demand(12, 50, 50, 0), demand(8, 8, 8, 2), demand(6, 6, 6, 0), demand(10, 20, 90, 1)];
         assert_eq!(column_widths(&demands, 40), [32, 0, 6, 0]);

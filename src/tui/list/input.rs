@@ -29,8 +29,10 @@ pub struct FilterInput {
 /// Selects the row at an index, and scrolls as little as possible.
 pub(crate) fn select_row(model: &mut Model, list: &DrawnList, index: usize) -> Vec<Cmd> {
     if let Some(cursor) = (list.spec.cursor)(model) {
+        cursor.is_selection_requested = true;
         cursor.first = scroll_offset_for(list.first, index, list.rows.height.max(1).into());
     }
+    model.selection.is_displaced = false;
     (list.spec.select)(model, index)
 }
 

@@ -20,7 +20,7 @@ mod view;
 
 pub(crate) use column::{Cell, Column};
 pub(crate) use input::ListSpec;
-pub(crate) use names::{FittedNames, shorten_names};
+pub(crate) use names::{FittedNames, NameWidths, shorten_names};
 pub use state::{ListCursor, ListOrder, ListState, SelectionMove};
 pub(crate) use state::{scroll_offset_for, visible_rows};
 pub use view::DrawnList;

@@ -15,6 +15,39 @@ const PREFIX_CELLS_MIN: u16 = 4;
 /// The cells of `… is `, which precedes the prefix in the heading.
 const PREFIX_NOTE_CELLS: u16 = 5;
 
+/// A name of at most this width never counts as unusually long.
+const USUAL_CELLS: u16 = 32;
+/// The cells that an unusually long name gets before the other columns get theirs.
+const LONG_NAME_CELLS_MIN: u16 = 16;
+
+/// The widths of the names of a list, in cells.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct NameWidths {
+    pub widest: u16,
+    /// The width without the names that are over half as long again as the median. These are
+    /// shortened before a column is left out.
+    pub usual: u16,
+}
+
+impl NameWidths {
+    pub(crate) fn of(widths: impl Iterator<Item = u16>) -> NameWidths {
+        let mut widths = Vec::from_iter(widths);
+        widths.sort_unstable();
+        let Some(&widest) = widths.last() else { return NameWidths::default() };
+
+        let median = widths[(widths.len() - 1) / 2];
+        let limit = median.saturating_add(median / 2).max(USUAL_CELLS);
+        let usual = widths.into_iter().rfind(|cells| *cells <= limit).unwrap_or(median);
+        NameWidths { widest, usual: usual.max(widest.min(LONG_NAME_CELLS_MIN)) }
+    }
+
+    /// The widths that are enough for both.
+    #[must_use]
+    pub(crate) fn union(self, other: NameWidths) -> NameWidths {
+        NameWidths { widest: self.widest.max(other.widest), usual: self.usual.max(other.usual) }
+    }
+}
+
 /// The visible names of a list, as they are drawn.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FittedNames<'a> {

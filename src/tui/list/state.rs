@@ -3,6 +3,7 @@
 //! Invariants: the selection is the name of an item, so it stays with its item when rows change. A
 //! window knows only the names of its own rows; beyond it, the next view has them.
 
+use super::NameWidths;
 use crate::input::KeyCode;
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut, Range};
@@ -97,9 +98,11 @@ pub struct ListCursor {
     pub order: Option<ListOrder>,
     /// The user moves in the list, so its rows keep their places although their values change.
     pub(crate) is_order_frozen: bool,
-    /// The width of the longest name that a window has had, so that the columns do not move while
-    /// the user scrolls.
-    pub(crate) widest_name: u16,
+    /// The user or another screen has asked for the selection. Otherwise it is the list's default.
+    pub(crate) is_selection_requested: bool,
+    /// The widths of the names that its windows have had, so that the columns do not move while the
+    /// user scrolls.
+    pub(crate) name_widths: NameWidths,
 }
 
 impl ListCursor {
@@ -108,7 +111,8 @@ impl ListCursor {
         text.trim().clone_into(&mut self.filter);
         self.first = 0;
         self.index = 0;
-        self.widest_name = 0;
+        self.is_selection_requested |= !self.filter.is_empty();
+        self.name_widths = NameWidths::default();
     }
 
     /// Removes the filter, and keeps the selection in view. Returns whether there was one.
@@ -119,7 +123,9 @@ impl ListCursor {
         had_filter
     }
 
+    /// Applies an order. A default selection moves to the new first row.
     pub(crate) fn set_order(&mut self, order: ListOrder) {
+        self.is_item_pending |= !self.is_selection_requested;
         self.order = Some(order);
         self.is_order_frozen = false;
         self.first = 0;
@@ -138,9 +144,10 @@ impl ListCursor {
         visible_rows(self.first, self.index, rows, total).start
     }
 
-    /// Notes the names of a window.
-    pub(crate) fn measure_names(&mut self, widths: impl Iterator<Item = u16>) {
-        self.widest_name = widths.fold(self.widest_name, u16::max);
+    /// Notes the names of a window. `is_whole_list`: there are no others.
+    pub(crate) fn measure_names(&mut self, widths: impl Iterator<Item = u16>, is_whole_list: bool) {
+        let widths = NameWidths::of(widths);
+        self.name_widths = if is_whole_list { widths } else { widths.union(self.name_widths) };
     }
 }
 
@@ -185,6 +192,41 @@ impl<K: Ord> ListState<K> {
         self.is_order_frozen.then_some(&self.ranks)
     }
 
+    /// The selected item; `None` while the selection is on a row whose name is not known yet.
+    pub(crate) fn current(&self) -> Option<&K> {
+        if self.is_item_pending { None } else { self.selected.as_ref() }
+    }
+
+    /// The index of the selected item, if it is in a window that starts at index `from`.
+    pub(crate) fn index_in<'k>(
+        &self,
+        from: usize,
+        window: impl IntoIterator<Item = &'k K>,
+    ) -> Option<usize>
+    where
+        K: 'k,
+    {
+        let selected = self.current()?;
+        Some(from + window.into_iter().position(|item| item == selected)?)
+    }
+
+    /// Stores the item that a list highlights, with its index, so that the selection stays with it
+    /// from now on. An empty list has none, and changes nothing.
+    pub(crate) fn keep(&mut self, highlighted: Option<(usize, K)>) {
+        let Some((index, item)) = highlighted else { return };
+        self.first = self.first_keeping_row_of(index);
+        self.select_index(index, Some(item));
+    }
+
+    /// Replaces a default selection by another item with its index, or by none.
+    pub(crate) fn replace_default(&mut self, other: Option<(usize, K)>) {
+        if !self.is_selection_requested {
+            let (index, item) = other.unzip();
+            self.index = index.unwrap_or(0);
+            self.selected = item;
+        }
+    }
+
     /// Selects the item at an index; `None` if its name is not known yet.
     pub(crate) fn select_index(&mut self, index: usize, item: Option<K>) {
         self.index = index;
@@ -198,6 +240,7 @@ impl<K: Ord> ListState<K> {
         K: Clone,
     {
         self.index = index;
+        self.is_item_pending = false;
         self.selected = items.get(index).cloned();
 
         // A filter hides items whose places would then be unknown.
@@ -210,24 +253,33 @@ impl<K: Ord> ListState<K> {
     /// Selects an item at any index.
     pub(crate) fn select_item(&mut self, item: K) {
         self.selected = Some(item);
+        self.is_selection_requested = true;
         self.is_item_pending = false;
         self.is_index_pending = true;
     }
 
-    /// Follows a new window of a list that the host filters and sorts. `selected` is the item that
-    /// the view shows in detail, with its index; it is the first one if the requested one is gone.
+    /// Follows a new window of a list that the host filters and sorts: its first index and its
+    /// items. `detailed` is the item that the view shows in detail, with its index. It is another
+    /// one if the selected item is gone, or if the view is older than the selection.
     pub(crate) fn sync_window(
         &mut self,
         total: usize,
-        selected: Option<(usize, K)>,
-        item_at: impl FnOnce(usize) -> Option<K>,
-    ) {
-        let index = selected
-            .filter(|(_, item)| self.selected.as_ref() == Some(item))
-            .map(|(index, _)| index);
-        if let Some(index) = index.filter(|_| !self.is_item_pending && !self.is_index_pending) {
+        (from, window): (usize, &[&K]),
+        detailed: Option<(usize, &K)>,
+    ) where
+        K: Clone,
+    {
+        let index = match detailed {
+            Some((index, item)) if self.current() == Some(item) => Some(index),
+            _ => self.index_in(from, window.iter().copied()),
+        };
+        if let Some(index) = index
+            && !self.is_index_pending
+        {
             self.first = self.first_keeping_row_of(index);
         }
+
+        let item_at = |index: usize| window.get(index.checked_sub(from)?).copied().cloned();
         self.sync_selection_index(total, index, item_at);
     }
 
@@ -361,7 +413,7 @@ mod tests {
     fn the_selected_item_keeps_its_row_when_others_are_inserted_above_it() {
         let mut list = list_at("abcdef", 'e');
         list.first = 3;
-        list.sync_window(8, Some((6, 'e')), items_in("xxabcdef", 0..9));
+        list.sync_window(8, (5, &[&'d', &'e', &'f']), Some((2, &'a')));
         assert_eq!((list.selected, list.index, list.first), (Some('e'), 6, 5));
     }
 }

@@ -1,7 +1,7 @@
 //! Builds a list from columns and rows, and draws it with ratatui's `Table` and `Scrollbar`.
 
 use super::column::{Cell, Column, ColumnKind, GAP, column_widths};
-use super::{FittedNames, ListCursor, ListOrder, ListSpec, ListState, visible_rows};
+use super::{FittedNames, ListCursor, ListOrder, ListSpec, ListState, NameWidths, visible_rows};
 use crate::glyphs;
 use crate::numbers::{format_count, pluralize};
 use crate::pen::{Pen, split_to_width, styled, truncate_data, truncate_end, width};
@@ -91,6 +91,8 @@ pub(crate) struct List<'a, T> {
     rows_from: usize,
     total: usize,
     selected: usize,
+    /// The row at `selected` is the selected item, and not only the place to scroll to.
+    has_highlight: bool,
     cursor: Option<&'a ListCursor>,
     /// The first visible row, before it is moved to show the selection.
     first: usize,
@@ -127,6 +129,7 @@ impl<'a, T> List<'a, T> {
             total: rows.len(),
             rows,
             selected: 0,
+            has_highlight: true,
             cursor: None,
             first: 0,
             spec: None,
@@ -162,8 +165,7 @@ impl<'a, T> List<'a, T> {
 
         self.total = self.rows.len();
         let found = state
-            .selected
-            .as_ref()
+            .current()
             .and_then(|selected| self.rows.iter().position(|row| key(row) == *selected));
         let selected = found.unwrap_or(state.index);
         List { first: state.first_keeping_row_of(selected), ..self.with_cursor(state, selected) }
@@ -192,6 +194,20 @@ impl<'a, T> List<'a, T> {
     #[must_use]
     pub(crate) fn window(self, from: usize, total: usize) -> List<'a, T> {
         List { rows_from: from, total, ..self }
+    }
+
+    /// Lets a window scroll, and highlights the selected item if the window has it.
+    #[must_use]
+    pub(crate) fn with_state<K: Ord>(
+        self,
+        state: &'a ListState<K>,
+        key: impl Fn(&T) -> &'a K,
+    ) -> List<'a, T> {
+        let index = state.index_in(self.rows_from, self.rows.iter().map(key));
+        List {
+            has_highlight: index.is_some(),
+            ..self.with_cursor(state, index.unwrap_or(state.index))
+        }
     }
 
     /// Lets it scroll, with the row at an index selected.
@@ -243,6 +259,11 @@ impl<'a, T> List<'a, T> {
         self.rows.get(self.selected.checked_sub(self.rows_from)?)
     }
 
+    /// The index and the key of the highlighted row, for [`ListState::keep`].
+    pub(crate) fn highlighted<K>(&self, key: impl FnOnce(&T) -> K) -> Option<(usize, K)> {
+        Some((self.selected, key(self.selected_row()?)))
+    }
+
     /// The height in which all rows are visible.
     pub(crate) fn full_height(&self) -> u16 {
         let headings = u16::from(self.total > 0 && self.has_headings()) + self.top_margin;
@@ -290,21 +311,23 @@ impl<'a, T> List<'a, T> {
         for column in &self.columns {
             let cells: Vec<Cell<'a>> = self.rows[range.clone()].iter().map(&column.cell).collect();
             let glyph = cells.iter().map(Cell::glyph_width).max().unwrap_or(0);
-            let known = self
-                .cursor
-                .filter(|_| column.kind == ColumnKind::Name)
-                .map_or(0, |cursor| cursor.widest_name);
-            let text = cells.iter().map(|cell| width(&cell.text)).fold(known, u16::max);
+            let mut texts = NameWidths::of(cells.iter().map(|cell| width(&cell.text)));
+            if let Some(cursor) = self.cursor
+                && column.kind == ColumnKind::Name
+            {
+                texts = texts.union(cursor.name_widths);
+            }
 
             // The heading that shows the order stays.
             let priority = if self.order_of(column).is_some() { 0 } else { column.priority };
             demands.push(column.demand(
-                glyph.saturating_add(text),
+                glyph.saturating_add(texts.widest),
+                glyph.saturating_add(texts.usual),
                 width(&self.heading(column)),
                 priority,
             ));
             measured.cells.push(cells);
-            measured.contents.push((glyph, text));
+            measured.contents.push((glyph, texts.widest));
         }
 
         measured.widths = column_widths(&demands, area.width);
@@ -470,8 +493,9 @@ impl<'a, T> List<'a, T> {
     ) {
         let theme = pen.theme;
         let row_y = |index: usize| area.y + (index - visible.start) as u16;
-        let is_selected =
-            |index: usize| index == self.selected && self.focus != ListFocus::Unfocused;
+        let is_selected = |index: usize| {
+            index == self.selected && self.has_highlight && self.focus != ListFocus::Unfocused
+        };
         if visible.contains(&self.selected) && is_selected(self.selected) {
             let is_focused = self.focus == ListFocus::Focused;
             let background = if is_focused {

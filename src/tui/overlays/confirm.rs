@@ -36,6 +36,8 @@ pub struct ConfirmDialog {
     pub cmd: Cmd,
     /// On an attached cluster the user confirms by typing a name.
     pub typed_name: Option<TypedName>,
+    /// Its item has disappeared, so it can only be closed.
+    pub is_cancelled: bool,
 }
 
 /// The name that the user types before something of an attached cluster is destroyed.
@@ -88,7 +90,16 @@ impl ConfirmDialog {
             verb,
             cmd,
             typed_name: None,
+            is_cancelled: false,
         }
+    }
+
+    /// Replaces the effects by the reason why it can no longer be confirmed.
+    pub(crate) fn cancel(&mut self, reason: &str) {
+        reason.clone_into(&mut self.text);
+        self.kafka_command.clear();
+        self.typed_name = None;
+        self.is_cancelled = true;
     }
 
     /// Whether it asks before the user leaves the console or a lesson.
@@ -105,7 +116,7 @@ impl ConfirmDialog {
     }
 
     fn can_confirm(&self) -> bool {
-        self.typed_name.as_ref().is_none_or(TypedName::is_complete)
+        !self.is_cancelled && self.typed_name.as_ref().is_none_or(TypedName::is_complete)
     }
 
     pub fn keys(&self) -> Vec<KeyLabel<'static>> {

@@ -66,6 +66,11 @@ impl Toast {
         self.lines(columns).len() as u16
     }
 
+    /// Whether it offers `Esc`. Any other message leaves that key to the screen.
+    pub(crate) fn takes_escape(&self) -> bool {
+        !self.key_hints().is_empty()
+    }
+
     /// The keys that act on it, each with its effect.
     fn key_hints(&self) -> &'static [(&'static str, &'static str)] {
         let never_expires = !self.is_expired(u64::MAX);

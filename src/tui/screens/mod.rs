@@ -33,6 +33,7 @@ use super::msg::Cmd;
 use super::overlays::menu::Actions;
 use super::pen::{KeyLabel, Pen};
 use super::screen::Screen;
+use super::selection::SelectedItem;
 use super::update::actions::dismiss_notices;
 use crate::input::KeyEvent;
 use kafkarium_view::{ClusterView, ViewRequest};
@@ -91,6 +92,9 @@ pub struct ScreenSpec {
     pub typing_keys: fn(&Model) -> Option<&'static [KeyLabel<'static>]>,
     /// How many items match the filter that is typed, if no list shows that.
     pub match_count: fn(&Model) -> Option<usize>,
+    /// Stores the identity of the highlighted item, which is its neighbour if it has disappeared,
+    /// and returns the items that commands act on. It runs after each message.
+    pub resolve_selection: fn(&mut Model) -> Vec<SelectedItem>,
     /// The commands on the selection. `x` lists them with the keys that are marked for its menu.
     pub actions: fn(&Model) -> Actions,
     /// Handles a key of movement.
@@ -162,6 +166,7 @@ const DEFAULTS: ScreenSpec = ScreenSpec {
     on_paste: |_, _| {},
     typing_keys: |_| None,
     match_count: |_| None,
+    resolve_selection: |_| Vec::new(),
     actions: |_| Actions::default(),
     on_move: list::input::move_in_focused,
     on_click: |_, _, _| None,

@@ -13,7 +13,8 @@ use crate::overlays::forms::{consume, produce, topic};
 use crate::overlays::toast::Toast;
 use crate::overlays::{Dialog, help, palette};
 use crate::screen::Screen;
-use crate::screens::groups;
+use crate::screens::{cluster, groups};
+use crate::selection::SCHEMAS_TOPIC;
 use kafkarium_command::ClientLibrary;
 use kafkarium_view::ExplanationSubject;
 use std::path::PathBuf;
@@ -49,14 +50,15 @@ pub(super) fn push_toast(model: &mut Model, toast: Toast) {
     }
 }
 
-/// Removes the effect above the key bar, or else the messages. Returns whether there was something.
+/// Removes the effect above the key bar, or else the messages. Returns whether that has used up
+/// `Esc`, which a message that goes away by itself does not.
 pub(crate) fn dismiss_notices(model: &mut Model) -> bool {
     if model.pending_confirm.take().is_some() {
         return true;
     }
-    let had_any = !model.toasts.is_empty();
+    let takes_escape = model.toasts.iter().any(Toast::takes_escape);
     model.toasts.clear();
-    had_any
+    takes_escape
 }
 
 /// Opens the help of this screen.
@@ -159,14 +161,27 @@ pub(crate) fn reject_if_read_only(model: &mut Model) -> bool {
 fn visible_topic(model: &Model) -> Arc<str> {
     let of_screen = match (model.screen, &model.records) {
         (Screen::Topics, Some(records)) => Some(Arc::clone(&records.topic)),
-        (Screen::Topics, None) => model.topics.list.selected.clone(),
+        (Screen::Topics, None) => model.topics.list.current().cloned(),
+        (Screen::Cluster, _) => cluster::topic_of_client_row(model),
         (Screen::Groups, _) => groups::selected_topic(model),
         _ => None,
     };
     let of_cluster = || {
-        let rows =
-            model.view.rows.rows.iter().map(|row| &row.name).filter(|name| !name.is_internal());
-        model.cluster.list.selected.iter().chain(rows).next().map(|name| Arc::clone(&name.topic))
+        let rows = model
+            .view
+            .rows
+            .rows
+            .iter()
+            .map(|row| &row.name)
+            .filter(|name| !name.is_internal() && &*name.topic != SCHEMAS_TOPIC);
+        model
+            .cluster
+            .list
+            .current()
+            .into_iter()
+            .chain(rows)
+            .next()
+            .map(|name| Arc::clone(&name.topic))
     };
     of_screen.or_else(of_cluster).unwrap_or_default()
 }

@@ -9,7 +9,9 @@ use crate::msg::{Cmd, CommandEffectPreview, UncheckedChange};
 use crate::overlays::Dialog;
 use crate::overlays::confirm::{ConfirmDialog, TypedName};
 use crate::overlays::menu::{ActionMenu, Actions, MenuItem};
+use crate::screen::Screen;
 use crate::screens::cluster::own_clients::{self, ClientAction};
+use crate::screens::{cluster, partition};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
 use kafkarium_command::placement::format_kafka_reassign_flags;
@@ -19,7 +21,8 @@ use kafkarium_command::{
     TopicCommand, parse_line, quote_word,
 };
 use kafkarium_view::{
-    BrokerCard, BrokerState, ClusterView, CommandEffectSeverity, TailStart, TopicTailRequest,
+    BrokerCard, BrokerId, BrokerState, ClusterView, CommandEffectSeverity, TailStart,
+    TopicTailRequest,
 };
 
 /// How long the effect of a key is shown.
@@ -80,9 +83,16 @@ pub(crate) fn open_fault_prompt(model: &mut Model) {
         .push(Dialog::Confirm(ConfirmDialog { typed_name: Some(TypedName::of(name)), ..question }));
 }
 
-/// The broker of the selected column.
+/// The broker of the selected column. On the Partition screen it is that of the highlighted replica.
+pub(crate) fn selected_broker_id(model: &Model) -> Option<BrokerId> {
+    match model.screen {
+        Screen::Partition => partition::selected_replica(model),
+        _ => model.cluster.broker,
+    }
+}
+
 pub(crate) fn selected_broker(model: &Model) -> Option<BrokerCard> {
-    model.view.node(model.cluster.broker?).cloned()
+    model.view.node(selected_broker_id(model)?).cloned()
 }
 
 pub(crate) fn is_selected_broker_dead(model: &Model) -> bool {
@@ -121,6 +131,7 @@ pub(crate) fn request_broker_forecast(model: &mut Model) -> Vec<Cmd> {
     model.pending_confirm = None;
     model.pending_change = None;
     model.kill_preview.pressed_at_ms = None;
+    model.selection.is_displaced = false;
     match selected_broker(model) {
         Some(card) if model.view.host.can.faults && !kill_preview::is_shown(model) => {
             let key = if card.state.is_dead() { "R" } else { "K" };
@@ -149,6 +160,10 @@ pub(crate) fn kill_selected_broker(model: &mut Model) -> Vec<Cmd> {
         };
     };
 
+    if model.selection.is_displaced {
+        return preview_or_run(model, "K", shown.forecast.line, true);
+    }
+
     // The effect of another key may be in that row for a moment.
     let is_covered = model
         .pending_confirm
@@ -171,7 +186,7 @@ pub(crate) fn toggle_suspend(model: &mut Model) -> Vec<Cmd> {
     if let Some(client) = own_clients::selected(model) {
         let is_suspended = own_clients::is_suspended(&model.view, client);
         let action = if is_suspended { ClientAction::Resume } else { ClientAction::Suspend };
-        return vec![Cmd::Run(own_clients::command_line(client, action))];
+        return run_unless_displaced(model, "S", own_clients::command_line(client, action));
     }
     run_on_selected_broker(model, "S", false, |card| match card.state {
         BrokerState::Suspended => format!("resume {}", card.id),
@@ -201,7 +216,7 @@ pub(crate) fn undo_last_fault(model: &mut Model) -> Vec<Cmd> {
 
 /// Deletes the topic of the selected partition, after a confirmation.
 pub(crate) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
-    match model.cluster.list.selected.as_ref().map(|name| name.topic.to_string()) {
+    match cluster::selected_partition(model).map(|name| name.topic.to_string()) {
         Some(topic) => submit_or_confirm(model, &delete_topic_command(&topic)),
         None => Vec::new(),
     }
@@ -221,8 +236,18 @@ fn run_on_selected_broker(
 ) -> Vec<Cmd> {
     match selected_broker(model) {
         Some(card) => preview_or_run(model, key, line(&card), always_preview),
+        None if model.screen == Screen::Partition => show_refusal(model, "No replica is selected."),
         None => show_refusal(model, "No broker is selected; h and l choose one."),
     }
+}
+
+/// Runs the line of a key that needs no preview as long as the user has chosen its target.
+pub(crate) fn run_unless_displaced(model: &mut Model, key: &'static str, line: String) -> Vec<Cmd> {
+    if model.selection.is_displaced {
+        return preview_or_run(model, key, line, true);
+    }
+    model.pending_confirm.take_if(|pending| pending.forecast.line == line);
+    vec![Cmd::Run(line)]
 }
 
 /// Runs the line of a key if its effect is shown, and else shows it. Without `always_preview`, a
@@ -233,6 +258,11 @@ pub(crate) fn preview_or_run(
     line: String,
     always_preview: bool,
 ) -> Vec<Cmd> {
+    if std::mem::take(&mut model.selection.is_displaced) {
+        show_refusal(model, &format!("The selection has moved, so {key} shows its effect first."));
+        return vec![request_forecast(model, key, line, false)];
+    }
+
     let shown = model
         .pending_confirm
         .as_ref()
@@ -718,7 +748,7 @@ pub(crate) fn broker_and_partition_actions(model: &Model) -> Actions {
     items.extend(reassignment_menu_items(model, card.as_ref()));
     items.extend(add_broker_menu_item(&model.view));
     let card = card.filter(|_| can.faults || !items.is_empty());
-    let partition = model.cluster.list.selected.clone();
+    let partition = cluster::selected_partition(model);
     if let Some(name) = &partition {
         items.push(MenuItem::command(
             'i',

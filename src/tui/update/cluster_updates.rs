@@ -159,9 +159,10 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
                 return Vec::new();
             }
             // The Partition screen shows the selected partition, and must not change to another
-            // one.
+            // one. A menu or a confirmation belongs to the present selection.
             if let Ok(Command::Topic(TopicCommand::Create { name, .. })) = reply.line.parse()
                 && model.screen != Screen::Partition
+                && !matches!(model.overlays.last(), Some(Dialog::Menu(_) | Dialog::Confirm(_)))
             {
                 select_new_topic(model, name.into(), model.now_ms + NEW_TOPIC_WAIT_MS);
             }

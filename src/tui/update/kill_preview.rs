@@ -4,7 +4,7 @@
 //! Invariant: `K` runs at once only the line whose effect that row shows, and the effect is at most
 //! a second old.
 
-use super::changes::kill_or_start_command;
+use super::changes::{kill_or_start_command, selected_broker_id};
 use crate::model::{ClusterPane, Model, PendingKeyConfirm};
 use crate::msg::{Cmd, CommandEffectPreview};
 use crate::screen::Screen;
@@ -55,7 +55,7 @@ fn key_and_line(model: &Model) -> Option<(&'static str, String)> {
         return Some(("K", own_clients::command_line(client, ClientAction::Kill)));
     }
 
-    let card = model.view.node(model.cluster.broker?)?;
+    let card = model.view.node(selected_broker_id(model)?)?;
     Some((if card.state.is_dead() { "R" } else { "K" }, kill_or_start_command(card)))
 }
 

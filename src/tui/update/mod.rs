@@ -28,6 +28,7 @@ use super::overlays::forms::save::save_lesson_form;
 use super::overlays::{Dialog, DialogContext};
 use super::screen::Screen;
 use super::screens::{access, broker, cluster, learn, partition, pipelines, query, records};
+use super::selection;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::text_input::{INPUT_CHARS_MAX, is_alt_key};
 use actions::{
@@ -40,12 +41,19 @@ const KEY_ECHO_MS: u64 = 3_000;
 
 /// Applies a message.
 pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
+    let is_tick = matches!(msg, Msg::Tick(_));
+    let is_input = matches!(msg, Msg::Key(_) | Msg::Mouse(_) | Msg::Line(_) | Msg::Paste(_));
+
     let cmds = match msg {
         Msg::Tick(now_ms) => on_tick(model, now_ms),
         Msg::Key(key) if key.modifiers.contains(KeyModifiers::AFTER_ESCAPE) => {
             return on_key_after_escape(model, key);
         }
-        Msg::Key(key) => on_key(model, &key),
+        Msg::Key(key) => {
+            // Clicks with a key between them are no double click.
+            model.last_click = None;
+            on_key(model, &key)
+        }
         Msg::Mouse(mouse) => mouse::on_mouse(model, mouse),
         Msg::Line(line) => vec![Cmd::Run(line)],
         Msg::Paste(text) => on_paste(model, &text),
@@ -111,6 +119,9 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     };
     let mut cmds = dispatch_command_lines(model, cmds);
     cmds.extend(records::after_update(model));
+    if !is_tick {
+        selection::after_update(model, is_input);
+    }
     cmds.extend(kill_preview::refresh(model));
     cmds.extend(broker::request_if_due(model));
     if !model.overlays.is_empty() {
@@ -179,6 +190,7 @@ fn on_cluster_switched(model: &mut Model) {
     model.pending_confirm = None;
     model.pending_change = None;
     model.kill_preview = kill_preview::KillPreview::default();
+    model.selection = selection::SelectionTracker::default();
     model.last_event = None;
     model.past = None;
     model.marks.clear();
@@ -285,6 +297,7 @@ pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
     if model.screen != screen {
         // An effect belongs to the keys of the other screen.
         model.pending_confirm = None;
+        model.selection.is_displaced = false;
     }
     cmds
 }
@@ -321,8 +334,8 @@ fn dispatch_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
                 let cmds = run_command_line(model, line.trim().trim_start_matches(':').trim());
                 out.extend(dispatch_command_lines(model, cmds));
             }
-            // The tab of the open screen goes one step back.
-            Cmd::Open(screen) if screen == model.screen => {}
+            // The tab of the open Cluster screen goes one step back.
+            Cmd::Open(Screen::Cluster) if model.screen == Screen::Cluster => {}
             Cmd::Open(screen) => out.extend(press_key(model, screen.tab_key())),
             Cmd::Press(name) => {
                 let cmds = press_key(model, name);

@@ -132,12 +132,16 @@ fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd>
         }
         (Some(Target::BrokerKey(broker, name)), _) => {
             model.cluster.broker = Some(*broker);
+            model.cluster.focus_partitions();
+            model.selection.is_displaced = false;
             press_key(model, name)
         }
+        // The first click has selected the item, and may have moved the rows.
+        (Some(Target::Row(_)), _) if click.is_double => on_key(model, &KeyCode::Enter.into()),
         (Some(Target::Row(index)), Some(list)) => {
             let mut cmds = list_input::select_row(model, list, *index);
             // In a dialog, one click chooses.
-            if click.is_double || !model.overlays.is_empty() {
+            if !model.overlays.is_empty() {
                 cmds.extend(on_key(model, &KeyCode::Enter.into()));
             }
             cmds

@@ -20,8 +20,12 @@ enum Harm {
     RecentLoss,
     /// Working brokers refuse the requests of a client.
     ClientErrors,
-    /// Clients work, but wait.
+    /// Clients work, but wait for the cluster.
     Delay,
+    /// A broker is down, which concerns every application.
+    BrokerDown,
+    /// One application is slow or stuck.
+    ApplicationDelay,
     /// Clients notice nothing, and the cluster tolerates fewer faults.
     LessRedundancy,
     /// No running client is affected: it is over, or concerns a group without members.
@@ -38,9 +42,11 @@ impl Harm {
             Harm::RecentLoss => 2,
             Harm::ClientErrors => 3,
             Harm::Delay => 4,
-            Harm::LessRedundancy => 5,
-            Harm::NotNow => 6,
-            Harm::Unknown => 7,
+            Harm::BrokerDown => 5,
+            Harm::ApplicationDelay => 6,
+            Harm::LessRedundancy => 7,
+            Harm::NotNow => 8,
+            Harm::Unknown => 9,
         }
     }
 }
@@ -88,15 +94,17 @@ fn harm_of(finding: &Finding, view: &ClusterView) -> (Harm, u8) {
         Problem::GroupLag(lagging) if lagging.diagnosis.cause == Cause::NoMember => {
             (Harm::NotNow, 5)
         }
-        Problem::GroupLag(_) => (Harm::Delay, 6),
-        Problem::GroupStuck(_) => (Harm::Delay, 7),
-        Problem::OpenTransaction(_) => (Harm::Delay, 8),
-        Problem::Bottleneck { .. } => (Harm::Delay, 9),
-        Problem::Throttled(_) => (Harm::Delay, 10),
-
-        Problem::NodeDown { node, .. } if !node.is_dedicated_controller => {
-            (Harm::LessRedundancy, 0)
+        // It is an alarm, which a dead broker must not hide.
+        Problem::GroupLag(lagging) if lagging.diagnosis.cause == Cause::RecordsDeleted => {
+            (Harm::Delay, 6)
         }
+        Problem::GroupLag(_) => (Harm::ApplicationDelay, 0),
+        Problem::GroupStuck(_) => (Harm::ApplicationDelay, 1),
+        Problem::OpenTransaction(_) => (Harm::ApplicationDelay, 2),
+        Problem::Bottleneck { .. } => (Harm::ApplicationDelay, 3),
+        Problem::Throttled(_) => (Harm::ApplicationDelay, 4),
+
+        Problem::NodeDown { node, .. } if !node.is_dedicated_controller => (Harm::BrokerDown, 0),
         Problem::NotServing { .. } => (Harm::LessRedundancy, 2),
         Problem::CatchingUp(_) => (Harm::LessRedundancy, 3),
         Problem::DiskLoss(_) | Problem::UncleanElection(_) => (Harm::LessRedundancy, 4),

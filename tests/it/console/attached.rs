@@ -5,8 +5,9 @@ use crate::support::console::fake::Scenario;
 use crate::support::console::fake::attached::missing_sizes;
 use crate::support::console::{FakeConsole, theme};
 use kafkarium_tui::input::KeyCode;
+use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::ThemeName;
-use kafkarium_view::AttachedClusterStatus;
+use kafkarium_view::{AttachedClusterStatus, ClusterView};
 
 /// A console that is attached to the scripted cluster.
 pub fn attached_console(scene: Scenario, may_change: bool, columns: u16, rows: u16) -> FakeConsole {
@@ -172,4 +173,23 @@ fn an_unreachable_cluster_shows_the_age_of_its_data() {
             && text.contains("kafka-1:9092: connection refused"),
         "{text}"
     );
+}
+
+/// The dialog stays, because the rest of the name would otherwise be taken as keys.
+#[test]
+fn a_typed_confirmation_cannot_be_completed_after_its_topic_has_gone() {
+    let mut console = attached_console(Scenario::Healthy, true, 120, 36);
+    console.select("orders", 0);
+    console.keys("Dord");
+
+    let mut view = ClusterView::clone(&console.model.view);
+    view.rows.rows.retain(|row| &*row.name.topic != "orders");
+    view.rows.selected_index = None;
+    console.send(Msg::View(view.into()));
+
+    console.keys("ers");
+    console.press(KeyCode::Enter);
+    console.keys("D");
+    assert!(console.text().contains("The topic orders is no longer listed"), "{}", console.text());
+    assert!(console.cluster.submitted.is_empty());
 }

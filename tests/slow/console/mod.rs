@@ -3,6 +3,7 @@
 
 mod accidents;
 mod calm;
+mod columns;
 mod controllers;
 mod dashboard;
 mod end_to_end;
@@ -21,6 +22,7 @@ mod produce_consume_kill;
 mod properties;
 mod saving;
 mod scene;
+mod selection;
 mod simulated;
 mod statements;
 mod topics;

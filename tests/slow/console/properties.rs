@@ -1,8 +1,10 @@
 //! What holds for every list, form and key bar, on every screen and in every dialog, at several
-//! sizes. The cluster has nine brokers, and long names that differ only in their middle.
+//! sizes. The cluster has nine brokers, and either long names that differ only in their middle, or
+//! names of many styles and lengths without a common prefix.
 
 use crate::support::console::dark;
 use crate::support::console::simulated::SimulatedConsole;
+use kafkarium_base::prng::Prng;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
@@ -53,12 +55,45 @@ fn company() -> SimulatedConsole {
         }
     }
 
-    let topic = "com.example.prod.eu-west-1.billing.customer.created.v1";
+    with_traffic(
+        console,
+        "com.example.prod.eu-west-1.billing.customer.created.v1",
+        "com.example.prod.audit.blue",
+    )
+}
+
+fn plant() -> SimulatedConsole {
+    let mut console =
+        SimulatedConsole::on(InteractiveSim::new(SimRun::interactive(5, 9), 5), dark(), 80, 24);
+    let short = "2026-stocktake SAP_IDOC_MATMAS_IN SAP_IDOC_MATMAS_OUT WMS_PICK_CONFIRM _connect-status a \
+                 erp-pg01.public.purchase_orders erp-pg01.public.purchase_order_lines telemetry \
+                 test test2 work-orders work-orders.DLT";
+    let mut topics = Vec::from_iter(short.split(' ').map(str::to_owned));
+    for application in ["oee-calculator", "maintenance-scoring-v2"] {
+        for end in ["03-changelog", "03-repartition", "11-changelog"] {
+            topics.push(format!("{application}-KSTREAM-AGGREGATE-STATE-STORE-00000000{end}"));
+        }
+    }
+
+    let mut rng = Prng::new(5);
+    for (index, topic) in topics.iter().enumerate() {
+        let group = match index % 4 {
+            0 => format!("anonymous.{}", rng.uuid()),
+            1 => format!("spark-kafka-source-{}--1804289383-driver-0", rng.uuid()),
+            _ => format!("console-consumer-{}", rng.next_below(99_999)),
+        };
+        console.execute(&format!("topic create {topic} --partitions 2 --replicas 3"));
+        console.execute(&format!("produce {topic} --count 3"));
+        console.execute(&format!("group reset {group} {topic} --to earliest --execute"));
+    }
+    with_traffic(console, &topics[0], "WMS_PICK_WORKER")
+}
+
+/// Adds a load, two consumers and two faults.
+fn with_traffic(mut console: SimulatedConsole, topic: &str, group: &str) -> SimulatedConsole {
     console.execute(&format!("produce {topic} --rate 10/s --name shop"));
     for member in 1..=2 {
-        console.execute(&format!(
-            "consume {topic} --group com.example.prod.audit.blue --name audit-{member}"
-        ));
+        console.execute(&format!("consume {topic} --group {group} --name audit-{member}"));
     }
     console.execute("link delay 1 to 2 20ms");
     console.execute("link delay 1 to 3 20ms");
@@ -128,7 +163,11 @@ fn selected_name(model: &Model) -> Option<String> {
 
 #[test]
 fn different_items_never_look_the_same_and_the_selected_one_is_visible_with_its_whole_name() {
-    let mut console = company();
+    check_names(company());
+    check_names(plant());
+}
+
+fn check_names(mut console: SimulatedConsole) {
     for size in SIZES {
         for keys in ["", "4", "5"] {
             open(&mut console, size, keys);
@@ -182,7 +221,11 @@ fn different_items_never_look_the_same_and_the_selected_one_is_visible_with_its_
 
 #[test]
 fn a_wider_terminal_never_shows_less_and_what_is_left_out_is_counted() {
-    let mut console = company();
+    check_widths(company());
+    check_widths(plant());
+}
+
+fn check_widths(mut console: SimulatedConsole) {
     for keys in SCREENS.iter().chain(&FORMS).chain(&DIALOGS) {
         open(&mut console, (60, 24), keys);
         console.press(KeyCode::Down);

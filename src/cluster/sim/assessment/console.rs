@@ -7,9 +7,9 @@ use kafkarium_base::prng::Prng;
 use kafkarium_command::Command;
 use kafkarium_view::assessment::Finding;
 use kafkarium_view::{
-    ClusterView, ExplanationSubject, GroupsViewParameters, PartitionDetailRequest, PartitionName,
-    PartitionRowOrder, PredictedCommandEffect, SceneLogCell, TopicsViewRequest, ViewRequest,
-    ViewTimeMode,
+    ClusterView, ExplanationSubject, GroupSort, GroupsViewParameters, PartitionDetailRequest,
+    PartitionName, PartitionRowOrder, PredictedCommandEffect, SceneLogCell, TopicsViewRequest,
+    ViewRequest, ViewTimeMode,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -204,9 +204,9 @@ impl RandomUser {
             }
             6 => request.partition_detail = detail(100),
             7 | 8 => {
-                let by_lag = self.rng.chance(1, 2);
+                let sort = if self.rng.chance(1, 2) { GroupSort::Lag } else { GroupSort::Name };
                 request.groups = Some(GroupsViewParameters {
-                    by_lag,
+                    sort,
                     row_count: ROWS,
                     selected: group,
                     ..Default::default()

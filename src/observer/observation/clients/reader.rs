@@ -7,12 +7,15 @@ use crate::observation::groups::{ObservedGroups, TopicReader};
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::{
     ClusterTime, GroupsScreenData, GroupsViewParameters, Measured, PartitionCommittedOffsetsView,
-    PartitionName,
+    PartitionName, TopicSort,
 };
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Combines groups and clients with the partitions that they use.
@@ -119,13 +122,44 @@ impl<'a> ClientReader<'a> {
         for row in rows {
             row.lag = lags.get(&row.name).copied().unwrap_or_default();
             if counts_records {
-                row.records = self
-                    .partitions
-                    .names_in_topic(&row.name)
-                    .map(|name| self.record_count(name))
-                    .sum();
+                row.records = self.topic_record_count(&row.name);
             }
         }
+    }
+
+    /// The known values of all topics for an order; none if the list of topics has them itself.
+    pub(crate) fn topic_sort_values(
+        &self,
+        sort: TopicSort,
+        cluster: &ClusterConfig,
+    ) -> BTreeMap<Arc<str>, u64> {
+        let names = || self.image.topic_ids.keys().map(|name| Arc::<str>::from(name.as_str()));
+        let of_each = |value: &dyn Fn(&str) -> Option<u64>| {
+            names().filter_map(|name| value(&name).map(|value| (name, value))).collect()
+        };
+
+        match sort {
+            TopicSort::Records => of_each(&|name| self.topic_record_count(name)),
+            TopicSort::Lag => {
+                let lags = self.groups.worst_lags(Vec::from_iter(names()).iter(), self.time.at_ms);
+                of_each(&|name| lags.get(name)?.value())
+            }
+            TopicSort::Replicas => {
+                of_each(&|name| Some(self.partitions.by_name(name, 0)?.state.replicas.len() as u64))
+            }
+            TopicSort::MinIsr => of_each(&|name| {
+                u64::try_from(topic_config(self.image, cluster, name).min_insync_replicas).ok()
+            }),
+            TopicSort::WorstFirst
+            | TopicSort::Name
+            | TopicSort::Size
+            | TopicSort::Partitions
+            | TopicSort::Rate => BTreeMap::new(),
+        }
+    }
+
+    fn topic_record_count(&self, topic: &str) -> Option<u64> {
+        self.partitions.names_in_topic(topic).map(|name| self.record_count(name)).sum()
     }
 
     /// The offsets below the high watermark of a partition. Without a leader, the log of the last

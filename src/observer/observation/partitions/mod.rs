@@ -182,8 +182,10 @@ impl SortedPartitionRows {
     fn sort_key(&self, partition: &ObservedPartition) -> PartitionRowKey {
         let counted = &partition.counted;
         let weight = match self.sort {
-            PartitionRowOrder::WorstFirst | PartitionRowOrder::Name | PartitionRowOrder::Topic => 0,
-            PartitionRowOrder::RecordsBehind => counted.behind_max,
+            PartitionRowOrder::Name | PartitionRowOrder::Topic => 0,
+            // The lag of healthy replicas changes with every fetch.
+            PartitionRowOrder::WorstFirst if counted.severity == PartitionSeverity::Healthy => 0,
+            PartitionRowOrder::WorstFirst | PartitionRowOrder::RecordsBehind => counted.behind_max,
             PartitionRowOrder::Rate => counted.watermark_per_s,
         };
         (

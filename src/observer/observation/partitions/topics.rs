@@ -1,8 +1,9 @@
 //! Topics with the sums of their partitions, updated with each change of a partition.
 //!
 //! Invariants: the counts of a topic are exact. A change costs O(log n), and a view costs its
-//! visible rows; only a new filter needs a pass over all topics. Rates are sampled once a second,
-//! for topics that are or were written to.
+//! visible rows; only a new filter needs a pass over all topics, and once a second an order by a
+//! value that is no such sum. Rates are sampled once a second, for topics that are or were written
+//! to.
 //!
 //! Not here: single partitions (`partitions`) and settings (`engine::controller`).
 
@@ -89,8 +90,12 @@ struct SortedTopicRows {
     internal: bool,
     filter: String,
     sort: TopicSort,
+    /// The value of each topic, if the order is by one that the sums do not have.
+    values: Arc<BTreeMap<Arc<str>, u64>>,
+    /// The order of these values, and the interval of [`RATE_EVERY_MS`] in which they were taken.
+    values_taken: Option<(TopicSort, u64)>,
     rows: RankedSet<TopicRowKey>,
-    /// It comes from a file, which has no rows.
+    /// It comes from a file, which has no rows, or `values` has changed.
     is_unsorted: bool,
 }
 
@@ -107,6 +112,11 @@ impl SortedTopicRows {
             TopicSort::Size => (u64::MAX - topic.bytes, PartitionSeverity::Healthy, false, name),
             TopicSort::Partitions => {
                 (u64::MAX - u64::from(topic.partitions), PartitionSeverity::Healthy, false, name)
+            }
+            TopicSort::Records | TopicSort::Lag | TopicSort::Replicas | TopicSort::MinIsr => {
+                // An unknown value comes after 0.
+                let rank = self.values.get(&name).map_or(0, |value| value.saturating_add(1));
+                (u64::MAX - rank, PartitionSeverity::Healthy, false, name)
             }
             TopicSort::Rate => {
                 (u64::MAX - topic.records_per_s, PartitionSeverity::Healthy, false, name)
@@ -232,7 +242,28 @@ impl ObservedTopics {
         let known = self.known.unshared_bytes(&other.known, |topic| {
             size_of::<TopicPartitionTotals>() + topic.rates.memory_bytes()
         });
-        known + self.listing.rows.unshared_bytes(&other.listing.rows)
+        let is_shared = Arc::ptr_eq(&self.listing.values, &other.listing.values);
+        let values = if is_shared { 0 } else { self.listing.values.len() * super::NAME_BYTES };
+        known + values + self.listing.rows.unshared_bytes(&other.listing.rows)
+    }
+
+    /// Whether an order needs new values from [`ObservedTopics::set_sort_values`].
+    pub(crate) fn needs_sort_values(&self, sort: TopicSort, at_ms: u64) -> bool {
+        self.listing.values_taken != Some((sort, at_ms / RATE_EVERY_MS))
+    }
+
+    /// Takes the values by which the next view sorts the topics.
+    pub(crate) fn set_sort_values(
+        &mut self,
+        sort: TopicSort,
+        at_ms: u64,
+        values: BTreeMap<Arc<str>, u64>,
+    ) {
+        self.listing.values_taken = Some((sort, at_ms / RATE_EVERY_MS));
+        if *self.listing.values != values {
+            self.listing.values = Arc::new(values);
+            self.listing.is_unsorted = true;
+        }
     }
 
     /// The requested topics.
@@ -289,6 +320,8 @@ impl ObservedTopics {
             internal: request.internal,
             filter: request.filter.clone(),
             sort: request.sort,
+            values: Arc::clone(&self.listing.values),
+            values_taken: self.listing.values_taken,
             ..SortedTopicRows::default()
         };
         self.rows_touched += self.known.len();

@@ -22,6 +22,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Least,
     on_cluster_change: |model| model.access = AccessScreen::default(),
+    resolve_selection: update::resolve_selection,
     draw: view::draw,
     ..super::DEFAULTS
 };

@@ -46,6 +46,8 @@ impl AccessPane {
 pub struct AccessTableRow {
     /// The text of each column. Together they identify the row.
     pub cells: Vec<String>,
+    /// The value of its numeric column in thousandths, by which that is sorted.
+    pub thousandths: Option<i128>,
     /// The command that deletes it.
     pub remove_command: String,
     /// It denies something.
@@ -120,6 +122,7 @@ fn build_acl_row(acl: AclJson) -> AccessTableRow {
         remove_command: remove_command.unwrap_or_default(),
         denies: acl.permission == "Deny",
         acl: Some(acl),
+        thousandths: None,
     }
 }
 
@@ -134,6 +137,7 @@ fn build_user_row(one: ScramCredentialJson) -> AccessTableRow {
         remove_command,
         denies: false,
         acl: None,
+        thousandths: Some(i128::from(times) * 1_000),
     }
 }
 
@@ -148,5 +152,6 @@ fn build_quota_row(one: QuotaJson) -> AccessTableRow {
     let cells = vec![entity.to_string(), one.key.clone(), value];
     let remove_command =
         Command::Quota(QuotaCommand::Remove { whose: entity, keys: vec![one.key] }).to_string();
-    AccessTableRow { cells, remove_command, denies: false, acl: None }
+    let thousandths = Some((one.value * 1e3) as i128);
+    AccessTableRow { cells, thousandths, remove_command, denies: false, acl: None }
 }

@@ -11,6 +11,7 @@ use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::forms::access::{AccessForm, access_form};
 use crate::screen::Screen;
+use crate::selection::SelectedItem;
 use crate::update::actions::{self, dismiss_notices};
 use kafkarium_command::{Command, Reply, parse_line};
 
@@ -139,4 +140,15 @@ pub(super) fn remove_selected(model: &mut Model) -> Vec<Cmd> {
     let removal =
         selected_row(model).map(|row| row.remove_command.clone()).filter(|line| !line.is_empty());
     removal.map(Cmd::Run).into_iter().collect()
+}
+
+/// Keeps the selection on the highlighted ACL, user or quota.
+pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
+    let pane = model.access.pane;
+    let highlighted = access_list(model, pane).highlighted(|row| row.cells.clone());
+    model.access.tables[pane as usize].list.keep(highlighted);
+
+    Vec::from_iter(
+        selected_row(model).map(|row| SelectedItem::RemovedBy(row.remove_command.clone())),
+    )
 }

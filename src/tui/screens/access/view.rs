@@ -34,6 +34,12 @@ pub(super) fn access_list<'a>(model: &'a Model, pane: AccessPane) -> List<'a, &'
     };
     let name = |heading: &'static str, index| Column::name(heading, cell(index)).sortable();
     let word = |heading: &'static str, index| Column::word(heading, cell(index));
+    let number = |heading: &'static str, index| {
+        Column::number(heading, move |row: &&'a AccessTableRow| {
+            cell(index)(row).sorted_as(row.thousandths)
+        })
+        .sortable()
+    };
     let (title, columns) = match pane {
         AccessPane::Acls => {
             let permission = word("PERMISSION", 1).sortable();
@@ -49,14 +55,12 @@ pub(super) fn access_list<'a>(model: &'a Model, pane: AccessPane) -> List<'a, &'
                 ],
             )
         }
-        AccessPane::Users => (
-            "Users",
-            vec![name("USER", 0), word("MECHANISM", 1), Column::number("ITERATIONS", cell(2))],
-        ),
-        AccessPane::Quotas => (
-            "Quotas",
-            vec![name("ENTITY", 0), word("QUOTA", 1).sortable(), Column::number("LIMIT", cell(2))],
-        ),
+        AccessPane::Users => {
+            ("Users", vec![name("USER", 0), word("MECHANISM", 1), number("ITERATIONS", 2)])
+        }
+        AccessPane::Quotas => {
+            ("Quotas", vec![name("ENTITY", 0), word("QUOTA", 1).sortable(), number("LIMIT", 2)])
+        }
     };
 
     let table = model.access.table(pane);

@@ -4,7 +4,7 @@ use super::update;
 use crate::key_binding::{
     KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if,
 };
-use crate::keymap::{KILL, RESTART, SUSPEND};
+use crate::keymap::{KILL, RESTART, REVERSE, SORT, SUSPEND};
 use crate::list::input::filter_focused;
 use crate::model::Model;
 use crate::update::changes::{self, is_selected_broker_dead};
@@ -21,6 +21,8 @@ pub(super) const KEYS: &[KeyBinding] = &[
         "/",
         |model| label_if(has_lists(model), "filter"),
     ),
+    SORT,
+    REVERSE,
     KILL.with_hint(5, "K", |model| label_if(!is_selected_broker_dead(model), "kill")),
     RESTART.with_hint(5, "R", |model| label_if(is_selected_broker_dead(model), "start")),
     SUSPEND.with_hint(7, "S", changes::suspend_hint),

@@ -25,6 +25,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     timeline_height: TimelineHeight::Less,
     actions: changes::broker_actions,
     on_move: update::on_move,
+    resolve_selection: update::resolve_selection,
     draw: view::draw,
     ..super::DEFAULTS
 };

@@ -10,6 +10,7 @@ use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screen::Screen;
+use crate::selection::{SelectedItem, broker_item};
 use crate::update::actions::dismiss_notices;
 use crate::update::changes;
 use kafkarium_command::{BrokerCommand, Command, Reply};
@@ -125,4 +126,20 @@ pub(crate) fn on_description(model: &mut Model, line: &str, reply: Reply) -> Vec
     }
     page.description = Some(description);
     Vec::new()
+}
+
+/// Keeps the selection on the highlighted topic or setting. Commands act on the broker.
+pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
+    match &mut model.cluster.broker_page {
+        Some(page) if page.is_settings_focused => {
+            let highlighted = setting_list(page).highlighted(|setting| setting.name.clone());
+            page.settings.keep(highlighted);
+        }
+        Some(page) => {
+            let highlighted = lead_list(page).highlighted(|led| led.topic.clone());
+            page.leads.keep(highlighted);
+        }
+        None => {}
+    }
+    broker_item(model)
 }

@@ -38,10 +38,12 @@ pub(super) fn lead_list(page: &BrokerPage) -> List<'_, &LedTopic> {
                 led.topic.clone(),
                 if is_internal(&led.topic) { ColorRole::Dim } else { ColorRole::Text },
             )
-        }),
+        })
+        .sortable(),
         Column::number("LEADS", |led: &&LedTopic| {
-            Cell::new(format_count(led.partitions.len() as u64), ColorRole::Text)
-        }),
+            Cell::number(Some(led.partitions.len() as u64), format_count, ColorRole::Text)
+        })
+        .sortable(),
         Column::text("PARTITIONS", 10, |led: &&LedTopic| {
             Cell::new(
                 Vec::from_iter(led.partitions.iter().map(i32::to_string)).join(", "),
@@ -61,7 +63,8 @@ pub(super) fn setting_list(page: &BrokerPage) -> List<'_, &BrokerSetting> {
     let columns = vec![
         Column::name("SETTING", move |setting: &&BrokerSetting| {
             Cell::new(setting.name.clone(), role(setting))
-        }),
+        })
+        .sortable(),
         Column::text("VALUE", 14, move |setting: &&BrokerSetting| {
             let absent = if setting.sensitive { "hidden" } else { UNKNOWN };
             Cell::new(setting.value.clone().unwrap_or_else(|| absent.to_owned()), role(setting))

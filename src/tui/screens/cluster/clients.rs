@@ -26,25 +26,50 @@ use kafkarium_view::{
 };
 use ratatui::layout::Rect;
 
-fn groups(view: &ClusterView) -> &[GroupSummary] {
+pub(super) fn groups(view: &ClusterView) -> &[GroupSummary] {
     view.group_summaries.as_ref().map_or(&[], |groups| &groups.rows)
 }
 
-/// The console's clients, whose rows scroll, and the groups and errors that have a row.
-pub(super) fn selectable_rows(layout: &ClusterLayout, view: &ClusterView) -> Vec<ClientRow> {
-    let group_rows = layout.groups.height.saturating_sub(1);
-    let error_rows = layout.errors.height - u16::from(layout.errors.height > 1);
-    let groups = groups(view)
-        .iter()
-        .take(group_rows.into())
-        .map(|group| ClientRow::Group(group.row.name.clone()));
-    let errors = view.health.client_errors.iter().take(error_rows.into());
-    let own = view
-        .own_clients
-        .iter()
-        .filter(|_| !layout.own_clients.is_empty())
-        .map(ClientRow::of_own_client);
-    own.chain(groups).chain(errors.map(|error| ClientRow::Error(error.key.clone()))).collect()
+/// The console's clients, the groups and the errors, each with the number of its rows that keys
+/// reach. A list without room is empty.
+fn lists(layout: &ClusterLayout, view: &ClusterView) -> [(Vec<ClientRow>, usize); 3] {
+    let own = view.own_clients.iter().map(ClientRow::of_own_client);
+    let groups = groups(view).iter().map(|group| ClientRow::Group(group.row.name.clone()));
+    let errors = view.health.client_errors.iter().map(|error| ClientRow::Error(error.key.clone()));
+    let below_heading = |area: Rect| usize::from(area.height - u16::from(area.height > 1));
+
+    // Only the console's clients scroll.
+    let own_count = if layout.own_clients.is_empty() { 0 } else { own.len() };
+    [
+        (own.collect(), own_count),
+        (groups.collect(), below_heading(layout.groups)),
+        (errors.collect(), below_heading(layout.errors)),
+    ]
+    .map(|(rows, count)| (if count == 0 { Vec::new() } else { rows }, count))
+}
+
+/// All rows of the list that a row is or was in.
+pub(super) fn rows_beside(
+    row: &ClientRow,
+    layout: &ClusterLayout,
+    view: &ClusterView,
+) -> Vec<ClientRow> {
+    let [(own, _), (groups, _), (errors, _)] = lists(layout, view);
+    match row {
+        ClientRow::Load(_) | ClientRow::Consumer(_) => own,
+        ClientRow::Group(_) => groups,
+        ClientRow::Error(_) => errors,
+    }
+}
+
+/// The rows that keys move through. They include the selected one, if others have overtaken it.
+pub(super) fn selectable_rows(layout: &ClusterLayout, model: &Model) -> Vec<ClientRow> {
+    let mut selectable = Vec::new();
+    for (rows, count) in lists(layout, &model.view) {
+        let selected = rows.iter().position(|row| Some(row) == model.cluster.focused_client_row());
+        selectable.extend(rows.into_iter().take(count.max(selected.map_or(0, |index| index + 1))));
+    }
+    selectable
 }
 
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, layout: &ClusterLayout) {
@@ -74,7 +99,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, layout:
     let empty_text =
         if is_denied { "The consumer groups are not visible." } else { "No consumer group yet." };
     let total = view.group_summaries.as_ref().map_or(0, |groups| groups.total);
-    let shown = groups(view).iter().take(layout.groups.height.into());
+    let shown = groups(view)
+        .iter()
+        .take(usize::from(layout.groups.height).max(selected_group.map_or(0, |index| index + 1)));
     let list =
         List::new(group_columns(), shown).window(0, total).if_empty(empty_text, ColorRole::Faint);
     draw_list(pen, list, &GROUPS, selected_group, layout.groups);

@@ -1,6 +1,6 @@
 //! The keys of the Cluster screen.
 
-use super::{ClusterPane, own_clients, scene, update};
+use super::{ClusterPane, own_clients, scene, selection, update};
 use crate::key_binding::{
     KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if,
     pause_hint_binding,
@@ -59,7 +59,11 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .in_menu_if(has_rows),
     key_binding("L", "next layer of the scene", scene::add_layer)
         .with_hint(5, "L", |model| label_if(model.cluster.shows_scene, "layer")),
-    DELETE_TOPIC,
+    KeyBinding {
+        help: "delete the topic or group",
+        action: Some(selection::delete_selected),
+        ..DELETE_TOPIC
+    },
     DEMO.in_menu_if(|model| model.view.own_clients.iter().all(|client| &*client.name != "demo")),
     key_binding("i", "show internal topics", update::toggle_internal_topics),
     key_binding("s", "sort", update::cycle_sort).with_commands(&["sort"]).with_hint(

@@ -7,11 +7,12 @@
 //! no row moves when they appear.
 
 use crate::layout::ScreenLayout;
-use crate::list::visible_rows;
+use crate::list::{NameWidths, visible_rows};
 use crate::model::Model;
 use crate::pen::width;
 use kafkarium_view::{BrokerCard, BrokerId, BrokerState, ClusterView, PartitionRow};
 use ratatui::layout::Rect;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The cells before a partition's name.
@@ -34,7 +35,7 @@ const LEGEND_ROWS_MAX: u16 = 2;
 #[derive(Debug, Clone, Copy)]
 enum Column {
     Name,
-    /// All columns of brokers, which have the same width.
+    /// All columns of brokers, which have the same width unless a lag needs more.
     Brokers,
     /// It has its whole width or none.
     Rate,
@@ -46,22 +47,29 @@ enum Column {
 const SYMBOL_CELLS: u16 = 4;
 const WORD_CELLS: u16 = 12;
 const CARD_CELLS: u16 = 16;
+/// The least width of the column of a broker with lag: its symbol, and a number such as `12.3k`.
+const LAG_CELLS: u16 = 9;
 /// Brokers lose their columns before a name gets narrower than this.
 const NAME_CELLS_MIN: u16 = 24;
+/// The same while more than [`FEW_LAGS`] brokers have a lag.
+const NAME_CELLS_BESIDE_LAGS: u16 = 14;
+/// So many lags fit into 80 cells beside nine brokers and names of [`NAME_CELLS_MIN`].
+const FEW_LAGS: usize = 2;
 
 /// The order in which columns get spare cells, each with the width that it reaches in this turn.
-fn widening_order(widest_name: u16) -> [(Column, u16); 13] {
+fn widening_order(names: NameWidths) -> [(Column, u16); 14] {
     [
         // This is enough for most names once their common prefix is folded.
-        (Column::Name, widest_name.min(44)),
+        (Column::Name, names.usual.min(44)),
         (Column::Brokers, WORD_CELLS),
-        (Column::Name, widest_name.min(72)),
+        (Column::Name, names.usual.min(72)),
         (Column::Brokers, 19),
         (Column::Name, 14),
         (Column::Rate, RATE_CELLS),
         (Column::Name, 19),
+        (Column::Name, names.widest.min(72)),
         (Column::Brokers, 28),
-        (Column::Name, widest_name.max(24)),
+        (Column::Name, names.widest.max(24)),
         (Column::Offsets, OFFSETS_CELLS),
         (Column::Brokers, 32),
         (Column::Name, 40),
@@ -69,9 +77,19 @@ fn widening_order(widest_name: u16) -> [(Column, u16); 13] {
     ]
 }
 
+/// The width of the longest name of each topic, which counts once however many rows it has.
+pub(super) fn topic_name_widths(rows: &[PartitionRow]) -> impl Iterator<Item = u16> {
+    let mut widths = BTreeMap::new();
+    for row in rows {
+        let widest = widths.entry(&row.name.topic).or_default();
+        *widest = name_width(row).max(*widest);
+    }
+    widths.into_values().filter(|cells| *cells > 0)
+}
+
 /// The width of the longest name that a row stands for. It does not depend on whether a topic is
 /// expanded.
-pub(super) fn name_width(row: &PartitionRow) -> u16 {
+fn name_width(row: &PartitionRow) -> u16 {
     let last_partition = match u32::try_from(row.name.partition) {
         Ok(partition) => partition,
         Err(_) if row.name.is_internal() => return 0,
@@ -88,6 +106,8 @@ pub(super) struct BrokerColumn {
     pub broker: BrokerId,
     /// The position of its left separator.
     pub x: u16,
+    /// With that separator, and a blank at both sides.
+    pub width: u16,
 }
 
 /// The widths of the table's columns, in cells. A column without room has 0.
@@ -95,7 +115,7 @@ pub(super) struct BrokerColumn {
 pub(super) struct ColumnWidths {
     pub name: u16,
     pub rate: u16,
-    /// With its separator, and a blank at both sides.
+    /// That of a broker without lag.
     pub broker: u16,
     pub offsets: u16,
     /// How many brokers have a column.
@@ -103,49 +123,61 @@ pub(super) struct ColumnWidths {
 }
 
 impl ColumnWidths {
-    /// Gives every broker a column for its symbol first, and then widens the columns in the order
-    /// of [`widening_order`].
-    fn new(cells: u16, brokers: &[BrokerId], widest_name: u16) -> ColumnWidths {
+    /// Gives every broker a column for its symbol and its lag first, and then widens the columns in
+    /// the order of [`widening_order`]. `brokers` has the most important one first, and for each
+    /// whether it has a lag.
+    fn new(cells: u16, brokers: &[(BrokerId, bool)], names: NameWidths) -> ColumnWidths {
         // The heading of the selected broker is its id in brackets.
         let id_digits =
-            brokers.iter().filter_map(|id| id.0.checked_ilog10()).max().unwrap_or(0) as u16;
-        let name = widest_name.clamp(10, NAME_CELLS_MIN);
+            brokers.iter().filter_map(|(id, _)| id.0.checked_ilog10()).max().unwrap_or(0) as u16;
+        let lag_count = brokers.iter().filter(|(_, has_lag)| *has_lag).count();
+        let name_cells = if lag_count > FEW_LAGS { NAME_CELLS_BESIDE_LAGS } else { NAME_CELLS_MIN };
         let mut widths = ColumnWidths {
-            name,
+            name: names.usual.clamp(10, name_cells),
             rate: 0,
             broker: SYMBOL_CELLS + id_digits,
             offsets: 0,
             broker_count: 0,
         };
 
-        let available = cells.saturating_sub(widths.before_brokers() + 1);
-        let count = (available / widths.broker)
-            .min(u16::try_from(brokers.len()).unwrap_or(u16::MAX))
-            .max(1);
-        widths.broker_count = count;
-        let is_complete = usize::from(count) >= brokers.len();
-        let mut spare =
-            if is_complete { available.saturating_sub(count * widths.broker) } else { 0 };
+        let mut spare = cells.saturating_sub(widths.before_brokers() + 1);
+        for (_, has_lag) in brokers {
+            let needed = widths.of_broker(*has_lag);
+            if needed > spare && widths.broker_count > 0 {
+                return widths;
+            }
+            spare = spare.saturating_sub(needed);
+            widths.broker_count += 1;
+        }
 
-        for (column, target) in widening_order(widest_name) {
-            // The width that grows, by how much in a step, and the cells that a step costs in all.
-            let (width, step, cost) = match column {
-                Column::Name => (&mut widths.name, 1, 1),
-                Column::Brokers => (&mut widths.broker, 1, count),
-                Column::Rate => (&mut widths.rate, target, target),
-                Column::Offsets => (&mut widths.offsets, target, target),
+        let count = widths.broker_count.max(1);
+        for (column, target) in widening_order(names) {
+            // The width that grows, and by how much in a step.
+            let (width, step) = match column {
+                Column::Name => (&mut widths.name, 1),
+                Column::Brokers => (&mut widths.broker, 1),
+                Column::Rate => (&mut widths.rate, target),
+                Column::Offsets => (&mut widths.offsets, target),
             };
-            let growth_max = target.saturating_sub(*width);
-            let growth = growth_max.min(spare / cost * step);
-            *width += growth;
-            spare -= growth / step * cost;
-
-            // A later column must not take the rest, or it would lose it again on a wider terminal.
-            if growth < growth_max {
-                break;
+            while *width < target {
+                let cost = match column {
+                    Column::Brokers if *width < LAG_CELLS => count - lag_count as u16,
+                    Column::Brokers => count,
+                    _ => step,
+                };
+                // A later column must not take the rest, or it would lose it on a wider terminal.
+                if cost > spare {
+                    return widths;
+                }
+                spare -= cost;
+                *width += step;
             }
         }
         widths
+    }
+
+    fn of_broker(self, has_lag: bool) -> u16 {
+        if has_lag { self.broker.max(LAG_CELLS) } else { self.broker }
     }
 
     pub(super) fn before_brokers(self) -> u16 {
@@ -194,10 +226,16 @@ impl ClusterLayout {
         let body = frame.body;
         let is_dense = model.cluster.dense;
         let to_rows = |count: usize| u16::try_from(count).unwrap_or(u16::MAX - 1);
-        let widest_name =
-            view.rows.rows.iter().map(name_width).fold(model.cluster.list.widest_name, u16::max);
-        let ids: Vec<BrokerId> = view.brokers.iter().map(|card| card.id).collect();
-        let widths = ColumnWidths::new(body.width, &ids, widest_name);
+        let names = model.cluster.list.name_widths;
+        let widest_name = names.widest;
+        let with_lag = |index: &usize| {
+            let id = view.brokers[*index].id;
+            (id, model.cluster.lagging_brokers.contains_key(&id))
+        };
+        let mut shown = brokers_by_importance(model, view);
+        let widths =
+            ColumnWidths::new(body.width, &Vec::from_iter(shown.iter().map(with_lag)), names);
+
         let is_tall = body.height >= CARDS_FROM_ROWS && !is_dense;
         let has_cards = is_tall && widths.broker >= CARD_CELLS;
         let gap = u16::from(body.height >= SPACIOUS_FROM_ROWS && !is_dense);
@@ -273,13 +311,16 @@ impl ClusterLayout {
         let scene_y = used_until + u16::from(spare_rows > legend_rows);
         let scene = part(scene_y, if has_scene { legend.y - scene_y } else { 0 });
 
-        let shown = visible_brokers(model, view, widths.broker_count.into());
-        let positions = (body.x + widths.before_brokers()..).step_by(widths.broker.into());
-        let columns = shown.into_iter().zip(positions).map(|(index, x)| BrokerColumn {
-            index,
-            broker: view.brokers[index].id,
-            x,
-        });
+        shown.truncate(widths.broker_count.into());
+        shown.sort_unstable();
+        let mut columns = Vec::new();
+        let mut x = body.x + widths.before_brokers();
+        for index in shown {
+            let (broker, has_lag) = with_lag(&index);
+            let width = widths.of_broker(has_lag);
+            columns.push(BrokerColumn { index, broker, x, width });
+            x += width;
+        }
 
         ClusterLayout {
             controllers,
@@ -295,7 +336,7 @@ impl ClusterLayout {
             scene,
             legend,
             widths,
-            columns: columns.collect(),
+            columns,
         }
     }
 
@@ -305,18 +346,19 @@ impl ClusterLayout {
 
     /// The cells of a broker's column in a row, without separator and blanks.
     pub(super) fn cell(&self, column: &BrokerColumn, y: u16) -> Rect {
-        Rect { x: column.x + 2, y, width: self.widths.broker - 3, height: 1 }
+        Rect { x: column.x + 2, y, width: column.width - 3, height: 1 }
     }
 
     /// The position of the separator after the last broker.
     pub(super) fn brokers_end(&self) -> u16 {
-        self.table.x + self.widths.before_brokers() + self.widths.broker_count * self.widths.broker
+        let cells: u16 = self.columns.iter().map(|column| column.width).sum();
+        self.table.x + self.widths.before_brokers() + cells
     }
 
     pub(super) fn broker_at(&self, x: u16) -> Option<BrokerId> {
         self.columns
             .iter()
-            .find(|column| (column.x..column.x + self.widths.broker).contains(&x))
+            .find(|column| (column.x..column.x + column.width).contains(&x))
             .map(|column| column.broker)
     }
 
@@ -326,22 +368,26 @@ impl ClusterLayout {
     }
 }
 
-/// The brokers that get a column when not all fit, in the order of their ids: the selected one,
-/// dead and slow ones, the selected row's replicas, then the others.
-fn visible_brokers(model: &Model, view: &ClusterView, fit: usize) -> Vec<usize> {
+/// The indexes of the brokers in the order in which they get a column: the selected one, those with
+/// lag, dead and slow ones, the selected row's replicas, then the others.
+fn brokers_by_importance(model: &Model, view: &ClusterView) -> Vec<usize> {
     let selected_row =
         view.rows.rows.iter().find(|row| Some(&row.name) == model.cluster.list.selected.as_ref());
     let rank = |card: &BrokerCard| {
         let is_in_row =
             |row: &PartitionRow| row.replicas.iter().any(|replica| replica.broker == card.id);
         let is_healthy = card.state == BrokerState::Running && card.faults.is_empty();
-        (model.cluster.broker != Some(card.id), is_healthy, !selected_row.is_some_and(is_in_row))
+        let has_lag = model.cluster.lagging_brokers.contains_key(&card.id);
+        (
+            model.cluster.broker != Some(card.id),
+            !has_lag,
+            is_healthy,
+            !selected_row.is_some_and(is_in_row),
+        )
     };
 
     let mut order: Vec<usize> = (0..view.brokers.len()).collect();
     order.sort_by_key(|index| rank(&view.brokers[*index]));
-    order.truncate(fit);
-    order.sort();
     order
 }
 
@@ -355,17 +401,20 @@ mod tests {
         for (count, widest_name) in
             (1..30).flat_map(|count| [8, 30, 65, 249].map(|name| (count, name)))
         {
-            let brokers: Vec<BrokerId> = (1..=count).map(BrokerId).collect();
+            let brokers = Vec::from_iter((1..=count).map(|id| (BrokerId(id), id <= count % 5)));
+            let names = NameWidths { widest: widest_name, usual: widest_name.min(50) };
             for cells in 60..300 {
-                let narrow = ColumnWidths::new(cells, &brokers, widest_name);
-                let wide = ColumnWidths::new(cells + 1, &brokers, widest_name);
+                let narrow = ColumnWidths::new(cells, &brokers, names);
+                let wide = ColumnWidths::new(cells + 1, &brokers, names);
                 assert!(
                     parts(narrow).iter().zip(parts(wide)).all(|(less, more)| *less <= more),
                     "{narrow:?} {wide:?}"
                 );
+
+                let shown = brokers.iter().take(narrow.broker_count.into());
+                let broker_cells: u16 = shown.map(|(_, has_lag)| narrow.of_broker(*has_lag)).sum();
                 assert!(
-                    narrow.before_brokers() + narrow.broker * narrow.broker_count + narrow.offsets
-                        < cells,
+                    narrow.before_brokers() + broker_cells + narrow.offsets < cells,
                     "{narrow:?}"
                 );
             }

@@ -10,6 +10,7 @@ mod legend;
 pub(crate) mod own_clients;
 mod partitions;
 mod scene;
+mod selection;
 mod state;
 mod update;
 mod view;
@@ -18,6 +19,7 @@ mod welcome;
 pub use state::ClusterPane;
 pub(crate) use state::{ClusterScreen, WINDOW_MS};
 
+pub(crate) use selection::{selected_partition, topic_of_client_row};
 pub(crate) use update::{select_adjacent_event, select_partition, sort_by, table_capacity};
 
 use super::ScreenSpec;
@@ -36,9 +38,10 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     on_view: update::on_new_view,
     on_cluster_change: |model| model.cluster = ClusterScreen::default(),
     match_count: |model| Some(model.view.rows.total),
-    actions: own_clients::actions,
+    actions: selection::actions,
     on_move: update::on_navigation_key,
     on_click: update::on_click,
+    resolve_selection: selection::resolve_selection,
     draw: view::draw,
     ..super::DEFAULTS
 };

@@ -62,12 +62,12 @@ pub(crate) fn command_line(client: &OwnClient, action: ClientAction) -> String {
 }
 
 pub(super) fn stop_selected(model: &mut Model) -> Vec<Cmd> {
-    Vec::from_iter(selected(model).map(|client| Cmd::Run(command_line(client, ClientAction::Stop))))
+    let Some(client) = selected(model) else { return Vec::new() };
+    changes::run_unless_displaced(model, "Q", command_line(client, ClientAction::Stop))
 }
 
-/// The commands on the selected client, or else those on the selected broker and partition.
-pub(super) fn actions(model: &Model) -> Actions {
-    let Some(client) = selected(model) else { return changes::broker_and_partition_actions(model) };
+/// The commands on a client.
+pub(super) fn actions(client: &OwnClient) -> Actions {
     if client.group.is_some() {
         return changes::consumer_actions(&client.name);
     }

@@ -11,6 +11,7 @@
 
 use super::ClusterPane;
 use super::layout::{BrokerColumn, ClusterLayout, NAME_INDENT, OFFSETS_CELLS};
+use super::selection::highlighted_index;
 use super::update::PARTITIONS;
 use crate::glyphs;
 use crate::list::{DrawnList, FittedNames};
@@ -27,6 +28,7 @@ use kafkarium_view::{
 };
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
+use std::collections::BTreeSet;
 
 /// How long a new leader's glyph flashes, in milliseconds.
 const FLASH_MS: u64 = 450;
@@ -51,6 +53,20 @@ fn significant_lag(view: &ClusterView, row: &PartitionRow, replica: &ReplicaView
     let is_following =
         replica.role == ReplicaSyncStatus::InSync && row.severity != PartitionSeverity::Stalled;
     if is_following && replica.behind <= usual_lag { 0 } else { replica.behind }
+}
+
+/// The brokers that have a lag in some row of the view.
+pub(super) fn brokers_with_lag(view: &ClusterView) -> BTreeSet<BrokerId> {
+    let mut brokers = BTreeSet::new();
+    for row in &view.rows.rows {
+        let of_topic = row.summary.iter().flat_map(|summary| &summary.brokers);
+        brokers
+            .extend(of_topic.filter(|(_, counts)| counts.lag_max > 0).map(|(broker, _)| *broker));
+
+        let lagging = row.replicas.iter().filter(|replica| significant_lag(view, row, replica) > 0);
+        brokers.extend(lagging.map(|replica| replica.broker));
+    }
+    brokers
 }
 
 /// The name of a topic or partition in the table.
@@ -137,16 +153,17 @@ impl<'a> PartitionTable<'a> {
         }
 
         let visible = self.layout.visible_rows(list.first, self.view.rows.total);
+        let highlighted = highlighted_index(self.model);
         let mut whole_name = None;
         for ((index, row), name) in self.rows.iter().zip(&fitted.texts) {
             self.draw_row(
                 pen,
                 row,
                 name,
-                *index == list.index,
+                Some(*index) == highlighted,
                 area.y + (index - visible.start) as u16,
             );
-            if *index == list.index {
+            if Some(*index) == highlighted {
                 whole_name =
                     Some(names[index - self.view.rows.first]).filter(|whole| whole != name);
             }

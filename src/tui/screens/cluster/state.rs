@@ -4,7 +4,7 @@ use crate::list::ListState;
 use kafkarium_view::{
     BrokerId, ClientErrorKey, ExplanationSubject, OwnClient, PartitionName, PartitionRowOrder,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The length of the timeline at the start, in milliseconds.
@@ -80,6 +80,11 @@ pub struct ClusterScreen {
     pub pane: ClusterPane,
     /// The selected group or error.
     pub client_row: Option<ClientRow>,
+    /// Its last index in its list.
+    pub client_index: usize,
+    /// The brokers whose columns have room for a number, each with the last time at which it had a
+    /// lag, in milliseconds of cluster time.
+    pub lagging_brokers: BTreeMap<BrokerId, u64>,
     /// The selected event.
     pub event: Option<u64>,
 }
@@ -102,6 +107,8 @@ impl Default for ClusterScreen {
             window_ms: WINDOW_MS,
             pane: ClusterPane::default(),
             client_row: None,
+            client_index: 0,
+            lagging_brokers: BTreeMap::new(),
             event: None,
         }
     }

@@ -4,15 +4,18 @@
 
 use super::ClusterPane;
 use super::clients::selectable_rows;
-use super::layout::{ClusterLayout, name_width};
+use super::layout::{ClusterLayout, topic_name_widths};
+use super::partitions::brokers_with_lag;
 use super::scene;
+use super::selection::highlighted_index;
 use super::state::ClientRow;
 use crate::layout::ScreenLayout;
 use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screen::Screen;
-use crate::screens::{MouseClick, groups, partition};
+use crate::screens::{MouseClick, groups, partition, topics};
+use crate::selection::SCHEMAS_TOPIC;
 use crate::update::actions::dismiss_notices;
 use crate::update::{changes, press_key};
 use crate::widgets::controller_row;
@@ -22,6 +25,10 @@ use std::sync::Arc;
 
 /// The topic of the demo workload that the manual uses.
 const DEMO_MAIN_TOPIC: &str = "orders";
+
+/// How long a broker's column stays wide after its lag has ended, in milliseconds, so that a lag
+/// that comes and goes does not move the columns.
+const LAG_COLUMN_HOLD_MS: u64 = 10_000;
 
 pub(super) static PARTITIONS: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.cluster.list),
@@ -97,7 +104,7 @@ pub(crate) fn select_partition(model: &mut Model, name: PartitionName, filter: &
     model.cluster.list.select_item(name);
 }
 
-fn current_layout(model: &Model) -> Option<ClusterLayout> {
+pub(super) fn current_layout(model: &Model) -> Option<ClusterLayout> {
     Some(ClusterLayout::new(model, &model.view, model.displayed_layout()?))
 }
 
@@ -119,6 +126,7 @@ impl Model {
 fn select_row(model: &mut Model, index: usize) {
     model.cluster.focus_partitions();
     model.cluster.is_chosen = true;
+    model.cluster.list.is_selection_requested = true;
     model.cluster.list.select_index(index, partition_at_index(&model.view, index));
     model.keep_selection_in_view();
 }
@@ -139,7 +147,7 @@ fn is_expanded_topic(row: &PartitionRow) -> bool {
 /// The visible groups and errors.
 fn client_rows(model: &Model) -> Vec<ClientRow> {
     let table = current_layout(model).filter(|_| !model.cluster.shows_scene);
-    table.iter().flat_map(|layout| selectable_rows(layout, &model.view)).collect()
+    table.iter().flat_map(|layout| selectable_rows(layout, model)).collect()
 }
 
 /// Selects a group or an error. Without one, the partitions get the keys.
@@ -148,6 +156,7 @@ fn select_client_row(model: &mut Model, row: Option<ClientRow>) {
     if row.is_some() {
         model.cluster.pane = ClusterPane::Clients;
         model.cluster.client_row = row;
+        model.selection.is_displaced = false;
     }
 }
 
@@ -207,10 +216,7 @@ pub(crate) fn select_adjacent_event(model: &mut Model, is_forward: bool) {
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match model.cluster.focused_client_row().cloned() {
         Some(ClientRow::Group(name)) => {
-            model.groups.list.filter.clear();
-            model.groups.list.select_item(name);
-            model.screen = Screen::Groups;
-            model.groups.pane = groups::GroupsPane::List;
+            groups::show_group(model, name);
             return Vec::new();
         }
         Some(ClientRow::Load(_) | ClientRow::Consumer(_)) => return changes::open_actions(model),
@@ -224,8 +230,9 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     }
     let view = Arc::clone(&model.view);
 
-    let Some(row) =
-        row_at_index(&view, model.cluster.list.index).filter(|row| row.name.is_all_of_topic())
+    let Some(row) = highlighted_index(model)
+        .and_then(|index| row_at_index(&view, index))
+        .filter(|row| row.name.is_all_of_topic())
     else {
         return partition::open(model);
     };
@@ -238,11 +245,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
 
-    model.topics.list.filter.clear();
-    model.topics.list.select_item(topic);
-    model.topics.internal |= row.name.is_internal();
-    model.screen = Screen::Topics;
-    model.records.take().map(|_| Cmd::CloseTail).into_iter().collect()
+    topics::show_topic(model, topic)
 }
 
 /// Gives the keys to the next or the previous pane: partitions, timeline, groups.
@@ -277,10 +280,17 @@ pub(super) fn cycle_sort(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Changes the order. The selected row stays visible at its new place.
+/// Changes the order. The selected row stays visible at its new place. If the user has selected
+/// none, a list that scrolls starts at its top.
 pub(crate) fn sort_by(model: &mut Model, sort: PartitionRowOrder) {
     model.cluster.sort = sort;
     model.cluster.list.is_index_pending = true;
+
+    let scrolls = model.view.user_totals().partitions as usize > table_capacity(model);
+    if scrolls && !model.cluster.list.is_selection_requested {
+        model.cluster.list.select_index(0, None);
+        model.cluster.list.first = 0;
+    }
 }
 
 /// Gives all rows to partitions, or takes them back.
@@ -364,42 +374,54 @@ pub(super) fn on_click(
     Some(if click.is_double { press_key(model, "↵") } else { Vec::new() })
 }
 
-/// A new view: the selection stays with its name, and the window moves only on request.
+/// A new view: the selection stays with its name.
 pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let rows = &view.rows;
     let is_known = |id| view.nodes().any(|card| card.id == id);
     if !model.cluster.broker.is_some_and(is_known) {
+        model.selection.is_displaced |= model.cluster.broker.is_some();
         model.cluster.broker = view.brokers.first().map(|card| card.id);
     }
 
     // The columns do not move while the user scrolls through a long list.
-    if rows.rows.len() == rows.total {
-        model.cluster.list.widest_name = 0;
-    }
-    model.cluster.list.measure_names(rows.rows.iter().map(name_width));
+    model.cluster.list.measure_names(topic_name_widths(&rows.rows), rows.rows.len() == rows.total);
+    let lagging = &mut model.cluster.lagging_brokers;
+    lagging.retain(|_, at_ms| (*at_ms..*at_ms + LAG_COLUMN_HOLD_MS).contains(&view.at_ms));
+    lagging.extend(brokers_with_lag(&view).into_iter().map(|broker| (broker, view.at_ms)));
 
+    let mut candidates =
+        (rows.first..).zip(&rows.rows).filter(|(_, row)| &*row.name.topic != SCHEMAS_TOPIC);
     let is_first_selection = model.cluster.list.selected.is_none() && model.cluster.list.index == 0;
     if is_first_selection {
         // Other screens need a partition.
-        let partitions =
-            (rows.first..).zip(&rows.rows).filter(|(_, row)| !row.name.is_all_of_topic());
+        let partitions = candidates.clone().filter(|(_, row)| !row.name.is_all_of_topic());
         model.cluster.list.index =
             partitions.min_by_key(|(_, row)| row.severity).map_or(0, |(index, _)| index);
     }
 
-    let list = &model.cluster.list;
-    let is_gone = !list.is_item_pending && list.selected.is_some() && rows.selected_index.is_none();
+    // A view that is older than the selection has the index of another row.
+    let selected_index = highlighted_index(model).or(rows.selected_index);
+    let is_gone = model.cluster.list.current().is_some() && selected_index.is_none();
     if is_gone && model.screen == Screen::Partition {
         // The Partition screen reports itself that the partition does not exist, and must not show
         // another one.
     } else if let Some(topic_row) = selected_folded_topic(model).filter(|_| is_gone) {
         // Its topic has a single row again.
         model.cluster.list.select_item(topic_row);
-    } else if model.cluster.list.sync_selection_index(rows.total, rows.selected_index, |index| {
-        partition_at_index(&view, index)
-    }) {
-        model.keep_selection_in_view();
+    } else {
+        if is_gone {
+            move_index_to_topic_row(model);
+        }
+        let item_at = |index| partition_at_index(&view, index);
+        if model.cluster.list.sync_selection_index(rows.total, selected_index, item_at) {
+            model.keep_selection_in_view();
+        }
+    }
+
+    if model.cluster.list.current().is_some_and(|name| &*name.topic == SCHEMAS_TOPIC) {
+        let other = candidates.find(|(_, row)| !row.name.is_internal());
+        model.cluster.list.replace_default(other.map(|(index, row)| (index, row.name.clone())));
     }
 
     if is_first_selection {
@@ -412,16 +434,22 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
         // Topics were collapsed or deleted.
         model.cluster.list.first =
             model.cluster.list.first.min(rows.total.saturating_sub(layout.table.height.into()));
-        if model.cluster.focused_client_row().is_some_and(|row| !client_rows(model).contains(row)) {
-            // After a client has ended, `K` must not act on one that the user has not selected.
-            let is_own = matches!(
-                model.cluster.client_row,
-                Some(ClientRow::Load(_) | ClientRow::Consumer(_))
-            );
-            select_client_row(model, client_rows(model).pop().filter(|_| !is_own));
-        }
     }
     Vec::new()
+}
+
+/// A partition disappears with all rows of its topic, so its neighbour is in the row that the topic
+/// had.
+fn move_index_to_topic_row(model: &mut Model) {
+    let cluster = &mut model.cluster;
+    let Some(name) = cluster.list.current() else { return };
+    let is_below_topic = cluster.sort == PartitionRowOrder::Topic
+        && cluster.list.filter.is_empty()
+        && cluster.visited_topics.contains(&name.topic);
+
+    if is_below_topic && let Ok(partition) = usize::try_from(name.partition) {
+        cluster.list.index = cluster.list.index.saturating_sub(partition + 1);
+    }
 }
 
 /// Moves the first selection from another topic of the demo to its main one, unless that is in a

@@ -132,7 +132,7 @@ fn draw_brokers(
         let has_heading = has_room && table.largest_lag(column) > 0;
 
         if layout.has_broker_cards() {
-            let area = Rect { x: column.x, width: layout.widths.broker, ..layout.brokers };
+            let area = Rect { x: column.x, width: column.width, ..layout.brokers };
             broker_card::draw(pen, area, view, card, is_selected);
         } else {
             broker_card::draw_title(

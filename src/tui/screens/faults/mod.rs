@@ -30,6 +30,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     on_move: update::on_move,
     on_click: update::on_click,
     on_wheel: update::on_wheel,
+    resolve_selection: update::resolve_selection,
     draw: view::draw,
     ..super::DEFAULTS
 };

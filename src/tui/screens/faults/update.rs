@@ -17,6 +17,7 @@ use crate::overlays::forms::link::link_form;
 use crate::overlays::menu::{Actions, MenuItem};
 use crate::screen::Screen;
 use crate::screens::{MouseClick, MouseWheel};
+use crate::selection::{SelectedItem, broker_item};
 use crate::update::actions::{dismiss_notices, open_form};
 use crate::update::changes;
 use kafkarium_command::values::format_link_end;
@@ -45,9 +46,9 @@ pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
 
 /// One step up.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if !model.toasts.is_empty() {
-        dismiss_notices(model);
-    } else if std::mem::take(&mut model.faults.pane) == FaultsPane::Links {
+    // The effect for the selected broker can always be there, so it does not use up the key.
+    model.pending_confirm = None;
+    if !dismiss_notices(model) && std::mem::take(&mut model.faults.pane) == FaultsPane::Links {
         model.screen = Screen::Cluster;
     }
     Vec::new()
@@ -318,4 +319,17 @@ pub(super) fn on_wheel(model: &mut Model, frame: ScreenLayout, wheel: MouseWheel
     };
     model.faults.pane = pane;
     on_move(model, wheel.to_selection_move())
+}
+
+/// Keeps the selection on the highlighted fault, while the faults have the focus.
+pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
+    let mut items = broker_item(model);
+    if model.faults.pane == FaultsPane::Active {
+        let highlighted = fault_list(model, &model.view).highlighted(|fault| fault.ids.clone());
+        model.faults.active.keep(highlighted);
+
+        let fault = fault_list(model, &model.view).selected_row().copied();
+        items.extend(fault.map(|fault| SelectedItem::RemovedBy(fault.undo.clone())));
+    }
+    items
 }

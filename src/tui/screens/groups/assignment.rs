@@ -214,17 +214,18 @@ pub(super) fn member_list<'a>(
         .preferring(least.min(3 * MARKS_CELLS_MIN)),
     ];
 
-    let is_selected_by_client =
-        |member: &GroupMember| screen.members.selected.as_ref() == Some(&member.client);
-    let key = |member: &&GroupMember| {
-        Arc::clone(if is_selected_by_client(member) { &member.client } else { &member.id })
-    };
     let empty_text =
         if group.knows_more_than_state() { "no members" } else { "its members are not known" };
     List::new(columns, group.members.iter().chain(&screen.evicted))
-        .arranged(&screen.members, key)
+        .arranged(&screen.members, |member| member_key(model, member))
         .if_empty(empty_text, ColorRole::Dim)
         .with_top_margin((!has_tasks(group)).into())
+}
+
+/// What identifies a member's row: its member id, or its client id if it is selected by that.
+pub(super) fn member_key(model: &Model, member: &GroupMember) -> Arc<str> {
+    let is_selected_by_client = model.groups.members.selected.as_ref() == Some(&member.client);
+    Arc::clone(if is_selected_by_client { &member.client } else { &member.id })
 }
 
 /// Draws the list of [`member_list`] with the headings of its marks.

@@ -59,7 +59,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
 ];
 
 fn is_on_group(model: &Model) -> bool {
-    model.groups.pane == List && update::selected_group(model).is_some()
+    model.groups.pane == List && update::selected_name(model).is_some()
 }
 
 fn is_on_group_or_partition(model: &Model) -> bool {
@@ -67,7 +67,9 @@ fn is_on_group_or_partition(model: &Model) -> bool {
 }
 
 fn has_partition(model: &Model) -> bool {
-    is_on_group_or_partition(model) && update::selected_topic(model).is_some()
+    // A right click opens the menu before the view has the partitions of its group.
+    let is_loading = update::selected_group(model).is_none();
+    is_on_group_or_partition(model) && (is_loading || update::selected_topic(model).is_some())
 }
 
 fn enter_hint(model: &Model) -> &'static str {

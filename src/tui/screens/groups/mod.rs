@@ -16,7 +16,9 @@ mod view;
 
 pub(crate) use paused::paused_consumers;
 pub use state::{GroupsPane, GroupsScreen};
-pub(crate) use update::selected_topic;
+pub(crate) use update::{
+    delete_command, group_actions, selected_group, selected_topic, show_group,
+};
 pub(crate) use view::state_glyph;
 
 use super::ScreenSpec;
@@ -50,6 +52,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     on_view: update::on_view,
     on_cluster_change: |model| model.groups = GroupsScreen::default(),
     actions: update::actions,
+    resolve_selection: update::resolve_selection,
     draw: view::draw,
     ..super::DEFAULTS
 };

@@ -57,17 +57,21 @@ pub(super) fn offset_columns<'a>() -> Vec<PartitionColumn<'a>> {
         name_column().sortable(),
         Column::number("COMMITTED", |partition: &&GroupPartitionView| {
             Cell::number(partition.committed, format_offset, ColorRole::Dim)
-        }),
+        })
+        .sortable(),
         Column::number("END", |partition: &&GroupPartitionView| {
             Cell::measured(partition.end, |end| format_offset(end.cast_signed()), ColorRole::Dim)
         })
         .at_least(7)
-        .priority(2),
+        .priority(2)
+        .sortable(),
         lag_column().sortable(),
         Column::number("BEHIND BY", |partition: &&GroupPartitionView| {
             Cell::new(format_time_lag(partition), ColorRole::Text)
+                .sorted_as(partition.age_ms.value().map(i128::from))
         })
-        .priority(4),
+        .priority(4)
+        .sortable(),
     ]
 }
 

@@ -80,6 +80,7 @@ pub(super) fn columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
         Column::number(heading, move |partition: &&GroupPartitionView| {
             Cell::number(share_of(group, &partition.name).map(of), format_count, ColorRole::Text)
         })
+        .sortable()
     };
 
     vec![
@@ -89,7 +90,8 @@ pub(super) fn columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
                 share_of(group, &partition.name).map(|share| share.start).or(partition.committed);
             Cell::number(start, format_offset, ColorRole::Text)
         })
-        .priority(4),
+        .priority(4)
+        .sortable(),
         Column::number("END", |partition: &&GroupPartitionView| {
             Cell::number(
                 share_of(group, &partition.name).map(|share| share.end),
@@ -97,7 +99,8 @@ pub(super) fn columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
                 ColorRole::Text,
             )
         })
-        .priority(6),
+        .priority(6)
+        .sortable(),
         lag_column().sortable(),
         count("AVAILABLE", |share| share.available).priority(3),
         count("ACQUIRED", |share| share.acquired),
@@ -106,10 +109,15 @@ pub(super) fn columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
         Column::number("TRIES", |partition: &&GroupPartitionView| {
             let most = share_of(group, &partition.name).and_then(|share| {
                 let deliveries = in_flight_ranges(share).map(|range| range.deliveries).max()?;
-                Some(format_delivery_count(deliveries, share))
+                Some(Cell::number(
+                    Some(deliveries),
+                    |count| format_delivery_count(count, share),
+                    ColorRole::Text,
+                ))
             });
-            Cell::new(most.unwrap_or_else(|| UNKNOWN.to_owned()), ColorRole::Text)
-        }),
+            most.unwrap_or_else(|| Cell::new(UNKNOWN, ColorRole::Text))
+        })
+        .sortable(),
         Column::picture(
             "RECORDS",
             (STRIP_MIN, STRIP_MAX),

@@ -61,5 +61,6 @@ impl GroupsScreen {
         self.members = members;
         self.partitions = partitions;
         self.is_member_open = false;
+        self.evicted.clear();
     }
 }

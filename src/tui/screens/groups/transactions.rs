@@ -30,11 +30,12 @@ pub(super) fn transaction_list<'a>(
         .priority(1),
     ];
 
-    let list = List::new(columns, &groups.transactions);
+    let list = List::new(columns, &groups.transactions)
+        .arranged(&model.groups.transactions, |row| Arc::clone(&row.id));
     if groups.transactions.len() < groups.transactional_ids {
         return list.window(0, groups.transactional_ids);
     }
-    list.arranged(&model.groups.transactions, |row| Arc::clone(&row.id))
+    list
 }
 
 fn transaction_state(row: &TransactionRow) -> (&'static str, ColorRole, String) {

@@ -3,7 +3,7 @@
 //! Invariants: the selection is a name. A change is a line of the command language, shown before it
 //! runs.
 
-use super::assignment::member_list;
+use super::assignment::{member_key, member_list};
 use super::partitions::partition_list;
 use super::transactions::transaction_list;
 use super::{GroupsPane, paused};
@@ -15,7 +15,8 @@ use crate::overlays::forms::group_reset::group_reset_form;
 use crate::overlays::menu::{Actions, MenuItem};
 use crate::pen::width;
 use crate::screen::Screen;
-use crate::screens::partition;
+use crate::screens::{partition, topics};
+use crate::selection::SelectedItem;
 use crate::update::actions::{dismiss_notices, open_form, show_refusal, show_toast};
 use crate::update::changes;
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand, quote_word};
@@ -73,11 +74,22 @@ pub(super) static TRANSACTIONS: ListSpec = ListSpec {
     },
 };
 
-/// Opens the screen, and sorts the groups again.
+/// Opens the list, and sorts the groups again.
 pub(super) fn open_sorted(model: &mut Model) -> Vec<Cmd> {
     model.screen = Screen::Groups;
+    model.groups.pane = GroupsPane::List;
+    model.groups.is_member_open = false;
     model.groups.list.is_order_frozen = false;
     Vec::new()
+}
+
+/// Opens the list with a group selected.
+pub(crate) fn show_group(model: &mut Model, name: Arc<str>) {
+    model.screen = Screen::Groups;
+    model.groups.pane = GroupsPane::List;
+    model.groups.list.filter.clear();
+    model.groups.list.select_item(name);
+    model.groups.reset_details();
 }
 
 /// Keeps the groups in the order of the last view.
@@ -97,8 +109,18 @@ pub(super) fn has_groups(model: &Model) -> bool {
     model.view.groups.as_ref().is_some_and(|groups| groups.known > 0)
 }
 
-pub(super) fn selected_group(model: &Model) -> Option<&GroupDetail> {
-    model.view.groups.as_ref()?.detail.as_deref()
+/// The name of the highlighted group.
+pub(super) fn selected_name(model: &Model) -> Option<&str> {
+    let name = model.groups.list.current()?;
+    model.view.groups.as_ref()?.rows.iter().any(|row| row.name == *name).then_some(name)
+}
+
+/// The details of the selected group, if the view has them. Beside a lesson they are those of any
+/// group, until the one of the lesson exists.
+pub(crate) fn selected_group(model: &Model) -> Option<&GroupDetail> {
+    let detail = model.view.groups.as_ref()?.detail.as_deref()?;
+    let is_selected = model.groups.list.current() == Some(&detail.name);
+    (is_selected || model.screen == Screen::Learn).then_some(detail)
 }
 
 pub(super) fn selected_member(model: &Model) -> Option<&GroupMember> {
@@ -175,9 +197,6 @@ pub(super) fn open_group_topics(model: &mut Model) -> Vec<Cmd> {
     let Some(first) = topics.first() else {
         return show_refusal(model, &format!("{name} has read no topic yet."));
     };
-    model.topics.list.filter.clear();
-    model.topics.list.select_item(Arc::clone(first));
-    model.screen = Screen::Topics;
     if topics.len() > 1 {
         show_toast(
             model,
@@ -186,15 +205,15 @@ pub(super) fn open_group_topics(model: &mut Model) -> Vec<Cmd> {
             String::new(),
         );
     }
-    model.records.take().map(|_| Cmd::CloseTail).into_iter().collect()
+    topics::show_topic(model, Arc::clone(first))
 }
 
-fn delete_command(group: &GroupDetail) -> String {
-    Command::Group(GroupCommand::Delete { name: group.name.to_string() }).to_string()
+pub(crate) fn delete_command(group: &str) -> String {
+    Command::Group(GroupCommand::Delete { name: group.to_owned() }).to_string()
 }
 
-fn describe_command(group: &GroupDetail) -> String {
-    Command::Group(GroupCommand::Describe { name: group.name.to_string() }).to_string()
+fn describe_command(group: &str) -> String {
+    Command::Group(GroupCommand::Describe { name: group.to_owned() }).to_string()
 }
 
 fn transaction_command(verb: &str, transaction: &TransactionRow) -> String {
@@ -203,11 +222,11 @@ fn transaction_command(verb: &str, transaction: &TransactionRow) -> String {
 
 /// Deletes the selected group, after a confirmation.
 pub(super) fn delete_group(model: &mut Model) -> Vec<Cmd> {
-    Vec::from_iter(selected_group(model).map(delete_command).map(Cmd::Run))
+    Vec::from_iter(selected_name(model).map(delete_command).map(Cmd::Run))
 }
 
 pub(super) fn has_actions(model: &Model) -> bool {
-    selected_group(model).is_some() || model.groups.pane == GroupsPane::Transactions
+    selected_name(model).is_some() || model.groups.pane == GroupsPane::Transactions
 }
 
 /// The commands on the selected group, member or transaction.
@@ -233,25 +252,18 @@ pub(super) fn actions(model: &Model) -> Actions {
                 ),
             ],
         }),
-        GroupsPane::List | GroupsPane::Partitions => selected_group(model).map(|group| Actions {
-            title: format!("Group {}", group.name),
-            items: vec![
-                MenuItem::command(
-                    'i',
-                    "describe",
-                    "members, offsets and lag",
-                    describe_command(group),
-                ),
-                MenuItem::command(
-                    'D',
-                    "delete",
-                    "with its committed offsets",
-                    delete_command(group),
-                ),
-            ],
-        }),
+        GroupsPane::List | GroupsPane::Partitions => selected_name(model).map(group_actions),
     };
     actions.unwrap_or_default()
+}
+
+/// The commands on a group, on every screen.
+pub(crate) fn group_actions(group: &str) -> Actions {
+    let items = vec![
+        MenuItem::command('i', "describe", "members, offsets and lag", describe_command(group)),
+        MenuItem::command('D', "delete", "with its committed offsets", delete_command(group)),
+    ];
+    Actions { title: format!("Group {group}"), items }
 }
 
 /// The panes that have something to select. The details of a member replace the partitions.
@@ -310,7 +322,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match model.groups.pane {
         GroupsPane::List if selected_member(model).is_none() => {
-            return Vec::from_iter(selected_group(model).map(describe_command).map(Cmd::Submit));
+            return Vec::from_iter(selected_name(model).map(describe_command).map(Cmd::Submit));
         }
         GroupsPane::List => {
             model.groups.pane = GroupsPane::Members;
@@ -360,9 +372,6 @@ pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
         // The view of an incident has no faults, so the user has to choose.
         return changes::open_menu(model, changes::consumer_actions(&name));
     }
-    if model.groups.pane == GroupsPane::Members {
-        select_shown_member(model);
-    }
     if is_paused {
         return vec![Cmd::Submit(Command::Consume(ConsumeCommand::Resume { name }).to_string())];
     }
@@ -372,12 +381,6 @@ pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
         Command::Consume(ConsumeCommand::Pause { name }).to_string(),
         true,
     )
-}
-
-/// Stores the id of the member that the screen shows as selected, which may be the first one by
-/// default.
-fn select_shown_member(model: &mut Model) {
-    model.groups.members.selected = selected_member(model).map(|member| Arc::clone(&member.id));
 }
 
 /// A new view has the name of a selected group beyond the last window. An empty pane loses the
@@ -410,19 +413,29 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
         freeze_order(model);
     }
 
-    if let Some(group) = &groups.detail {
-        paused::update_rows(&mut model.groups, &view, group);
-    }
-
     let list = &mut model.groups.list;
-    list.measure_names(groups.rows.iter().map(|row| width(&row.name)));
+    let before = list.selected.clone();
+    let names = Vec::from_iter(groups.rows.iter().map(|row| &row.name));
+    list.measure_names(names.iter().map(|name| width(name)), names.len() == groups.total);
     if model.screen == Screen::Groups {
-        let selected =
-            groups.detail.as_ref().map(|group| (groups.selected_index, Arc::clone(&group.name)));
-        list.sync_window(groups.total, selected, |index| group_name_at(groups, index));
+        let detailed = groups.detail.as_ref().map(|group| (groups.selected_index, &group.name));
+        list.sync_window(groups.total, (groups.first_row, &names), detailed);
     } else {
         // A lesson selects its group before it exists.
         list.index = groups.selected_index;
+    }
+
+    // Members and partitions belong to their group.
+    if list.selected != before {
+        model.groups.reset_details();
+        if model.groups.pane != GroupsPane::Transactions {
+            model.groups.pane = GroupsPane::List;
+        }
+    }
+    if let Some(group) = &groups.detail
+        && selected_group(model).is_some()
+    {
+        paused::update_rows(&mut model.groups, &view, group);
     }
 
     let panes = panes(model);
@@ -431,4 +444,40 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
         model.groups.pane = GroupsPane::List;
     }
     Vec::new()
+}
+
+/// Keeps the selection on the highlighted member, partition or transaction.
+pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
+    let group =
+        model.groups.list.current().map(|name| SelectedItem::Named("group", Arc::clone(name)));
+    let mut items = Vec::from_iter(group);
+
+    match (model.groups.pane, selected_group(model), &model.view.groups) {
+        (GroupsPane::Members, Some(group), _) => {
+            let highlighted = member_list(model, &model.view, group)
+                .highlighted(|member| member_key(model, member));
+            model.groups.members.keep(highlighted);
+
+            let client = selected_member(model).map(|member| Arc::clone(&member.client));
+            items.extend(client.map(|name| SelectedItem::Named("consumer", name)));
+        }
+        (GroupsPane::Partitions, Some(group), _) => {
+            let highlighted =
+                partition_list(model, group).highlighted(|partition| partition.name.clone());
+            model.groups.partitions.keep(highlighted);
+        }
+        // Until the view has all transactions, a missing one may still exist.
+        (GroupsPane::Transactions, _, Some(groups))
+            if groups.transactions.len() >= groups.transactional_ids =>
+        {
+            let highlighted =
+                transaction_list(model, groups).highlighted(|row| Arc::clone(&row.id));
+            items.extend(
+                highlighted.clone().map(|(_, id)| SelectedItem::Named("transactional id", id)),
+            );
+            model.groups.transactions.keep(highlighted);
+        }
+        _ => {}
+    }
+    items
 }

@@ -26,7 +26,8 @@ use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, stack};
 use crate::widgets::sparkline;
 use kafkarium_view::{
-    ClusterView, GroupDetail, GroupRow, GroupState, GroupsScreenData, GroupsViewParameters,
+    ClusterView, GroupDetail, GroupRow, GroupSort, GroupState, GroupsScreenData,
+    GroupsViewParameters,
 };
 use ratatui::layout::Rect;
 
@@ -104,7 +105,8 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupRow>> {
         Column::number("MEMBERS", |row: &&GroupRow| {
             Cell::measured(row.members, format_count, ColorRole::Text)
         })
-        .priority(1),
+        .priority(1)
+        .sortable(),
         Column::number("LAG", |row: &&GroupRow| {
             Cell::measured(row.lag, format_lag, lag_role(row.lag)).bold_if(true)
         })
@@ -124,13 +126,16 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupRow>> {
 
 /// A request with only the order in which the host has to sort.
 pub(super) fn host_order(order: Option<&ListOrder>) -> GroupsViewParameters {
-    let by_lag = order.is_some_and(|order| order.heading == "LAG");
-    GroupsViewParameters {
-        by_lag,
-        is_worst_first: order.is_some_and(|order| order.heading == STATE_HEADING),
-        is_reversed: order.is_some_and(|order| order.is_descending != by_lag),
-        ..GroupsViewParameters::default()
-    }
+    let Some(ListOrder { heading, is_descending }) = order else {
+        return GroupsViewParameters::default();
+    };
+    let (sort, is_reversed) = match heading.as_str() {
+        STATE_HEADING => (GroupSort::WorstFirst, *is_descending),
+        "MEMBERS" => (GroupSort::Members, !is_descending),
+        "LAG" => (GroupSort::Lag, !is_descending),
+        _ => (GroupSort::Name, *is_descending),
+    };
+    GroupsViewParameters { sort, is_reversed, ..GroupsViewParameters::default() }
 }
 
 fn row_state(row: &GroupRow) -> (&'static str, ColorRole, &'static str) {
@@ -147,13 +152,15 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let focus = ListFocus::focused_or(screen.pane == GroupsPane::List, ListFocus::Parent);
     let mut list = List::new(group_columns(), &groups.rows)
         .window(groups.first_row, groups.total)
-        .with_cursor(&screen.list, screen.list.index)
         .interactive(&GROUPS, focus);
-    if !frame.is_lesson_view {
-        list = list.titled(
-            Panel::new("Groups")
-                .with_note(crate::attached::format_unmeasured_groups(view).unwrap_or_default()),
-        );
+    if frame.is_lesson_view {
+        list = list.with_cursor(&screen.list, screen.list.index);
+    } else {
+        list =
+            list.with_state(&screen.list, |row| &row.name)
+                .titled(Panel::new("Groups").with_note(
+                    crate::attached::format_unmeasured_groups(view).unwrap_or_default(),
+                ));
     }
     let focus =
         ListFocus::focused_or(screen.pane == GroupsPane::Transactions, ListFocus::Unfocused);
@@ -165,7 +172,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     heights[LIST] = list.full_height();
     heights[TRANSACTION_LIST] =
         if groups.transactional_ids > 0 { transactions.full_height() } else { 0 };
-    let areas = match groups.detail.as_deref() {
+    let areas = match update::selected_group(model) {
         Some(group) => {
             list = list.name_shown_elsewhere(width(&group.name) + 2 <= frame.body.width);
             draw_group(pen, model, view, (groups, group), frame, heights)

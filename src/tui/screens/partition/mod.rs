@@ -12,7 +12,9 @@ mod view;
 
 pub(crate) use state::PartitionScreen;
 
-pub(crate) use update::{on_view, open, open_at_offset, update_axis};
+pub(crate) use update::{
+    on_view, open, open_at_offset, selected_detail, selected_replica, update_axis,
+};
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
@@ -33,6 +35,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     on_move: update::on_move,
     on_click: update::on_click,
     on_wheel: update::on_wheel,
+    resolve_selection: update::resolve_selection,
     draw: view::draw,
     ..super::DEFAULTS
 };

@@ -21,6 +21,8 @@ pub struct PartitionScreen {
     pub zoom: Option<u64>,
     /// Each record has several cells, so that the user can distinguish them.
     pub shows_single_records: bool,
+    /// The last index of the selected replica.
+    pub replica_index: usize,
     /// The first table, if there is no room for all.
     pub pane: u8,
     /// The start of the replay of the last truncation, in real time.

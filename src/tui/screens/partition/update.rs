@@ -13,15 +13,27 @@ use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screen::Screen;
 use crate::screens::{MouseClick, MouseWheel};
+use crate::selection::{SelectedItem, broker_item};
 use crate::update::actions::{dismiss_notices, open_palette};
 use crate::update::changes;
 use crate::widgets::offset_axis;
-use kafkarium_view::PartitionDetailRequest;
-use kafkarium_view::PartitionName;
+use kafkarium_view::{BrokerId, PartitionDetailRequest, PartitionDetailView, PartitionName};
 use std::sync::Arc;
 
 /// The cells of a single record: its border and the last digits of its offset.
 const SINGLE_CELLS: u16 = 4;
+
+/// The details of the selected partition, if the view has them.
+pub(crate) fn selected_detail(model: &Model) -> Option<&PartitionDetailView> {
+    let detail = model.view.partition_detail.as_deref()?;
+    (model.cluster.list.current() == Some(&detail.name)).then_some(detail)
+}
+
+/// The broker of the highlighted replica.
+pub(crate) fn selected_replica(model: &Model) -> Option<BrokerId> {
+    let detail = selected_detail(model)?;
+    Some(detail.replicas[selected_replica_index(model, detail)?].broker)
+}
 
 /// A key of movement: to the next partition, another replica, or along the offsets.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
@@ -54,6 +66,7 @@ pub(super) fn prompt_offset(model: &mut Model) -> Vec<Cmd> {
 /// Opens the filter of the list, to find another partition.
 pub(super) fn open_partition_filter(model: &mut Model) -> Vec<Cmd> {
     model.screen = Screen::Cluster;
+    model.cluster.broker_page = None;
     vec![Cmd::Press("/")]
 }
 
@@ -81,6 +94,7 @@ pub(crate) fn open(model: &mut Model) -> Vec<Cmd> {
         model.cluster.expanded_topics.extend(name.is_internal().then(|| Arc::clone(&name.topic)));
     }
     model.screen = Screen::Partition;
+    model.partition.replica_index = 0;
     model.cluster.focus_partitions();
     model.filter_input = None;
     model.pending_confirm = None;
@@ -279,4 +293,19 @@ pub(super) fn detail_request(model: &Model) -> Option<PartitionDetailRequest> {
     let PartitionScreen { from, per_cell, cells, .. } = model.partition;
     let length = i64::try_from(per_cell.saturating_mul(u64::from(cells))).unwrap_or(i64::MAX);
     Some(PartitionDetailRequest { partition, from, to: from.saturating_add(length) })
+}
+
+/// Keeps the selection on a replica: if the selected broker has none, on the one in its row.
+pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
+    let Some(detail) = selected_detail(model) else { return Vec::new() };
+    let topic = SelectedItem::Named("topic", Arc::clone(&detail.name.topic));
+    let last = detail.replicas.len().saturating_sub(1);
+    let index =
+        selected_replica_index(model, detail).unwrap_or(model.partition.replica_index.min(last));
+
+    if let Some(replica) = detail.replicas.get(index) {
+        model.cluster.broker = Some(replica.broker);
+        model.partition.replica_index = index;
+    }
+    [topic].into_iter().chain(broker_item(model)).collect()
 }

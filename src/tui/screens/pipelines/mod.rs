@@ -41,6 +41,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     on_move: update::on_move,
     on_click: update::on_click,
     headline: headline::pipelines_headline,
+    resolve_selection: update::resolve_selection,
     draw: view::draw,
     ..super::DEFAULTS
 };

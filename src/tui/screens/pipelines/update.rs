@@ -11,9 +11,11 @@ use crate::list::input::move_in_focused;
 use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
+use crate::overlays::Dialog;
 use crate::screen::Screen;
-use crate::screens::{MouseClick, records};
+use crate::screens::{MouseClick, groups, records, topics};
 use crate::search::matches_search;
+use crate::selection::SelectedItem;
 use crate::update::actions::show_toast;
 use kafkarium_command::{Command, Reply};
 use std::sync::Arc;
@@ -124,14 +126,10 @@ pub(super) fn browse_key_hint(model: &Model) -> &'static str {
 /// Opens a topic on the Topics screen, or the application's group on the Groups screen.
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match selected_node(model) {
-        Some(SelectablePipelineNode::Topic(name)) => {
-            model.topics.list.select_item(name);
-            model.screen = Screen::Topics;
-        }
+        Some(SelectablePipelineNode::Topic(name)) => return topics::show_topic(model, name),
         Some(SelectablePipelineNode::Application(name)) => {
             if let Some(group) = application_group(model, &name) {
-                model.groups.list.select_item(group);
-                model.screen = Screen::Groups;
+                groups::show_group(model, group);
             }
         }
         None => {}
@@ -154,6 +152,7 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
             .filter(|chosen| selected_node(model).as_ref() != Some(chosen))
     {
         let text = format!("No client of {} was seen in the last minute.", chosen.name());
+        model.pipelines.chosen = None;
         show_toast(model, HeadlineSeverity::Notice, text, String::new());
     }
     Vec::new()
@@ -281,4 +280,29 @@ pub(super) fn on_click(
         .node_at(&plan, click.at);
     model.pipelines.chosen = Some(found?);
     Some(if click.is_double { open_selected(model) } else { Vec::new() })
+}
+
+/// Replaces a chosen item that has left the graph by its neighbour in the list. Without a choice
+/// the selection follows the bottleneck, until a menu is opened for it.
+pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
+    let view = Arc::clone(&model.view);
+    let Some(pipelines) = view.pipelines.as_deref() else { return Vec::new() };
+    let screen = &mut model.pipelines;
+    if screen.chosen.is_none() && matches!(model.overlays.last(), Some(Dialog::Menu(_))) {
+        screen.chosen = screen.selected_node(pipelines);
+    }
+
+    if screen.chosen.is_some() && !screen.is_choice_unchecked {
+        let rows = list::build_rows(&PipelineGraphLayout::new(pipelines));
+        if let Some(index) = rows.iter().position(|row| Some(&row.node) == screen.chosen.as_ref()) {
+            screen.list.index = index;
+        } else if screen.selected_node(pipelines) != screen.chosen {
+            screen.chosen = rows.get(screen.list.index).or(rows.last()).map(|row| row.node.clone());
+        }
+    }
+
+    Vec::from_iter(selected_node(model).map(|node| match node {
+        SelectablePipelineNode::Application(name) => SelectedItem::Named("application", name),
+        SelectablePipelineNode::Topic(name) => SelectedItem::Named("topic", name),
+    }))
 }

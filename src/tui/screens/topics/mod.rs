@@ -8,19 +8,17 @@ mod update;
 mod view;
 
 pub(crate) use state::TopicsScreen;
+pub(crate) use update::show_topic;
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
-use crate::screen::Screen;
 use kafkarium_view::TopicsViewRequest;
 
 /// The name, keys and handlers of the Topics screen.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Topics",
-    tab: key_binding("5", "topics and their settings", |model| {
-        super::show_screen(model, Screen::Topics)
-    }),
+    tab: key_binding("5", "topics and their settings", update::open),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Less,
@@ -44,6 +42,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
         (model.topics, model.records, model.query) = (TopicsScreen::default(), None, None)
     },
     actions: update::actions,
+    resolve_selection: update::resolve_selection,
     draw: view::draw,
     ..super::DEFAULTS
 };

@@ -13,12 +13,14 @@ use crate::pen::width;
 use crate::screen::Screen;
 use crate::screens::pipelines::SelectablePipelineNode;
 use crate::screens::{cluster, query, records};
+use crate::selection::{SCHEMAS_TOPIC, SelectedItem};
 use crate::update::actions::{
     dismiss_notices, open_form, open_new_topic_form, reject_if_read_only,
 };
 use crate::update::changes;
 use kafkarium_view::{
-    PartitionName, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView,
+    PartitionName, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow,
+    is_internal,
 };
 use std::sync::Arc;
 
@@ -48,10 +50,43 @@ fn topic_name_at(topics: &TopicListView, index: usize) -> Option<Arc<str>> {
     topics.rows.get(index.checked_sub(topics.first_row)?).map(|row| Arc::clone(&row.name))
 }
 
-/// The selected topic. The view may still have the details of another one.
+/// Opens the list of topics. From another screen, an open SQL editor comes first, because closing
+/// it discards the query.
+pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
+    if model.query.is_some() && model.screen != Screen::Topics {
+        model.screen = Screen::Topics;
+        return Vec::new();
+    }
+    show_list(model)
+}
+
+/// Opens the list with a topic selected.
+pub(crate) fn show_topic(model: &mut Model, topic: Arc<str>) -> Vec<Cmd> {
+    model.topics.internal |= is_internal(&topic);
+    model.topics.list.filter.clear();
+    model.topics.list.select_item(topic);
+    show_list(model)
+}
+
+/// Gives the list the focus, and closes the records and the SQL editor, which would replace it.
+fn show_list(model: &mut Model) -> Vec<Cmd> {
+    model.screen = Screen::Topics;
+    model.topics.is_settings_focused = false;
+    match (model.query.take(), model.records.take()) {
+        (Some(_), _) => vec![Cmd::RunSql(None), Cmd::CloseTail],
+        (None, Some(_)) => vec![Cmd::CloseTail],
+        (None, None) => Vec::new(),
+    }
+}
+
+/// The highlighted row. The view may still have the details of another topic.
+fn selected_row(model: &Model) -> Option<&TopicRow> {
+    let name = model.topics.list.current()?;
+    model.view.topics.as_ref()?.rows.iter().find(|row| row.name == *name)
+}
+
 pub(super) fn selected_topic(model: &Model) -> Option<Arc<str>> {
-    model.view.topics.as_ref().filter(|topics| topics.total > 0)?;
-    model.topics.list.selected.clone().filter(|_| !model.topics.list.is_item_pending)
+    selected_row(model).map(|row| Arc::clone(&row.name))
 }
 
 /// Its settings, if the view has them.
@@ -154,8 +189,8 @@ pub(super) fn open_alter_topic_form(model: &mut Model) -> Vec<Cmd> {
 
 /// The commands on the selected topic and setting.
 pub(super) fn actions(model: &Model) -> Actions {
-    let Some(detail) = selected_topic_detail(model) else { return Actions::default() };
-    let name = &detail.row.name;
+    let Some(row) = selected_row(model) else { return Actions::default() };
+    let name = &row.name;
     let mut items = vec![
         MenuItem::command(
             'i',
@@ -181,7 +216,7 @@ pub(super) fn actions(model: &Model) -> Actions {
             line,
         ));
     }
-    let replicas = detail.row.replicas;
+    let replicas = row.replicas;
     if (replicas as usize) < model.view.brokers.len() {
         let line = format!("topic replicate {name} {}", replicas + 1);
         items.push(MenuItem::command('+', "one replica more", "of every partition", line));
@@ -213,11 +248,19 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(topics) = &view.topics else { return cmds };
 
-    let selected =
-        topics.detail.as_ref().map(|detail| (topics.selected_index, Arc::clone(&detail.row.name)));
-    model.topics.list.sync_window(topics.total, selected, |index| topic_name_at(topics, index));
-    model.topics.list.measure_names(topics.rows.iter().map(|row| width(&row.name)));
-    model.topics.is_settings_focused &= topics.total > 0;
+    let list = &mut model.topics.list;
+    let before = list.selected.clone();
+    let names = Vec::from_iter(topics.rows.iter().map(|row| &row.name));
+    let detailed = topics.detail.as_ref().map(|detail| (topics.selected_index, &detail.row.name));
+    list.sync_window(topics.total, (topics.first_row, &names), detailed);
+    list.measure_names(names.iter().map(|name| width(name)), names.len() == topics.total);
+
+    if list.current().is_some_and(|name| &**name == SCHEMAS_TOPIC) {
+        let mut rows = (topics.first_row..).zip(names.into_iter().cloned());
+        list.replace_default(rows.find(|(_, name)| &**name != SCHEMAS_TOPIC));
+    }
+    // The settings belong to their topic.
+    model.topics.is_settings_focused &= list.selected == before;
 
     if std::mem::take(&mut model.topics.is_edit_pending)
         && model.overlays.is_empty()
@@ -226,4 +269,17 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
         open_alter_topic_form(model);
     }
     cmds
+}
+
+/// Keeps the selection on the highlighted setting, whose row moves when it gets a value.
+pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
+    if model.topics.is_settings_focused
+        && let Some(detail) = selected_topic_detail(model)
+    {
+        let highlighted = setting_list(model, detail).highlighted(|setting| setting.name);
+        model.topics.settings.keep(highlighted);
+    }
+    Vec::from_iter(
+        model.topics.list.current().map(|name| SelectedItem::Named("topic", Arc::clone(name))),
+    )
 }

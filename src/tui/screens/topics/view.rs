@@ -58,7 +58,8 @@ fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow
         Column::number("PARTITIONS", move |row: &&TopicRow| count(row.partitions)).sortable(),
         Column::number("RECORDS", |row: &&TopicRow| {
             Cell::number(row.records, format_count, ColorRole::Text)
-        }),
+        })
+        .sortable(),
         Column::number("LAG", move |row: &&TopicRow| {
             let of_other_groups = has_unmeasured_groups.then_some(Measured::Unknown);
             Cell::measured(
@@ -67,10 +68,14 @@ fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow
                 ColorRole::Text,
             )
         })
-        .at_least(5),
-        Column::number("REPLICAS", move |row: &&TopicRow| count(row.replicas)).priority(3),
+        .at_least(5)
+        .sortable(),
+        Column::number("REPLICAS", move |row: &&TopicRow| count(row.replicas))
+            .priority(3)
+            .sortable(),
         Column::number("MIN ISR", move |row: &&TopicRow| setting(row, count(row.min_isr)))
-            .priority(4),
+            .priority(4)
+            .sortable(),
         Column::number("RECORDS/S", |row: &&TopicRow| {
             Cell::new(format_lag(row.records_per_s), ColorRole::Text)
         })
@@ -104,6 +109,10 @@ pub(super) fn host_order(order: Option<&ListOrder>) -> (TopicSort, bool) {
         "NAME" => (TopicSort::Name, *is_descending),
         "PARTITIONS" => (TopicSort::Partitions, !is_descending),
         "RECORDS/S" => (TopicSort::Rate, !is_descending),
+        "RECORDS" => (TopicSort::Records, !is_descending),
+        "LAG" => (TopicSort::Lag, !is_descending),
+        "REPLICAS" => (TopicSort::Replicas, !is_descending),
+        "MIN ISR" => (TopicSort::MinIsr, !is_descending),
         "SIZE" => (TopicSort::Size, !is_descending),
         _ => (TopicSort::WorstFirst, *is_descending),
     }
@@ -245,7 +254,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         view.host.attached.as_ref().is_some_and(|attached| attached.unmeasured_groups > 0);
     let list = List::new(topic_columns(has_unmeasured_groups), &topics.rows)
         .window(topics.first_row, topics.total)
-        .with_cursor(&screen.list, screen.list.index)
+        .with_state(&screen.list, |row| &row.name)
         .interactive(&TOPICS, ListFocus::focused_or(!screen.is_settings_focused, ListFocus::Parent))
         .titled(panel)
         .if_empty(empty_text, ColorRole::Dim);

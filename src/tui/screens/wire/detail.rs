@@ -103,6 +103,10 @@ pub(crate) fn draw_message_detail(
     let (Some(detail), Some(message)) = (&wire.detail, selected_message(model, wire)) else {
         return;
     };
+    if detail.id != message.id {
+        return;
+    }
+
     let kind = if message.is_response { "answer" } else { "request" };
     let ends = format!("{} → {}   {kind}", message.from, message.to);
     let text = format!("{ends} {}", message.correlation_id);

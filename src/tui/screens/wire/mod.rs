@@ -21,6 +21,7 @@ use kafkarium_view::NetworkMessagesRequest;
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Wire",
     tab: key_binding("3", "messages between brokers", |model| {
+        model.wire.is_detail_focused = false;
         super::show_screen(model, Screen::Wire)
     }),
     keys: ScreenKeymap(keys::KEYS),
@@ -39,6 +40,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     on_move: update::on_move,
     on_click: update::on_click,
     headline: headline::healthy_headline,
+    resolve_selection: update::resolve_selection,
     draw: view::draw,
     ..super::DEFAULTS
 };

@@ -10,9 +10,11 @@ use crate::list::input::move_in_focused;
 use crate::list::{ListCursor, ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
+use crate::overlays::Dialog;
 use crate::overlays::menu::{Actions, MenuItem};
 use crate::screen::Screen;
 use crate::screens::MouseClick;
+use crate::selection::SelectedItem;
 use crate::update::actions::dismiss_notices;
 use crate::update::time;
 use kafkarium_command::Command;
@@ -232,4 +234,17 @@ fn endpoint_name(end: &CapturedMessageEndpoint) -> String {
         CapturedMessageEndpoint::Client(_) => "clients".to_owned(),
         CapturedMessageEndpoint::Broker(id) => id.to_string(),
     }
+}
+
+/// Stops following new messages while a menu offers to change the highlighted one.
+pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
+    if matches!(model.overlays.last(), Some(Dialog::Menu(_)))
+        && model.view.host.can.step
+        && let Some(wire) = &model.view.wire
+        && let Some(message) = selected_message(model, wire)
+    {
+        model.wire.list.selected = Some(message.id);
+        return vec![SelectedItem::Named("message", message.id.to_string().into())];
+    }
+    Vec::new()
 }

@@ -271,7 +271,7 @@ pub(crate) fn view(
     }
     let known = rows.len();
     rows.retain(|row| row.name.contains(&request.filter));
-    if request.by_lag {
+    if request.sort == GroupSort::Lag {
         rows.sort_by_key(|row| std::cmp::Reverse(row.lag.value()));
     }
     let total = rows.len();

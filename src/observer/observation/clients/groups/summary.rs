@@ -1,12 +1,12 @@
 //! The worst groups: those on the first screen, each with the trend of its lag, the order of all,
 //! and the worst of each topic.
 //!
-//! Invariant: groups with the same trend are sorted by name, so their rows do not move with each
-//! commit.
+//! Invariant: groups with the same trend are sorted by lag. Those that keep up are sorted by name,
+//! so their rows do not move with each commit.
 
 use super::{COMMIT_DELAY_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLE_MS};
 use kafkarium_view::{
-    FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupState, GroupSummaries, GroupSummary,
+    FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupSort, GroupState, GroupSummaries, GroupSummary,
     GroupsViewParameters, Measured,
 };
 use std::cmp::Reverse;
@@ -23,8 +23,7 @@ const HISTORY_SAMPLES: usize = 12;
 struct SummaryRank {
     has_ended: bool,
     trend: GroupLagTrend,
-    /// The order of magnitude of the lag, which changes less often than the lag.
-    lag_digits: Reverse<Option<u32>>,
+    lag: Reverse<u64>,
     index_by_name: usize,
 }
 
@@ -84,12 +83,15 @@ impl ObservedGroups {
             return ranked.into_iter().map(|(_, group)| group).collect();
         }
 
-        if request.is_worst_first {
-            groups.sort_by_cached_key(|(_, known)| {
+        match request.sort {
+            GroupSort::Name => {}
+            GroupSort::WorstFirst => groups.sort_by_cached_key(|(_, known)| {
                 (known.summary_rank(0, now_ms), Reverse(known.lag))
-            });
-        } else if request.by_lag {
-            groups.sort_by_key(|(_, known)| Reverse(known.lag));
+            }),
+            GroupSort::Lag => groups.sort_by_key(|(_, known)| Reverse(known.lag)),
+            GroupSort::Members => {
+                groups.sort_by_key(|(_, known)| Reverse(known.snapshot.members.len()))
+            }
         }
         if request.is_reversed {
             groups.reverse();
@@ -142,9 +144,7 @@ impl ObservedGroup {
         SummaryRank {
             has_ended: self.state == GroupState::Empty && !self.commits_without_members(now_ms),
             trend: if is_without_problem { GroupLagTrend::KeepsUp } else { trend },
-            lag_digits: Reverse(
-                self.lag.filter(|_| trend < GroupLagTrend::KeepsUp).and_then(u64::checked_ilog10),
-            ),
+            lag: Reverse(if is_without_problem { 0 } else { self.lag.unwrap_or(0) }),
             index_by_name,
         }
     }

@@ -4,6 +4,7 @@ use super::lag::PARTITION_SAMPLE_MS;
 use super::*;
 use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::group::record::CommittedOffset;
+use kafkarium_view::GroupSort;
 use kafkarium_view::Measured;
 use kafkarium_view::{GroupLagTrend, STUCK_AFTER_MS};
 use std::cell::Cell;
@@ -153,18 +154,20 @@ fn a_filter_and_an_order_decide_the_window() {
         ["app-a", "app-b", "other"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
     groups.apply_snapshots(BrokerId(1), 1_000, &snapshot[..1], None, &context);
     groups.apply_snapshots(BrokerId(1), 2_000, &snapshot, None, &GrowingOffsetSource(190));
-    let names = |filter: &str, by_lag| {
-        let view = groups.view(
-            &GroupsViewParameters { filter: filter.to_owned(), by_lag, ..request() },
-            &context,
-        );
+    let names = |filter: &str, sort| {
+        let view = groups
+            .view(&GroupsViewParameters { filter: filter.to_owned(), sort, ..request() }, &context);
         let names: Vec<String> = view.rows.iter().map(|row| row.name.to_string()).collect();
         (names.join(" "), view.total, view.known)
     };
-    assert_eq!(names("", false), ("app-a app-b other".to_owned(), 3, 3));
-    assert_eq!(names("APP", false), ("app-a app-b".to_owned(), 2, 3), "letters of any case");
-    assert_eq!(names("!app", false), ("other".to_owned(), 1, 3));
-    assert_eq!(names("none", true), (String::new(), 0, 3));
+    assert_eq!(names("", GroupSort::Name), ("app-a app-b other".to_owned(), 3, 3));
+    assert_eq!(
+        names("APP", GroupSort::Name),
+        ("app-a app-b".to_owned(), 2, 3),
+        "letters of any case"
+    );
+    assert_eq!(names("!app", GroupSort::Name), ("other".to_owned(), 1, 3));
+    assert_eq!(names("none", GroupSort::Lag), (String::new(), 0, 3));
 }
 
 #[test]

@@ -1,0 +1,98 @@
+//! Replica lag always has its number, a long name takes no column, and numbers sort.
+
+use crate::support::console::simulated::SimulatedConsole;
+use crate::support::console::{assert_shows, dark};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
+use kafkarium_tui::msg::Msg;
+
+const LONG_NAME: &str = "scoring-KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog";
+
+fn console_of(brokers: u8) -> SimulatedConsole {
+    SimulatedConsole::on(InteractiveSim::new(SimRun::interactive(7, brokers), 7), dark(), 80, 24)
+}
+
+/// The last letters of the names that start with `prefix`, in the order of their first rows.
+fn order_of(console: &SimulatedConsole, prefix: &str) -> String {
+    let screen = console.text();
+    let rows = screen.lines().skip(3);
+    rows.filter_map(|row| row.split_once(prefix)?.1.chars().next()).take(3).collect()
+}
+
+#[test]
+fn every_dead_replica_has_its_lag_beside_long_names() {
+    for (brokers, dead_count) in [(3, 1), (5, 1), (9, 1), (9, 4)] {
+        let mut console = console_of(brokers);
+        for topic in ["jobs", LONG_NAME, &format!("{LONG_NAME}-2")] {
+            console.execute(&format!("topic create {topic} --partitions 1 --replicas {brokers}"));
+        }
+        (0..dead_count).for_each(|index| console.execute(&format!("stop {}", brokers - index)));
+        console.advance(4_000);
+        console.execute("produce jobs --count 437");
+        console.advance(2_000);
+
+        for (columns, rows) in [(80, 24), (120, 35)] {
+            console.send(Msg::Resize(columns, rows));
+            console.refresh();
+            let screen = console.text();
+            let row = screen.lines().find(|row| row.starts_with('▍')).expect("a selection");
+            assert_eq!(row.matches("437 │").count(), usize::from(dead_count), "{screen}");
+            assert!(row.matches('│').count() > usize::from(brokers), "{screen}");
+        }
+    }
+}
+
+#[test]
+fn one_long_name_leaves_the_other_columns_their_place() {
+    let mut console = console_of(3);
+    for name in ["jobs", LONG_NAME] {
+        console.execute(&format!("topic create {name} --partitions 1"));
+        console.execute(&format!("group reset {name} jobs --to earliest --execute"));
+        console.advance(1_000);
+
+        for (tab, texts) in [
+            ("1", ["◆ leader", "MEMBERS"]),
+            ("4", ["MEMBERS", "LAST 60 S"]),
+            ("5", ["RECORDS/S", "SIZE"]),
+        ] {
+            console.keys(tab);
+            assert_shows(&console.text(), &texts);
+        }
+    }
+}
+
+#[test]
+fn the_worst_come_first_by_lag_and_numeric_columns_sort() {
+    let mut console = console_of(5);
+    console.send(Msg::Resize(120, 35));
+    for (name, min_isr) in [("a", 2), ("b", 1), ("c", 3)] {
+        console.execute(&format!("topic create topic-{name} --partitions 1 --replicas 5 --config min.insync.replicas={min_isr}"));
+    }
+    console.execute("stop 5");
+    for (name, records, offset) in [("a", 40, 0), ("b", 90, 10), ("c", 60, 40)] {
+        console.execute(&format!("produce topic-{name} --count {records}"));
+        console.advance(1_000);
+        console.execute(&format!("group reset group-{name} topic-{name} --to {offset} --execute"));
+    }
+    console.advance(3_000);
+
+    console.keys("s");
+    assert_eq!(order_of(&console, "topic-"), "bca", "{}", console.text());
+    assert_eq!(order_of(&console, "group-"), "bac", "{}", console.text());
+
+    console.execute("topic replicate topic-a 3");
+    console.execute("consume topic-c --group group-d");
+    console.advance(5_000);
+    console.keys("5ss");
+    for (heading, order) in
+        [("MIN ISR", "cab"), ("REPLICAS", "bca"), ("LAG", "bac"), ("RECORDS", "bca")]
+    {
+        console.keys("s");
+        assert_shows(&console.text(), &[&format!("{heading} ↓")]);
+        assert_eq!(order_of(&console, "topic-"), order, "{}", console.text());
+    }
+
+    console.keys("4sss");
+    assert_shows(&console.text(), &["MEMBERS ↓"]);
+    assert_eq!(order_of(&console, "group-"), "dab", "{}", console.text());
+}
