@@ -50,15 +50,15 @@ const UNKNOWN_HOST: &str = "";
 pub fn run(command: &AclCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = with_retries(transport, |transport| match command {
         AclCommand::List { resource, principal, operation } => {
-            list(resource, principal.as_deref(), *operation, transport)
+            list(resource, principal.as_deref(), *operation, transport).map(Reply::from)
         }
         AclCommand::Explain { principal, operation, resource, host } => {
             let query =
                 AccessQuery { principal, operation: *operation, resource, host: host.as_deref() };
-            explain_access(query, transport)
+            explain_access(query, transport).map(Reply::from)
         }
-        AclCommand::Add(change) => add(change, transport),
-        AclCommand::Remove(change) => remove(change, transport),
+        AclCommand::Add(change) => add(change, transport).map(Reply::from),
+        AclCommand::Remove(change) => remove(change, transport).map(Reply::from),
     });
     outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
@@ -150,20 +150,26 @@ fn list(
     principal: Option<&str>,
     operation: Option<Operation>,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<AclListing, AdminError> {
     let mut found = describe_acls(filter, principal, transport)?;
     found.acls.retain(|acl| operation.is_none_or(|operation| acl.operation == operation));
 
-    const HEADS: [&str; 7] =
-        ["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"];
-    let rows: Vec<Vec<String>> = found.acls.iter().map(acl_row).collect();
-    let mut output =
-        if rows.is_empty() { "no ACLs".to_owned() } else { format_table(&HEADS, &rows) };
-    found.unknown_acls_note().iter().for_each(|note| output.push_str(&format!("\n{note}")));
-    Ok(Reply::success_with_data(
-        output,
-        found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect(),
-    ))
+    Ok(found)
+}
+
+impl From<AclListing> for Reply {
+    fn from(found: AclListing) -> Reply {
+        const HEADS: [&str; 7] =
+            ["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"];
+        let rows: Vec<Vec<String>> = found.acls.iter().map(acl_row).collect();
+        let mut output =
+            if rows.is_empty() { "no ACLs".to_owned() } else { format_table(&HEADS, &rows) };
+        found.unknown_acls_note().iter().for_each(|note| output.push_str(&format!("\n{note}")));
+        Reply::success_with_data(
+            output,
+            found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect(),
+        )
+    }
 }
 
 fn acl_row(acl: &Acl) -> Vec<String> {
@@ -295,10 +301,23 @@ fn format_verdict(decision: AclDecision<'_>) -> &'static str {
     if decision.is_allowed() { "may" } else { "may not" }
 }
 
-fn explain_access(
-    query: AccessQuery<'_>,
+/// The result of `acl explain`: everything that decides the query.
+struct AccessExplanation<'a> {
+    query: AccessQuery<'a>,
+    acls: AclIndex,
+    settings: BrokerAuthConfig,
+    /// The addresses that ACLs name, if the query has none. Each gets its own decision.
+    hosts: BTreeSet<String>,
+    /// What the cluster does not report, a sentence each.
+    unreported: Vec<String>,
+    /// The command of Kafka's tool that would allow the operation.
+    grant_command: Option<String>,
+}
+
+fn explain_access<'a>(
+    query: AccessQuery<'a>,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<AccessExplanation<'a>, AdminError> {
     let AccessQuery { principal, operation, resource, host } = query;
     let filter = AclResourceFilter { kind: Some(resource.kind), name: Some(resource.name.clone()) };
     let found = describe_acls(&filter, None, transport)?;
@@ -313,78 +332,96 @@ fn explain_access(
         .filter(|named| host.is_none() && named != WILDCARD);
     let hosts: BTreeSet<String> = hosts.collect();
     let acls: AclIndex = found.acls.into_iter().collect();
-    let decide = |host| {
-        acls.authorize(
-            &settings,
-            AclPrincipalAndHost { principal, host },
-            operation,
-            (resource.kind, &resource.name),
-        )
-    };
-    let decision = decide(host.unwrap_or(UNKNOWN_HOST));
-    // Without an address, each address in the ACLs gets its own result.
-    let others = hosts.iter().map(|host| (host, decide(host)));
-    let others: Vec<_> =
-        others.filter(|(_, other)| other.is_allowed() != decision.is_allowed()).collect();
 
-    let from = host.map(|host| format!(" from {host}")).unwrap_or_default();
-    let mut lines = vec![format!(
-        "{principal} {} {operation} on {resource}{from}: {}.",
-        format_verdict(decision),
-        decision_reason(decision, resource)
-    )];
-    let other = |(host, other): &(&String, AclDecision<'_>)| {
-        format!("From {host} it {}: {}.", format_verdict(*other), decision_reason(*other, resource))
+    let grant = AclChangeArgs {
+        principal: principal.to_owned(),
+        operations: AclOperations(vec![operation]),
+        resource: resource.clone(),
+        prefixed: false,
+        host: host.unwrap_or(WILDCARD).to_owned(),
+        deny: false,
     };
-    lines.extend(others.iter().map(other));
-    lines.extend(unreported.iter().map(|unreported| format!("{unreported}.")));
-    if !decision.is_allowed() && !matches!(decision, AclDecision::Denied(_)) {
-        let change = AclChangeArgs {
-            principal: principal.to_owned(),
-            operations: AclOperations(vec![operation]),
-            resource: resource.clone(),
-            prefixed: false,
-            host: host.unwrap_or(WILDCARD).to_owned(),
-            deny: false,
-        };
-        lines.extend(
-            kafka_acls_command(&change, "add", transport)
-                .map(|line| format!("An administrator allows it:\n  {line}")),
-        );
-    }
-
-    let mut data = decision_json(query, decision);
-    data["other_hosts"] = others
-        .iter()
-        .map(|(host, other)| {
-            let reason = decision_reason(*other, resource);
-            json!({ "host": host, "allowed": other.is_allowed(), "reason": reason })
-        })
-        .collect();
-    data["not_known"] = json!(unreported);
-    Ok(Reply::success_with_data(lines.join("\n"), data))
+    let grant_command = kafka_acls_command(&grant, "add", transport);
+    Ok(AccessExplanation { query, acls, settings, hosts, unreported, grant_command })
 }
 
-/// The result as JSON.
-fn decision_json(query: AccessQuery<'_>, decision: AclDecision<'_>) -> Value {
-    let AccessQuery { principal, operation, resource, host } = query;
-    let (acl, by) = match decision {
-        AclDecision::Allowed(acl) | AclDecision::Denied(acl) => (json!(AclJson::from(acl)), "acl"),
-        AclDecision::SuperUser => (Value::Null, SUPER_USERS),
-        AclDecision::NoAclFound { .. } => (Value::Null, ALLOW_EVERYONE),
-        AclDecision::NoMatchingAllow => (Value::Null, "no acl"),
-    };
-    json!({
-        "allowed": decision.is_allowed(),
-        "principal": principal,
-        "operation": operation.name(),
-        "resource_type": resource.kind.name(),
-        "resource_name": resource.name,
-        "host": host,
-        "decided_by": by,
-        "acl": acl,
-        "reason": decision_reason(decision, resource),
-    })
+impl AccessExplanation<'_> {
+    fn decide<'a>(&'a self, host: &'a str) -> AclDecision<'a> {
+        let AccessQuery { principal, operation, resource, .. } = self.query;
+        let client = AclPrincipalAndHost { principal, host };
+        self.acls.authorize(&self.settings, client, operation, (resource.kind, &resource.name))
+    }
+
+    fn decision(&self) -> AclDecision<'_> {
+        self.decide(self.query.host.unwrap_or(UNKNOWN_HOST))
+    }
+
+    /// The addresses with the opposite decision.
+    fn exceptions(&self) -> impl Iterator<Item = (&String, AclDecision<'_>)> {
+        let is_allowed = self.decision().is_allowed();
+        let decisions = self.hosts.iter().map(|host| (host, self.decide(host)));
+        decisions.filter(move |(_, other)| other.is_allowed() != is_allowed)
+    }
+
+    fn to_text(&self) -> String {
+        let AccessQuery { principal, operation, resource, host } = self.query;
+        let decision = self.decision();
+        let from = host.map(|host| format!(" from {host}")).unwrap_or_default();
+        let mut lines = vec![format!(
+            "{principal} {} {operation} on {resource}{from}: {}.",
+            format_verdict(decision),
+            decision_reason(decision, resource)
+        )];
+
+        for (host, other) in self.exceptions() {
+            let reason = decision_reason(other, resource);
+            lines.push(format!("From {host} it {}: {reason}.", format_verdict(other)));
+        }
+        lines.extend(self.unreported.iter().map(|unreported| format!("{unreported}.")));
+        if !decision.is_allowed()
+            && !matches!(decision, AclDecision::Denied(_))
+            && let Some(command) = &self.grant_command
+        {
+            lines.push(format!("An administrator allows it:\n  {command}"));
+        }
+        lines.join("\n")
+    }
+
+    fn to_json(&self) -> Value {
+        let AccessQuery { principal, operation, resource, host } = self.query;
+        let decision = self.decision();
+        let other_hosts = self.exceptions().map(|(host, other)| {
+            let reason = decision_reason(other, resource);
+            json!({ "host": host, "allowed": other.is_allowed(), "reason": reason })
+        });
+        let (acl, by) = match decision {
+            AclDecision::Allowed(acl) | AclDecision::Denied(acl) => {
+                (json!(AclJson::from(acl)), "acl")
+            }
+            AclDecision::SuperUser => (Value::Null, SUPER_USERS),
+            AclDecision::NoAclFound { .. } => (Value::Null, ALLOW_EVERYONE),
+            AclDecision::NoMatchingAllow => (Value::Null, "no acl"),
+        };
+        json!({
+            "allowed": decision.is_allowed(),
+            "principal": principal,
+            "operation": operation.name(),
+            "resource_type": resource.kind.name(),
+            "resource_name": resource.name,
+            "host": host,
+            "decided_by": by,
+            "acl": acl,
+            "reason": decision_reason(decision, resource),
+            "other_hosts": Value::from_iter(other_hosts),
+            "not_known": self.unreported,
+        })
+    }
+}
+
+impl From<AccessExplanation<'_>> for Reply {
+    fn from(explanation: AccessExplanation<'_>) -> Reply {
+        Reply::success_with_data(explanation.to_text(), explanation.to_json())
+    }
 }
 
 /// The equivalent command of Kafka's own tool; `None`: it cannot reach the cluster.
@@ -430,14 +467,23 @@ fn format_acls(acls: &[Acl]) -> String {
 }
 
 /// The changed ACLs, with the equivalent command of Kafka's own tool.
-fn changed_acls_reply(verb: &str, acls: &[Acl], kafka_command: Option<String>) -> Reply {
-    let data: Vec<Value> = acls.iter().map(|acl| json!(AclJson::from(acl))).collect();
-    let line = kafka_command.iter().map(|line| format!("\nSame as {line}")).collect::<String>();
-    let key = verb.to_lowercase();
-    Reply::success_with_data(
-        format!("{verb}:\n{}{line}", format_acls(acls)),
-        json!({ key: data, "same_as": kafka_command }),
-    )
+struct ChangedAcls {
+    /// `Added` or `Removed`.
+    verb: &'static str,
+    acls: Vec<Acl>,
+    kafka_command: Option<String>,
+}
+
+impl From<ChangedAcls> for Reply {
+    fn from(ChangedAcls { verb, acls, kafka_command }: ChangedAcls) -> Reply {
+        let data: Vec<Value> = acls.iter().map(|acl| json!(AclJson::from(acl))).collect();
+        let line = kafka_command.iter().map(|line| format!("\nSame as {line}")).collect::<String>();
+        let key = verb.to_lowercase();
+        Reply::success_with_data(
+            format!("{verb}:\n{}{line}", format_acls(&acls)),
+            json!({ key: data, "same_as": kafka_command }),
+        )
+    }
 }
 
 /// An ACL as a request to create it contains it.
@@ -452,7 +498,7 @@ pub fn to_acl_creation(acl: &Acl) -> AclCreation {
         .with_permission_type(acl.permission.code())
 }
 
-fn add(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+fn add(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<ChangedAcls, AdminError> {
     let acls = change.acls();
     let request =
         CreateAclsRequest::default().with_creations(acls.iter().map(to_acl_creation).collect());
@@ -460,10 +506,17 @@ fn add(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply, A
     for result in &response.results {
         check_acl_error(result.error_code, result.error_message.as_ref())?;
     }
-    Ok(changed_acls_reply("Added", &acls, kafka_acls_command(change, "add", transport)))
+    Ok(ChangedAcls {
+        verb: "Added",
+        acls,
+        kafka_command: kafka_acls_command(change, "add", transport),
+    })
 }
 
-fn remove(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+fn remove(
+    change: &AclChangeArgs,
+    transport: &mut dyn Transport,
+) -> Result<ChangedAcls, AdminError> {
     let (existing, missing) = fetch_existing_and_missing(change, transport)?;
     if existing.is_empty() {
         return Err(AdminError::new(format!("there is no such ACL:\n{}", format_acls(&missing))));
@@ -479,7 +532,11 @@ fn remove(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply
             check_acl_error(acl.error_code, acl.error_message.as_ref())?;
         }
     }
-    Ok(changed_acls_reply("Removed", &existing, kafka_acls_command(change, "remove", transport)))
+    Ok(ChangedAcls {
+        verb: "Removed",
+        acls: existing,
+        kafka_command: kafka_acls_command(change, "remove", transport),
+    })
 }
 
 /// The filter that matches exactly this ACL.

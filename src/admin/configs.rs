@@ -90,45 +90,85 @@ fn fetch_settings(
     Ok(settings)
 }
 
+/// A setting, with the value that applies to its resource.
+#[derive(Debug, Clone)]
+pub struct DescribedSetting {
+    pub name: String,
+    /// `None` if it has none, or is a secret.
+    pub value: Option<String>,
+    /// Where the value is set: `topic`, `broker`, `default` and others.
+    pub source: &'static str,
+    pub is_read_only: bool,
+    pub is_sensitive: bool,
+}
+
+impl DescribedSetting {
+    fn to_text(&self) -> String {
+        let missing = if self.is_sensitive { "(hidden)" } else { "(none)" };
+        let fixed = if self.is_read_only { ", fixed" } else { "" };
+        format!(
+            "{} = {} ({}{fixed})",
+            self.name,
+            self.value.as_deref().unwrap_or(missing),
+            self.source
+        )
+    }
+
+    fn to_json(&self) -> Value {
+        json!({
+            "name": self.name,
+            "value": self.value,
+            "source": self.source,
+            "read_only": self.is_read_only,
+            "sensitive": self.is_sensitive,
+        })
+    }
+}
+
+/// The result of `config describe`.
+pub(super) struct SettingList {
+    entity: ConfigResourceArg,
+    /// In the order of their names.
+    pub(super) settings: Vec<DescribedSetting>,
+}
+
+impl SettingList {
+    pub(super) fn to_text(&self) -> String {
+        if self.settings.is_empty() {
+            return format!("{}: nothing but defaults (--all shows them)", self.entity);
+        }
+        Vec::from_iter(self.settings.iter().map(DescribedSetting::to_text)).join("\n")
+    }
+
+    pub(super) fn to_json(&self) -> Value {
+        self.settings.iter().map(DescribedSetting::to_json).collect()
+    }
+}
+
+impl From<SettingList> for Reply {
+    fn from(list: SettingList) -> Reply {
+        Reply::success_with_data(list.to_text(), list.to_json())
+    }
+}
+
 pub(super) fn describe(
     entity: &ConfigResourceArg,
     all: bool,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<SettingList, AdminError> {
     let mut configs = fetch_settings(entity, transport)?;
     configs.retain(|config| all || config.config_source != DEFAULT_CONFIG);
     configs.sort_by(|a, b| a.name.cmp(&b.name));
 
-    let mut lines = Vec::new();
-    let mut data = Vec::new();
-    for config in configs {
+    let settings = configs.into_iter().map(|config| DescribedSetting {
+        name: config.name.to_string(),
         // A cluster may report secrets: they stay hidden.
-        let value =
-            if config.is_sensitive { None } else { config.value.as_ref().map(ToString::to_string) };
-        let shown = match &value {
-            _ if config.is_sensitive => "(hidden)",
-            Some(value) => value,
-            None => "(none)",
-        };
-        let fixed = if config.read_only { ", fixed" } else { "" };
-        lines.push(format!(
-            "{} = {shown} ({}{fixed})",
-            config.name,
-            config_source_name(config.config_source)
-        ));
-        data.push(json!({
-            "name": config.name.to_string(),
-            "value": value,
-            "source": config_source_name(config.config_source),
-            "read_only": config.read_only,
-            "sensitive": config.is_sensitive,
-        }));
-    }
-
-    if lines.is_empty() {
-        lines.push(format!("{entity}: nothing but defaults (--all shows them)"));
-    }
-    Ok(Reply::success_with_data(lines.join("\n"), Value::Array(data)))
+        value: if config.is_sensitive { None } else { config.value.map(|value| value.to_string()) },
+        source: config_source_name(config.config_source),
+        is_read_only: config.read_only,
+        is_sensitive: config.is_sensitive,
+    });
+    Ok(SettingList { entity: entity.clone(), settings: settings.collect() })
 }
 
 /// Whether a group has settings of its own. A cluster that refuses the request, as before Kafka
@@ -169,24 +209,62 @@ pub(super) fn fetch_topic_overrides(
     Ok(overrides)
 }
 
-pub(super) fn alter(
-    entity: &ConfigResourceArg,
-    changed: &[KeyValueArg],
-    deleted: &[String],
-    transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
-    let outcome = alter_and_compare(entity, changed, deleted, transport)?;
-    let data =
-        json!({"set": changed.len(), "deleted": deleted.len(), "changed": outcome.changed_count});
-    Ok(Reply::success_with_data(format!("{entity}: {}.", outcome.text), data))
-}
-
 /// What a change of settings has done.
 pub(super) struct AlterOutcome {
-    /// `None`: the earlier values are unknown.
-    pub changed_count: Option<usize>,
+    entity: ConfigResourceArg,
+    pub(super) set_count: usize,
+    deleted_count: usize,
+    comparison: Comparison,
+}
+
+/// How the new settings compare with the earlier ones.
+enum Comparison {
+    /// No person reads the reply.
+    Skipped,
+    /// The earlier values could not be read.
+    Unknown,
+    /// The names of the settings that had their new value, and of the deleted ones that had none.
+    Known { same: Vec<String>, absent: Vec<String> },
+}
+
+impl AlterOutcome {
+    /// `None` if the earlier values are unknown.
+    pub(super) fn changed_count(&self) -> Option<usize> {
+        let Comparison::Known { same, absent } = &self.comparison else { return None };
+        Some(self.set_count + self.deleted_count - same.len() - absent.len())
+    }
+
     /// `1 setting changed`, and why the others did not.
-    pub text: String,
+    pub(super) fn to_text(&self) -> String {
+        let count = self.changed_count().unwrap_or(self.set_count + self.deleted_count);
+        let settings = format_counted_noun(count, "setting");
+        let (same, absent) = match &self.comparison {
+            // The hash of a simulated run depends on this text.
+            Comparison::Skipped => return format!("{settings} changed"),
+            Comparison::Unknown => {
+                return format!("{settings} applied; the earlier values are unknown");
+            }
+            Comparison::Known { same, absent } => (same, absent),
+        };
+
+        let changed =
+            if count == 0 { "no change".to_owned() } else { format!("{settings} changed") };
+        let same = same.iter().map(|key| format!("{key} had this value"));
+        let unchanged =
+            Vec::from_iter(same.chain(absent.iter().map(|key| format!("{key} was not set"))));
+        if unchanged.is_empty() { changed } else { format!("{changed} ({})", unchanged.join(", ")) }
+    }
+}
+
+impl From<AlterOutcome> for Reply {
+    fn from(outcome: AlterOutcome) -> Reply {
+        let data = json!({
+            "set": outcome.set_count,
+            "deleted": outcome.deleted_count,
+            "changed": outcome.changed_count(),
+        });
+        Reply::success_with_data(format!("{}: {}.", outcome.entity, outcome.to_text()), data)
+    }
 }
 
 /// Changes settings, with retries, and compares them with their earlier values.
@@ -194,18 +272,21 @@ pub(super) struct AlterOutcome {
 /// # Errors
 /// If the cluster refuses the change, or a deleted name is no setting. Brokers accept such a
 /// deletion, which would hide a typo.
-pub(super) fn alter_and_compare(
+pub(super) fn alter(
     entity: &ConfigResourceArg,
     set: &[KeyValueArg],
     deleted: &[String],
     transport: &mut dyn Transport,
 ) -> Result<AlterOutcome, AdminError> {
-    let requested_count = set.len() + deleted.len();
+    let outcome = |comparison| AlterOutcome {
+        entity: entity.clone(),
+        set_count: set.len(),
+        deleted_count: deleted.len(),
+        comparison,
+    };
     if !transport.reports_changes() {
-        // The reply goes only into the trace of a simulated run, whose hash depends on this text.
         with_retries(transport, |transport| alter_entity(entity, set, deleted, transport))?;
-        let text = format!("{} changed", format_counted_noun(requested_count, "setting"));
-        return Ok(AlterOutcome { changed_count: None, text });
+        return Ok(outcome(Comparison::Skipped));
     }
 
     // Before the retries, because an attempt without a response may have changed them. A user may
@@ -222,29 +303,13 @@ pub(super) fn alter_and_compare(
     // Also if nothing seems to change: the broker that has answered may lag behind the controller.
     with_retries(transport, |transport| alter_entity(entity, set, deleted, transport))?;
 
-    let Some(before) = before else {
-        let text = format!(
-            "{} applied; the earlier values are unknown",
-            format_counted_noun(requested_count, "setting")
-        );
-        return Ok(AlterOutcome { changed_count: None, text });
-    };
+    let Some(before) = before else { return Ok(outcome(Comparison::Unknown)) };
     let same = set.iter().filter(|setting| before.has_value(setting));
     let absent = deleted.iter().filter(|key| before.find_own(key).is_none());
-    let unchanged: Vec<String> = same
-        .map(|setting| format!("{} had this value", setting.key))
-        .chain(absent.map(|key| format!("{key} was not set")))
-        .collect();
-
-    let changed_count = requested_count - unchanged.len();
-    let mut text = match changed_count {
-        0 => "no change".to_owned(),
-        count => format!("{} changed", format_counted_noun(count, "setting")),
-    };
-    if !unchanged.is_empty() {
-        text.push_str(&format!(" ({})", unchanged.join(", ")));
-    }
-    Ok(AlterOutcome { changed_count: Some(changed_count), text })
+    Ok(outcome(Comparison::Known {
+        same: same.map(|setting| setting.key.clone()).collect(),
+        absent: absent.cloned().collect(),
+    }))
 }
 
 /// The settings of a resource before a change.

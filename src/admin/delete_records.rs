@@ -11,7 +11,7 @@ use kafka_protocol::messages::delete_records_request::{
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_command::{PartitionArg, Reply};
+use kafkarium_command::{PartitionArg, PartitionTarget, Reply};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::json;
@@ -125,8 +125,24 @@ fn raise_log_starts(
 
     match partitions.iter().find(|partition| !starts.contains_key(&partition.partition_index)) {
         Some(missing) => {
-            Err(AdminError::new(format!("{}: no answer", name_of(missing.partition_index))))
+            Err(AdminError::new(format!("the response lacks {}", name_of(missing.partition_index))))
         }
         None => Ok(starts),
+    }
+}
+
+/// Fails if the name of a partition is also that of a topic.
+pub(super) fn refuse_ambiguous(
+    target: &PartitionTarget,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
+    if target.is_explicit || !transport.reports_changes() {
+        return Ok(());
+    }
+    match super::lookup::topic_exists(&target.partition.to_string(), transport) {
+        Ok(true) => Err(AdminError::new(target.ambiguity_error())),
+        Err(error) if error.is_temporary() => Err(error),
+        // A user who may not describe that topic cannot mean it.
+        Ok(false) | Err(_) => Ok(()),
     }
 }

@@ -6,19 +6,23 @@
 //! broker's message. Retriable errors, for example during an election of the controller, are
 //! retried until the timeout.
 //!
+//! Requests return a type, such as [`TopicDescription`], and `Reply::from` renders it last.
+//!
 //! Not here: connections, API versions and clocks. An implementation of [`Transport`] has them.
 #![forbid(unsafe_code)]
 
 pub mod acls;
 mod brokers;
-mod configs;
+pub mod configs;
 pub mod current_metadata;
 mod delete_records;
+mod deletion;
 pub mod groups;
 mod last_records;
 pub mod lookup;
 mod partitions;
 pub mod permissions;
+pub mod queries;
 mod quorum;
 mod quotas;
 pub mod reassignment;
@@ -27,10 +31,12 @@ pub mod runner;
 mod tests;
 pub mod topic_copy;
 mod topic_difference;
+mod topic_results;
 mod topics;
 mod transactions;
 
 pub use topic_difference::TopicDifference;
+pub use topic_results::{ListedTopic, PartitionDescription, TopicDescription};
 
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::MetadataResponse;
@@ -115,7 +121,7 @@ pub trait Transport {
     }
 
     /// Whether a person reads the replies, so that a command first reads the settings that it
-    /// changes.
+    /// changes, and checks for names with two meanings.
     fn reports_changes(&self) -> bool {
         true
     }
@@ -143,12 +149,13 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         Command::Topic(command) => run_topic_command(command, transport),
         Command::Config(ConfigCommand::Describe { entity, all }) => {
             with_retries(transport, |transport| configs::describe(entity, *all, transport))
+                .map(Reply::from)
         }
         Command::Config(ConfigCommand::Alter { entity, set, delete }) => {
-            configs::alter(entity, set, delete, transport)
+            configs::alter(entity, set, delete, transport).map(Reply::from)
         }
         Command::Reassign(ReassignCommand::List) => {
-            with_retries(transport, reassignment::list_ongoing_reassignments)
+            with_retries(transport, reassignment::list_ongoing_reassignments).map(Reply::from)
         }
         Command::Elect(ElectCommand::Align) => {
             return Some(Reply::unavailable(
@@ -159,16 +166,20 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
             with_retries(transport, |transport| {
                 partitions::elect_leaders(partitions, partitions::PREFERRED, transport)
             })
+            .map(Reply::from)
         }
         Command::Elect(ElectCommand::Unclean { partitions }) => {
             with_retries(transport, |transport| {
                 partitions::elect_leaders(partitions, partitions::UNCLEAN, transport)
             })
+            .map(Reply::from)
         }
         Command::Broker(BrokerCommand::Describe { id }) => {
-            with_retries(transport, |transport| brokers::describe(*id, transport))
+            with_retries(transport, |transport| brokers::describe(*id, transport)).map(Reply::from)
         }
-        Command::Quorum(QuorumCommand::Describe) => with_retries(transport, quorum::describe),
+        Command::Quorum(QuorumCommand::Describe) => {
+            with_retries(transport, quorum::describe).map(Reply::from)
+        }
         Command::Group(command) => return Some(groups::run(command, transport)),
         Command::Transaction(command) => return Some(transactions::run(command, transport)),
         Command::Acl(command) => return Some(acls::run(command, transport)),
@@ -214,11 +225,12 @@ fn run_topic_command(
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
     match command {
-        TopicCommand::List { internal } => {
-            with_retries(transport, |transport| topics::list(*internal, transport))
+        TopicCommand::List { listed, internal } => {
+            with_retries(transport, |transport| topics::list(listed, *internal, transport))
+                .map(Reply::from)
         }
         TopicCommand::Describe { name } => {
-            with_retries(transport, |transport| topics::describe(name, transport))
+            with_retries(transport, |transport| topics::describe(name, transport)).map(Reply::from)
         }
         TopicCommand::Create { name, partitions, replicas, assignment, config, if_not_exists } => {
             let created = with_retries(transport, |transport| {
@@ -228,28 +240,30 @@ fn run_topic_command(
                 Err(error)
                     if *if_not_exists && error.code == Some(ErrorCode::TopicAlreadyExists) =>
                 {
-                    Ok(Reply::success_with_data(
-                        format!("{name} exists already, and stays as it is."),
-                        serde_json::json!({"name": name, "existed": true}),
-                    ))
+                    Ok(topic_results::ExistingTopic { name }.into())
                 }
-                result => result,
+                result => result.map(Reply::from),
             }
         }
         TopicCommand::Alter { name, partitions, config } => {
-            topics::alter(name, *partitions, config, transport)
+            topics::alter(name, *partitions, config, transport).map(Reply::from)
         }
         TopicCommand::Replicate { .. } => Err(AdminError::new("replicas are moved, not set")),
-        TopicCommand::Delete { name } => {
-            with_retries(transport, |transport| topics::delete(name, transport))
+        TopicCommand::Delete { names, if_exists } => {
+            deletion::delete_all(deletion::Kind::Topic, names, *if_exists, transport)
+                .map(Reply::from)
+        }
+        TopicCommand::DeleteRecords { target, before } => {
+            delete_records::refuse_ambiguous(target, transport)?;
+            with_retries(transport, |transport| {
+                delete_records::delete_records(&target.partition, *before, transport)
+            })
+            .map(Reply::from)
         }
         TopicCommand::Empty { name } => {
             with_retries(transport, |transport| delete_records::empty_topic(name, transport))
                 .map(Reply::from)
         }
-        TopicCommand::DeleteRecords { partition, before } => with_retries(transport, |transport| {
-            delete_records::delete_records(partition, *before, transport).map(Reply::from)
-        }),
     }
 }
 
@@ -369,6 +383,14 @@ fn with_retries<T>(
     }
 }
 
+/// The same, with the message for the user as its error.
+fn retry_or_explain<T>(
+    transport: &mut dyn Transport,
+    attempt: impl Fn(&mut dyn Transport) -> Result<T, AdminError>,
+) -> Result<T, String> {
+    with_retries(transport, attempt).map_err(|failure| failure.into_message(transport))
+}
+
 /// Sends a request and unpacks the response.
 macro_rules! send_request {
     ($transport:expr, $to:expr, $kind:ident, $request:expr) => {
@@ -409,14 +431,24 @@ fn from_wire_broker_id(id: m::BrokerId) -> BrokerId {
     BrokerId(id.0)
 }
 
+fn from_wire_broker_ids(ids: &[m::BrokerId]) -> Vec<BrokerId> {
+    ids.iter().copied().map(from_wire_broker_id).collect()
+}
+
 fn to_wire_broker_id(id: BrokerId) -> m::BrokerId {
     m::BrokerId(id.0)
 }
 
 /// `1,2,3`, or `none`.
-fn format_broker_ids(brokers: &[m::BrokerId]) -> String {
+fn format_broker_ids(brokers: &[BrokerId]) -> String {
     if brokers.is_empty() {
-        return "none".to_owned();
+        "none".to_owned()
+    } else {
+        kafkarium_command::values::join_ids(brokers)
     }
-    brokers.iter().map(|id| id.0.to_string()).collect::<Vec<_>>().join(",")
+}
+
+/// A value, or a dash if it is unknown.
+fn format_if_known(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "–".to_owned(), |value| value.to_string())
 }

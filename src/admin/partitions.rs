@@ -20,7 +20,6 @@ use kafka_protocol::messages::{
 };
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
-use kafkarium_command::values::join_ids;
 use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -40,14 +39,6 @@ fn group_by_topic(partitions: &[PartitionArg]) -> BTreeMap<&str, Vec<i32>> {
         topics.entry(&partition.topic).or_default().push(partition.partition);
     }
     topics
-}
-
-fn join_names(partitions: &[PartitionArg]) -> String {
-    partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
-}
-
-fn partition_names(partitions: &[PartitionArg]) -> Vec<String> {
-    partitions.iter().map(ToString::to_string).collect()
 }
 
 /// Partitions that the cluster refuses to move, and why.
@@ -117,30 +108,27 @@ pub(super) fn alter_reassignments(
     }
 }
 
+/// The moves that one request has begun or cancelled.
+#[derive(Default)]
+pub(super) struct RequestedMoves {
+    pub(super) accepted: Vec<PartitionArg>,
+    pub(super) rejected: RejectedMoves,
+    /// The new replicas; `None` if the moves are cancelled.
+    pub(super) to: Option<Vec<BrokerId>>,
+}
+
 /// Begins moves to `to`; without it, cancels moves.
 pub(super) fn start_or_cancel_moves(
     partitions: &[PartitionArg],
     to: Option<&Vec<BrokerId>>,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<RequestedMoves, AdminError> {
     let moves: Vec<_> =
         partitions.iter().map(|partition| (partition, to.map(Vec::as_slice))).collect();
     let rejected = alter_reassignments(&moves, transport)?;
-    let started: Vec<PartitionArg> =
-        partitions.iter().filter(|one| !rejected.contains_key(one)).cloned().collect();
+    let accepted = partitions.iter().filter(|one| !rejected.contains_key(one)).cloned().collect();
 
-    let message = match to {
-        Some(to) => format!("{}: moving to {}.", join_names(&started), join_ids(to)),
-        None => format!("{}: called off.", join_names(&started)),
-    };
-    if let Some(rejection_summary) = rejection_summary(&rejected) {
-        return Ok(Reply::failed(format!("{message} {rejection_summary}")));
-    }
-    let to = to.map(|to| to.iter().map(|id| id.0).collect::<Vec<_>>());
-    Ok(Reply::success_with_data(
-        message,
-        json!({"partitions": partition_names(partitions), "to": to}),
-    ))
+    Ok(RequestedMoves { accepted, rejected, to: to.cloned() })
 }
 
 /// The moves in progress.
@@ -205,7 +193,7 @@ pub(super) fn elect_leaders(
     partitions: &[PartitionArg],
     kind: i8,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<Election, AdminError> {
     let mut elected = Vec::new();
     let unchanged = loop {
         // This comes first: if the fencing came between the election and this check, neither would
@@ -227,12 +215,26 @@ pub(super) fn elect_leaders(
         }
     };
 
-    let message = match elected.len() {
-        0 => "no election was needed".to_owned(),
-        number if number <= 5 => format!("{}: new leader.", elected.join(", ")),
-        number => format!("{} have new leaders.", format_counted_noun(number, "partition")),
-    };
-    Ok(Reply::success_with_data(message, json!({"elected": elected, "unchanged": unchanged})))
+    Ok(Election { elected, unchanged })
+}
+
+/// The result of `elect`.
+pub(super) struct Election {
+    /// The names of the partitions with a new leader.
+    elected: Vec<String>,
+    /// The number of the others.
+    unchanged: usize,
+}
+
+impl From<Election> for Reply {
+    fn from(Election { elected, unchanged }: Election) -> Reply {
+        let message = match elected.len() {
+            0 => "no election was needed".to_owned(),
+            number if number <= 5 => format!("{}: new leader.", elected.join(", ")),
+            number => format!("{} have new leaders.", format_counted_noun(number, "partition")),
+        };
+        Reply::success_with_data(message, json!({"elected": elected, "unchanged": unchanged}))
+    }
 }
 
 /// The names of the partitions whose leader in the metadata does not answer, each with that leader.

@@ -19,16 +19,15 @@ fn to_quota_target(quota: &QuotaJson) -> QuotaTarget {
 
 pub(crate) fn run(command: &QuotaCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = with_retries(transport, |transport| match command {
-        QuotaCommand::List => list(transport),
-        QuotaCommand::Set { whose: target, quotas: describe_quotas } => {
+        QuotaCommand::List => describe_quotas(transport).map(|quotas| QuotaList(quotas).into()),
+        QuotaCommand::Set { whose: target, quotas } => {
             let quota = |setting: &KeyValueArg| (setting.key.clone(), setting.value.parse().ok());
-            alter_quotas(target, &describe_quotas.iter().map(quota).collect::<Vec<_>>(), transport)
+            alter_quotas(target, quotas.iter().map(quota).collect(), transport).map(Reply::from)
         }
-        QuotaCommand::Remove { whose: target, keys } => alter_quotas(
-            target,
-            &keys.iter().map(|key| (key.clone(), None)).collect::<Vec<_>>(),
-            transport,
-        ),
+        QuotaCommand::Remove { whose: target, keys } => {
+            alter_quotas(target, keys.iter().map(|key| (key.clone(), None)).collect(), transport)
+                .map(Reply::from)
+        }
     });
     outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
@@ -55,26 +54,31 @@ fn describe_quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, Admi
     Ok(found)
 }
 
-fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let known = describe_quotas(transport)?;
-    let row = |one: &QuotaJson| {
-        vec![to_quota_target(one).to_string(), one.key.clone(), one.value.to_string()]
-    };
-    let text = match known.as_slice() {
-        [] => "no quotas".to_owned(),
-        known => {
-            format_table(&["WHOSE", "QUOTA", "VALUE"], &known.iter().map(row).collect::<Vec<_>>())
-        }
-    };
-    Ok(Reply::success_with_data(text, json!(known)))
+/// The result of `quota list`.
+struct QuotaList(Vec<QuotaJson>);
+
+impl From<QuotaList> for Reply {
+    fn from(QuotaList(known): QuotaList) -> Reply {
+        let row = |one: &QuotaJson| {
+            vec![to_quota_target(one).to_string(), one.key.clone(), one.value.to_string()]
+        };
+        let text = match known.as_slice() {
+            [] => "no quotas".to_owned(),
+            known => format_table(
+                &["WHOSE", "QUOTA", "VALUE"],
+                &known.iter().map(row).collect::<Vec<_>>(),
+            ),
+        };
+        Reply::success_with_data(text, json!(known))
+    }
 }
 
 /// Sets quotas, and removes those without a value.
 fn alter_quotas(
     target: &QuotaTarget,
-    values: &[(String, Option<f64>)],
+    values: Vec<(String, Option<f64>)>,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<AlteredQuotas, AdminError> {
     let entry = EntryData::default().with_entity(
         target
             .entity_parts()
@@ -101,11 +105,25 @@ fn alter_quotas(
         check_error(&target.to_string(), entry.error_code, entry.error_message.as_ref())?;
     }
 
-    let render = |(key, value): &(String, Option<f64>)| match value {
-        Some(value) => format!("{key} = {value}"),
-        None => format!("no {key}"),
-    };
-    let text = format!("{target}: {}.", values.iter().map(render).collect::<Vec<_>>().join(", "));
-    let data = json!({ "text": text });
-    Ok(Reply::success_with_data(text, data))
+    Ok(AlteredQuotas { target: target.clone(), values })
+}
+
+/// The result of `quota set` and `quota remove`.
+struct AlteredQuotas {
+    target: QuotaTarget,
+    /// A removed quota has no value.
+    values: Vec<(String, Option<f64>)>,
+}
+
+impl From<AlteredQuotas> for Reply {
+    fn from(AlteredQuotas { target, values }: AlteredQuotas) -> Reply {
+        let render = |(key, value): &(String, Option<f64>)| match value {
+            Some(value) => format!("{key} = {value}"),
+            None => format!("no {key}"),
+        };
+        let text =
+            format!("{target}: {}.", values.iter().map(render).collect::<Vec<_>>().join(", "));
+        let data = json!({ "text": text });
+        Reply::success_with_data(text, data)
+    }
 }

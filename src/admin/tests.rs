@@ -61,7 +61,7 @@ fn run_script(line: &str, responses: Vec<Response>) -> (Reply, ScriptedTransport
 
 fn expect_done(reply: Reply) -> (String, Value) {
     match reply {
-        Reply::Done { text, data } => (text, data),
+        Reply::Done { text, data, .. } => (text, data),
         Reply::Failed { reason, .. } => panic!("failed: {reason}"),
     }
 }
@@ -322,8 +322,10 @@ fn records_are_deleted_at_the_leader() {
     let topic = DeleteRecordsTopicResult::default().with_partitions(vec![part]);
     let response =
         Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
-    let (reply, script) =
-        run_script("topic delete-records orders-1 --before 40", vec![orders_metadata(2), response]);
+    let (reply, script) = run_script(
+        "topic delete-records orders --partition 1 --before 40",
+        vec![orders_metadata(2), response],
+    );
     assert_eq!(expect_done(reply).0, "orders-1 begins at offset 40 now.");
     assert_eq!(
         script.requests[1].0,

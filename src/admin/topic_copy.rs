@@ -11,7 +11,7 @@ use super::permissions::is_authorization_error;
 use super::topics::{self, EARLIEST, LATEST};
 use super::{
     AdminError, TIMEOUT_MS, Transport, check_error, fetch_metadata, from_wire_broker_id,
-    send_request, str_bytes, with_retries,
+    retry_or_explain, send_request, str_bytes, with_retries,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -24,7 +24,6 @@ use kafka_protocol::messages::{
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
-use kafkarium_command::Reply;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -81,20 +80,25 @@ pub struct TopicConfigs {
     pub overrides: Vec<KeyValueArg>,
     /// Its effective `max.message.bytes`.
     pub max_message_bytes: usize,
+    /// The age at which its records are deleted, in milliseconds; `None` if they never are.
+    pub retention_ms: Option<i64>,
+    /// Whether its `cleanup.policy` has `compact`.
+    pub is_compacted: bool,
+    /// Whether brokers replace the timestamps of its records (`LogAppendTime`).
+    pub uses_append_time: bool,
 }
 
 impl Default for TopicConfigs {
-    /// The defaults of Kafka's brokers.
+    /// What is assumed if the settings cannot be read.
     fn default() -> TopicConfigs {
-        TopicConfigs { overrides: Vec::new(), max_message_bytes: DEFAULT_MAX_MESSAGE_BYTES }
+        TopicConfigs {
+            overrides: Vec::new(),
+            max_message_bytes: DEFAULT_MAX_MESSAGE_BYTES,
+            retention_ms: None,
+            is_compacted: false,
+            uses_append_time: false,
+        }
     }
-}
-
-fn retry_or_explain<T>(
-    transport: &mut dyn Transport,
-    attempt: impl Fn(&mut dyn Transport) -> Result<T, AdminError>,
-) -> Result<T, String> {
-    with_retries(transport, attempt).map_err(|failure| failure.into_message(transport))
 }
 
 /// The id, brokers and topics of a cluster.
@@ -208,9 +212,15 @@ fn fetch_config_chunk(
             .configs
             .iter()
             .filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
-        let largest =
-            result.configs.iter().find(|config| config.name.as_str() == "max.message.bytes");
-        let largest = largest.and_then(|config| config.value.as_ref()?.parse().ok());
+        let value_of = |name: &str| {
+            let config = result.configs.iter().find(|config| config.name.as_str() == name);
+            config.and_then(|config| config.value.as_deref()).unwrap_or_default()
+        };
+        let policy = value_of("cleanup.policy");
+        let retention_ms = match value_of("retention.ms").parse() {
+            Ok(retention_ms @ 0..) if policy.contains("delete") => Some(retention_ms),
+            _ => None,
+        };
         found.push((
             name,
             TopicConfigs {
@@ -222,7 +232,12 @@ fn fetch_config_chunk(
                         })
                     })
                     .collect(),
-                max_message_bytes: largest.unwrap_or(DEFAULT_MAX_MESSAGE_BYTES),
+                max_message_bytes: value_of("max.message.bytes")
+                    .parse()
+                    .unwrap_or(DEFAULT_MAX_MESSAGE_BYTES),
+                retention_ms,
+                is_compacted: policy.contains("compact"),
+                uses_append_time: value_of("message.timestamp.type") == "LogAppendTime",
             },
         ));
     }
@@ -387,12 +402,10 @@ pub fn create_topic(
         }
     }
 
-    match retry_or_explain(transport, |transport| {
+    retry_or_explain(transport, |transport| {
         topics::create(name, Some(partitions), Some(replicas), None, &wanted, transport)
-    })? {
-        Reply::Done { .. } => Ok(left_out),
-        Reply::Failed { reason, .. } => Err(reason),
-    }
+    })?;
+    Ok(left_out)
 }
 
 /// Whether a copy with this replication factor gets a setting.
@@ -479,7 +492,7 @@ fn fence_producer(
         .with_coordinator_keys(vec![str_bytes(transactional_id)]);
     let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next();
-    let found = found.ok_or_else(|| AdminError::new("no coordinator was named"))?;
+    let found = found.ok_or_else(|| AdminError::new("the broker has named no coordinator"))?;
     let denied = ErrorCode::TransactionalIdAuthorizationFailed;
     if found.error_code == denied.code() {
         return Ok(denied);

@@ -6,10 +6,12 @@
 //! Not here: settings of topics (`configs`) and records (`partitions`).
 
 use super::current_metadata::fetch_current_metadata;
+use super::topic_results::{
+    AlteredTopic, CreatedTopic, ListedTopic, PartitionDescription, TopicDescription, TopicList,
+};
 use super::{
     AdminError, RETRY_BACKOFF, TIMEOUT_MS, TopicDifference, Transport, check_error, fetch_metadata,
-    format_broker_ids, format_counted_noun, send_request, str_bytes, to_wire_broker_id,
-    with_retries,
+    from_wire_broker_ids, send_request, str_bytes, to_wire_broker_id, with_retries,
 };
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
@@ -26,51 +28,38 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse,
     DeleteTopicsRequest, DescribeTopicPartitionsRequest, ListOffsetsRequest, MetadataResponse,
 };
-use kafkarium_base::format::format_table;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};
-use kafkarium_command::{ConfigResourceArg, PartitionArg, Reply, TopicCommand};
+use kafkarium_command::{ConfigResourceArg, NameListArgs, PartitionArg, TopicCommand};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The timestamps with which ListOffsets requests the first and the next offset.
 pub(super) const EARLIEST: i64 = -2;
 pub(super) const LATEST: i64 = -1;
 
-pub(super) fn list(internal: bool, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let mut topics = fetch_metadata(None, transport)?.topics;
-    topics.retain(|topic| internal || !topic.is_internal);
+pub(super) fn list<'a>(
+    listed: &'a NameListArgs,
+    internal: bool,
+    transport: &mut dyn Transport,
+) -> Result<TopicList<'a>, AdminError> {
+    let mut topics = Vec::from_iter(fetch_metadata(None, transport)?.topics.iter().map(to_listed));
+    topics.retain(|topic| (internal || !topic.is_internal) && listed.selects(&topic.name));
     topics.sort_by(|a, b| (a.is_internal, &a.name).cmp(&(b.is_internal, &b.name)));
+    Ok(TopicList { listed, topics })
+}
 
-    let rows: Vec<Vec<String>> = topics
-        .iter()
-        .map(|topic| {
-            vec![
-                topic_name_of(topic),
-                topic.partitions.len().to_string(),
-                replication_factor(topic).to_string(),
-            ]
-        })
-        .collect();
-    let data = topics.iter().map(|topic| {
-        json!({
-            "name": topic_name_of(topic),
-            "id": topic.topic_id.to_string(),
-            "partitions": topic.partitions.len(),
-            "replicas": replication_factor(topic),
-            "internal": topic.is_internal,
-        })
-    });
-    let text = if rows.is_empty() {
-        "no topics".to_owned()
-    } else {
-        format_table(&["TOPIC", "PARTITIONS", "REPLICAS"], &rows)
-    };
-    Ok(Reply::success_with_data(text, Value::Array(data.collect())))
+fn to_listed(topic: &MetadataResponseTopic) -> ListedTopic {
+    ListedTopic {
+        name: topic_name_of(topic),
+        id: topic.topic_id,
+        partition_count: topic.partitions.len(),
+        replication_factor: replication_factor(topic),
+        is_internal: topic.is_internal,
+    }
 }
 
 pub(super) fn topic_name_of(topic: &MetadataResponseTopic) -> String {
@@ -98,11 +87,10 @@ pub(super) fn fetch_current_topic(
 }
 
 fn only_topic(name: &str, response: MetadataResponse) -> Result<MetadataResponseTopic, AdminError> {
-    let topic = response
-        .topics
-        .into_iter()
-        .next()
-        .ok_or_else(|| AdminError::new(format!("{name}: no answer")))?;
+    let topic =
+        response.topics.into_iter().next().ok_or_else(|| {
+            AdminError::new(format!("the broker has not described the topic {name}"))
+        })?;
     match ErrorCode::from_code(topic.error_code) {
         // The topic exists; a partition without a leader reports this itself.
         ErrorCode::None | ErrorCode::LeaderNotAvailable => Ok(topic),
@@ -150,70 +138,42 @@ pub(super) fn select_partition(
     Ok(topic)
 }
 
-pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+pub(super) fn describe(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<TopicDescription, AdminError> {
     let (mut topic, only) = fetch_topic_or_partition(name, transport)?;
-    let name = topic_name_of(&topic);
     topic.partitions.sort_by_key(|partition| partition.partition_index);
 
     let (starts, ends) = fetch_offset_ranges(&topic, transport);
     let eligible = fetch_eligible_leaders(&topic, transport);
-    let mut lines = Vec::new();
-    if only.is_none() {
-        let partitions = format_counted_noun(topic.partitions.len(), "partition");
-        lines.push(format!(
-            "{name} · {partitions} · {} · id {}",
-            format_counted_noun(replication_factor(&topic), "replica"),
-            topic.topic_id
-        ));
-    }
-    let mut data = Vec::new();
+    let settings = match only {
+        // Without the right to read settings, the rest is still shown.
+        None => super::configs::fetch_topic_overrides(name, transport).ok(),
+        Some(_) => None,
+    };
+
+    let mut partitions = Vec::new();
     for partition in &topic.partitions {
         let number = partition.partition_index;
-        let start = starts.get(&number).copied();
-        let end = ends.get(&number).copied();
-        let shown = |offset: Option<i64>| {
-            offset.map_or_else(|| "–".to_owned(), |offset| offset.to_string())
-        };
-        let elr = eligible.get(&number);
-
-        lines.push(format!(
-            "{name}-{number} · leader {} · epoch {} · isr {} · replicas {} · offsets {} to {}",
-            format_broker_ids(leader_as_list(partition).as_slice()),
-            partition.leader_epoch,
-            format_isr(&partition.isr_nodes, elr.map_or(&[], Vec::as_slice)),
-            format_broker_ids(&partition.replica_nodes),
-            shown(start),
-            shown(end),
-        ));
-        let list = |brokers: &[WireBrokerId]| brokers.iter().map(|id| id.0).collect::<Vec<_>>();
-        data.push(json!({
-            "partition": number,
-            "leader": leader_as_list(partition).first().map(|id| id.0),
-            "leader_epoch": partition.leader_epoch,
-            "isr": list(&partition.isr_nodes),
-            "eligible_leader_replicas": elr.map(|ids| list(ids)),
-            "replicas": list(&partition.replica_nodes),
-            "offline_replicas": list(&partition.offline_replicas),
-            "log_start_offset": start,
-            "high_watermark": end,
-        }));
+        partitions.push(PartitionDescription {
+            number,
+            leader: leader_of(partition),
+            leader_epoch: partition.leader_epoch,
+            isr: from_wire_broker_ids(&partition.isr_nodes),
+            eligible_leaders: eligible.get(&number).map(|ids| from_wire_broker_ids(ids)),
+            replicas: from_wire_broker_ids(&partition.replica_nodes),
+            offline_replicas: from_wire_broker_ids(&partition.offline_replicas),
+            log_start_offset: starts.get(&number).copied(),
+            high_watermark: ends.get(&number).copied(),
+        });
     }
-    let mut data = json!({"name": name, "id": topic.topic_id.to_string(), "internal": topic.is_internal, "partitions": data});
-    if only.is_none() {
-        // Without the right to read settings, the rest is still shown.
-        let own = super::configs::fetch_topic_overrides(&name, transport).ok();
-        let output = match own.as_deref() {
-            None => "–".to_owned(),
-            Some([]) => "the cluster's".to_owned(),
-            Some(own) => own.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
-        };
-        lines.push(format!("settings: {output}"));
-        let map = |own: Vec<KeyValueArg>| {
-            own.into_iter().map(|setting| (setting.key, Value::String(setting.value)))
-        };
-        data["settings"] = own.map_or(Value::Null, |own| Value::Object(map(own).collect()));
-    }
-    Ok(Reply::success_with_data(lines.join("\n"), data))
+    Ok(TopicDescription {
+        topic: to_listed(&topic),
+        partitions,
+        is_whole_topic: only.is_none(),
+        settings,
+    })
 }
 
 /// A value for each partition of these topics, without topics that do not exist.
@@ -251,13 +211,11 @@ pub(super) fn fetch_leaders(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<PartitionArg, BrokerId>, AdminError> {
-    map_partition_metadata(names, transport, |part| {
-        leader_as_list(part).first().map(|id| BrokerId(id.0))
-    })
+    map_partition_metadata(names, transport, leader_of)
 }
 
-fn leader_as_list(partition: &MetadataResponsePartition) -> Vec<WireBrokerId> {
-    Some(partition.leader_id).filter(|id| id.0 >= 0).into_iter().collect()
+fn leader_of(partition: &MetadataResponsePartition) -> Option<BrokerId> {
+    (partition.leader_id.0 >= 0).then_some(BrokerId(partition.leader_id.0))
 }
 
 /// The first and the next offset of every partition whose leader answers.
@@ -365,7 +323,7 @@ pub(super) fn create(
     assignment: Option<&ReplicaAssignmentArg>,
     config: &[KeyValueArg],
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<CreatedTopic, AdminError> {
     let manual = assignment.iter().flat_map(|assignment| assignment.0.iter().zip(0_i32..)).map(
         |(brokers, index)| {
             let brokers = brokers.iter().copied().map(to_wire_broker_id).collect();
@@ -406,31 +364,7 @@ pub(super) fn create(
             }
         }
     };
-    let partitions = topic.partitions.len();
-    let replicas = replication_factor(&topic);
-    let mut output = format!(
-        "{name} is created: {}, {}.",
-        format_counted_noun(partitions, "partition"),
-        format_counted_noun(replicas, "replica")
-    );
-
-    // A partition with one replica is offline without its broker, whatever the setting is.
-    let min_isr = created_min_isr(&response);
-    if let Some(min_isr) = min_isr.filter(|min_isr| replicas > 1 && *min_isr >= replicas) {
-        output.push_str(&format!(
-            " With min.insync.replicas={min_isr}, it refuses writes with acks=all while one of \
-             its brokers is down."
-        ));
-    }
-
-    let data = json!({
-        "name": name,
-        "id": topic.topic_id.to_string(),
-        "partitions": partitions,
-        "replicas": replicas,
-        "min_insync_replicas": min_isr,
-    });
-    Ok(Reply::success_with_data(output, data))
+    Ok(CreatedTopic { topic: to_listed(&topic), min_isr: created_min_isr(&response) })
 }
 
 /// The `min.insync.replicas` of a new topic. The response lacks it before Kafka 2.4, and without
@@ -466,37 +400,29 @@ fn create_partitions(
         .try_for_each(|topic| check_error(name, topic.error_code, topic.error_message.as_ref()))
 }
 
-pub(super) fn alter(
-    name: &str,
+pub(super) fn alter<'a>(
+    name: &'a str,
     partitions: Option<i32>,
     config: &[KeyValueArg],
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
-    let mut output = Vec::new();
-    let mut data = json!({"name": name, "partitions": partitions, "settings": config.len()});
+) -> Result<AlteredTopic<'a>, AdminError> {
+    let mut settings = None;
     if !config.is_empty() {
         if let Some(wanted) = partitions {
             // If the partitions are invalid, the settings do not change either.
             with_retries(transport, |transport| create_partitions(name, wanted, true, transport))?;
         }
-        let outcome = super::configs::alter_and_compare(
-            &ConfigResourceArg::Topic(name.to_owned()),
-            config,
-            &[],
-            transport,
-        )?;
-        output.push(outcome.text);
-        data["changed"] = json!(outcome.changed_count);
+        let entity = ConfigResourceArg::Topic(name.to_owned());
+        settings = Some(super::configs::alter(&entity, config, &[], transport)?);
     }
 
     if let Some(wanted) = partitions {
         with_retries(transport, |transport| create_partitions(name, wanted, false, transport))?;
-        output.push(format!("{wanted} partitions now"));
     }
-    Ok(Reply::success_with_data(format!("{name}: {}.", output.join(", ")), data))
+    Ok(AlteredTopic { name, partitions, settings })
 }
 
-pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<(), AdminError> {
     let topic = DeleteTopicState::default().with_name(Some(to_topic_name(name)));
     let request =
         DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
@@ -518,16 +444,7 @@ pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply,
             )));
         }
     }
-    Ok(Reply::success_with_data(format!("{name} is deleted."), json!({"name": name})))
-}
-
-fn format_isr(isr: &[WireBrokerId], eligible: &[WireBrokerId]) -> String {
-    let isr = format_broker_ids(isr);
-    if eligible.is_empty() {
-        isr
-    } else {
-        format!("{isr} · eligible {}", format_broker_ids(eligible))
-    }
+    Ok(())
 }
 
 /// The eligible leader replicas of each partition for which they are known (KIP-966). Kafka reports

@@ -38,17 +38,18 @@ const LINE_CHARS: usize = 80;
 /// Runs a command about transactions.
 pub(crate) fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = match command {
-        TransactionCommand::List => with_retries(transport, list),
+        TransactionCommand::List => with_retries(transport, list).map(Reply::from),
         TransactionCommand::Describe { name } => {
-            with_retries(transport, |transport| describe(name, transport))
+            with_retries(transport, |transport| describe(name, transport)).map(Reply::from)
         }
         TransactionCommand::Abort { name: Some(name), .. } => {
-            with_retries(transport, |transport| abort(name, transport))
+            with_retries(transport, |transport| abort(name, transport)).map(Reply::from)
         }
         TransactionCommand::Abort { partition, start_offset, .. } => {
             match (partition, start_offset) {
                 (Some(partition), Some(start)) => {
                     with_retries(transport, |transport| abort_hanging(partition, *start, transport))
+                        .map(Reply::from)
                 }
                 _ => Err(AdminError::new(
                     "name a transactional id, or --partition and --start-offset",
@@ -59,7 +60,12 @@ pub(crate) fn run(command: &TransactionCommand, transport: &mut dyn Transport) -
     outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
 
-fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+/// The result of `transaction list`: each transactional id with its coordinator.
+pub(crate) struct TransactionList(
+    pub(crate) Vec<(m::list_transactions_response::TransactionState, i32)>,
+);
+
+pub(crate) fn list(transport: &mut dyn Transport) -> Result<TransactionList, AdminError> {
     let mut found = Vec::new();
     for broker in fetch_metadata(None, transport)?.brokers {
         let to = DestinationBroker::Broker(from_wire_broker_id(broker.node_id));
@@ -71,32 +77,38 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     }
     found.sort_by(|(a, _), (b, _)| a.transactional_id.cmp(&b.transactional_id));
 
-    let rows: Vec<Vec<String>> = found
-        .iter()
-        .map(|(state, coordinator)| {
-            vec![
-                state.transactional_id.to_string(),
-                state.transaction_state.to_string(),
-                state.producer_id.0.to_string(),
-                coordinator.to_string(),
-            ]
-        })
-        .collect();
+    Ok(TransactionList(found))
+}
 
-    let data = found.iter().map(|(state, coordinator)| {
+impl From<TransactionList> for Reply {
+    fn from(TransactionList(found): TransactionList) -> Reply {
+        let rows: Vec<Vec<String>> = found
+            .iter()
+            .map(|(state, coordinator)| {
+                vec![
+                    state.transactional_id.to_string(),
+                    state.transaction_state.to_string(),
+                    state.producer_id.0.to_string(),
+                    coordinator.to_string(),
+                ]
+            })
+            .collect();
+
+        let data = found.iter().map(|(state, coordinator)| {
         json!({
             "transactional_id": state.transactional_id.as_str(), "state": state.transaction_state.as_str(),
             "producer_id": state.producer_id.0, "coordinator": coordinator,
         })
     });
-    let data = Value::Array(data.collect());
-    if rows.is_empty() {
-        return Ok(Reply::success_with_data("no transactional ids", data));
+        let data = Value::Array(data.collect());
+        if rows.is_empty() {
+            return Reply::success_with_data("no transactional ids", data);
+        }
+        Reply::success_with_data(
+            format_table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows),
+            data,
+        )
     }
-    Ok(Reply::success_with_data(
-        format_table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows),
-        data,
-    ))
 }
 
 fn to_transactional_id(name: &str) -> TransactionalId {
@@ -115,7 +127,7 @@ pub(crate) fn find_coordinator(
         .coordinators
         .into_iter()
         .next()
-        .ok_or_else(|| AdminError::new("no coordinator was named"))?;
+        .ok_or_else(|| AdminError::new("the broker has named no coordinator"))?;
     check_error(name, found.error_code, None)?;
     Ok(from_wire_broker_id(found.node_id))
 }
@@ -134,7 +146,7 @@ pub(crate) fn describe_transaction(
         request
     )?;
     let found = response.transaction_states.into_iter().next();
-    let found = found.ok_or_else(|| AdminError::new("the transactional id is not described"))?;
+    let found = found.ok_or_else(|| AdminError::new("the coordinator has not described the id"))?;
 
     match ErrorCode::from_code(found.error_code) {
         error @ ErrorCode::TransactionalIdNotFound => Err(AdminError::from_code_and_reason(
@@ -155,29 +167,47 @@ fn partition_names(state: &TransactionState) -> Vec<String> {
     names
 }
 
-fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+/// The result of `transaction describe`.
+struct TransactionDescription<'a> {
+    name: &'a str,
+    coordinator: BrokerId,
+    state: TransactionState,
+}
+
+fn describe<'a>(
+    name: &'a str,
+    transport: &mut dyn Transport,
+) -> Result<TransactionDescription<'a>, AdminError> {
     let coordinator = find_coordinator(name, transport)?;
     let state = describe_transaction(name, coordinator, transport)?;
 
-    let partitions = partition_names(&state);
-    let mut lines = vec![format!(
-        "{name}: {} · producer {} · epoch {} · coordinator {coordinator} · timeout {}",
-        state.transaction_state.as_str(),
-        state.producer_id.0,
-        state.producer_epoch,
-        format_duration(u64::try_from(state.transaction_timeout_ms).unwrap_or(0)),
-    )];
-    lines.push(match partitions.is_empty() {
-        true => "no partitions".to_owned(),
-        false => format_wrapped_list("partitions:", &partitions),
-    });
-    let data = json!({
-        "transactional_id": name, "state": state.transaction_state.as_str(), "producer_id": state.producer_id.0,
-        "producer_epoch": state.producer_epoch, "coordinator": coordinator,
-        "timeout_ms": state.transaction_timeout_ms, "started_at_ms": state.transaction_start_time_ms,
-        "partitions": partitions,
-    });
-    Ok(Reply::success_with_data(lines.join("\n"), data))
+    Ok(TransactionDescription { name, coordinator, state })
+}
+
+impl From<TransactionDescription<'_>> for Reply {
+    fn from(
+        TransactionDescription { name, coordinator, state }: TransactionDescription<'_>,
+    ) -> Reply {
+        let partitions = partition_names(&state);
+        let mut lines = vec![format!(
+            "{name}: {} · producer {} · epoch {} · coordinator {coordinator} · timeout {}",
+            state.transaction_state.as_str(),
+            state.producer_id.0,
+            state.producer_epoch,
+            format_duration(u64::try_from(state.transaction_timeout_ms).unwrap_or(0)),
+        )];
+        lines.push(match partitions.is_empty() {
+            true => "no partitions".to_owned(),
+            false => format_wrapped_list("partitions:", &partitions),
+        });
+        let data = json!({
+            "transactional_id": name, "state": state.transaction_state.as_str(), "producer_id": state.producer_id.0,
+            "producer_epoch": state.producer_epoch, "coordinator": coordinator,
+            "timeout_ms": state.transaction_timeout_ms, "started_at_ms": state.transaction_start_time_ms,
+            "partitions": partitions,
+        });
+        Reply::success_with_data(lines.join("\n"), data)
+    }
 }
 
 /// Formats a heading and a list of items, wrapped at 80 columns.
@@ -196,7 +226,7 @@ fn format_wrapped_list(heading: &str, items: &[String]) -> String {
 }
 
 /// Aborts an open transaction as a restarted producer does.
-fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+fn abort(name: &str, transport: &mut dyn Transport) -> Result<AbortedTransaction, AdminError> {
     let coordinator = find_coordinator(name, transport)?;
     let state = describe_transaction(name, coordinator, transport)?;
     if state.transaction_state.as_str() != "Ongoing" {
@@ -221,12 +251,8 @@ fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError>
             ErrorCode::ConcurrentTransactions if transport.wait_before_retry(RETRY_BACKOFF) => {}
             _ => {
                 check_error(name, response.error_code, None)?;
-                let text =
-                    format!("The transaction of {name} is aborted, and its producer fenced.");
-                return Ok(Reply::success_with_data(
-                    text,
-                    json!({"transactional_id": name, "partitions": partition_names(&state)}),
-                ));
+                let partitions = partition_names(&state);
+                return Ok(AbortedTransaction::Fenced { name: name.to_owned(), partitions });
             }
         }
     }
@@ -237,7 +263,7 @@ fn abort_hanging(
     partition: &PartitionArg,
     start: i64,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<AbortedTransaction, AdminError> {
     let name = partition.to_string();
     let topics = fetch_metadata(Some(&partition.topic), transport)?.topics;
     let found = topics.iter().flat_map(|topic| &topic.partitions);
@@ -255,7 +281,8 @@ fn abort_hanging(
     let request = DescribeProducersRequest::default().with_topics(vec![topic]);
     let response = send_request!(transport, to, DescribeProducers, request)?;
     let producers = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
-    let producers = producers.ok_or_else(|| AdminError::new(format!("{name} is not described")))?;
+    let producers =
+        producers.ok_or_else(|| AdminError::new(format!("the leader has not described {name}")))?;
     check_error(&name, producers.error_code, producers.error_message.as_ref())?;
 
     let producer = producers
@@ -285,9 +312,34 @@ fn abort_hanging(
         check_error(&name, result.error_code, None)?;
     }
 
-    let text = format!("The transaction that begins at {start} in {name} is aborted.");
-    Ok(Reply::success_with_data(
-        text,
-        json!({"partition": name, "start_offset": start, "producer_id": producer.producer_id.0}),
-    ))
+    Ok(AbortedTransaction::Hanging { partition: name, start, producer_id: producer.producer_id.0 })
+}
+
+/// The result of `transaction abort`.
+enum AbortedTransaction {
+    /// The coordinator of this transactional id has aborted it.
+    Fenced { name: String, partitions: Vec<String> },
+    /// A marker has aborted the transaction that begins at the offset `start`.
+    Hanging { partition: String, start: i64, producer_id: i64 },
+}
+
+impl From<AbortedTransaction> for Reply {
+    fn from(aborted: AbortedTransaction) -> Reply {
+        match aborted {
+            AbortedTransaction::Fenced { name, partitions } => Reply::success_with_data(
+                format!("The transaction of {name} is aborted, and its producer fenced."),
+                json!({"transactional_id": name, "partitions": partitions}),
+            ),
+            AbortedTransaction::Hanging { partition, start, producer_id } => {
+                let text =
+                    format!("The transaction that begins at {start} in {partition} is aborted.");
+                let data = json!({
+                    "partition": partition,
+                    "start_offset": start,
+                    "producer_id": producer_id,
+                });
+                Reply::success_with_data(text, data)
+            }
+        }
+    }
 }

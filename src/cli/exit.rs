@@ -113,6 +113,15 @@ impl CliError {
         CliError { code, ..self }
     }
 
+    /// Adds a line with the usual cause or remedy of its error code, if there is one.
+    #[must_use]
+    pub(crate) fn with_advice(self) -> CliError {
+        match self.code.and_then(kafkarium_command::advice_for_error) {
+            Some(advice) => CliError { reason: format!("{}\n{advice}", self.reason), ..self },
+            None => self,
+        }
+    }
+
     /// The command has failed.
     pub fn failed(reason: impl Display) -> CliError {
         CliError::new(ExitStatus::Failed, reason.to_string())

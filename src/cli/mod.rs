@@ -35,7 +35,7 @@ use records::{consume, copy, produce, resend, schemas, sql};
 use run::{check, ctl, data, serve, up};
 use std::ffi::OsString;
 use std::process::ExitCode;
-use syntax::{grouped_help, short_help, tips, trailing_options, version};
+use syntax::{grouped_help, long_help, short_help, tips, trailing_options, version};
 
 const ABOUT: &str = "A Kafka cluster that you can break: real brokers, shown live in the terminal";
 
@@ -173,7 +173,8 @@ fn exit_codes_help() -> String {
 pub(crate) fn build_clap_command() -> clap::Command {
     let ctl = |ctl: clap::Command| {
         grouped_help::with_ctl_help(
-            kafkarium_command::add_help_texts(ctl).mut_subcommands(hide_if_console_only),
+            kafkarium_command::add_help_texts(ctl, "kafkarium ctl ")
+                .mut_subcommands(hide_if_console_only),
         )
     };
     grouped_help::with_program_help(
@@ -209,10 +210,16 @@ pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     parse_with(&mut grammar, args).map_err(|error| tips::with_tip(error, &words))
 }
 
-/// The grammar for one command line. It has the short help if the line may ask for that.
+/// The grammar for one command line. It has the whole help only if the line may ask for that.
 fn grammar_for(args: &[OsString]) -> clap::Command {
     let grammar = host::without_unused_variables(build_clap_command(), args);
-    if args.iter().any(|arg| arg == "-h") { short_help::shorten(grammar) } else { grammar }
+    if args.iter().any(|arg| arg == "-h") {
+        short_help::shorten(grammar)
+    } else if args.iter().any(|arg| arg == "--help" || arg == "help") {
+        long_help::extend(grammar)
+    } else {
+        grammar
+    }
 }
 
 fn parse_with(grammar: &mut clap::Command, args: Vec<OsString>) -> Result<Cli, clap::Error> {

@@ -206,7 +206,10 @@ impl FromStr for BrokerSelector {
                     partition.parse()?,
                 ))
             }
-            ["replica", ..] => Err("write replica 1 of orders-0".to_owned()),
+            ["replica", ..] => {
+                Err("a replica needs its number and partition: write replica 1 of orders-0"
+                    .to_owned())
+            }
             ["leader", "of", partition] => partition.parse().map(BrokerSelector::LeaderOf),
             ["coordinator", "of", group] => Ok(BrokerSelector::CoordinatorOf((*group).to_owned())),
             ["coordinator", ..] => Err("the group or transactional id is missing: write \

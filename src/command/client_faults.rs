@@ -136,7 +136,7 @@ pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
 pub(crate) fn parse_client_api(text: &str) -> Result<ApiKey, String> {
     let found = ApiKey::ALL.iter().copied().find(|api| api.name().eq_ignore_ascii_case(text));
     found.ok_or_else(|| {
-        format!("`{text}` is not an API of clients: Produce, Fetch, OffsetCommit, JoinGroup, …")
+        format!("`{text}` is not an API of clients: write one such as Produce or Fetch")
     })
 }
 
@@ -156,7 +156,7 @@ fn parse_error_code(text: &str) -> Result<ErrorCode, String> {
     };
     let found = ErrorCode::ALL.iter().find(is_named).copied();
     found.ok_or_else(|| {
-        format!("`{text}` is not an error of Kafka: NOT_ENOUGH_REPLICAS, REQUEST_TIMED_OUT, …")
+        format!("`{text}` is not an error of Kafka: write one such as REQUEST_TIMED_OUT")
     })
 }
 
@@ -234,7 +234,10 @@ impl FailRequestsArgs {
         if self.topic.is_none() || TOPIC_APIS.contains(&self.api) {
             return Ok(());
         }
-        Err(format!("--topic is for {}", TOPIC_APIS.map(ApiKey::name).join(", ")))
+        Err(format!(
+            "--topic works only with these APIs: {}",
+            TOPIC_APIS.map(ApiKey::name).join(", ")
+        ))
     }
 }
 

@@ -212,8 +212,9 @@ pub const QUOTA_KEYS: [&str; 5] = [
 
 const COMPARISONS: [&str; 6] = ["=", "!=", "<", "<=", ">", ">="];
 
-/// The candidates for an argument, after those of its words that are typed already.
-fn argument_candidates(
+/// The candidates for an argument, after those of its words that are typed already. Not all of them
+/// start with `typed`.
+pub fn argument_candidates(
     verb: &clap::Command,
     argument: &clap::Arg,
     typed_words: &[&str],

@@ -147,7 +147,7 @@ pub enum PartitionSortArg {
 
 /// Parses an offset that may have thousands separators: `12,840`.
 fn parse_offset(text: &str) -> Result<i64, String> {
-    text.replace(',', "").parse().map_err(|_| "a number is expected: 12840".to_owned())
+    text.replace(',', "").parse().map_err(|_| format!("`{text}` is not an offset: write 12840"))
 }
 
 impl Command {

@@ -8,6 +8,7 @@
 
 use super::display::CommandLine;
 use super::limits;
+use super::positions::ConsumeEndPosition;
 use super::record_filter::{self, RecordFilter};
 use super::records::RecordsVerb;
 use super::reply::Reply;
@@ -69,6 +70,9 @@ pub struct ConsumeOptions {
     /// last five minutes) or a timestamp
     #[arg(long, value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true)]
     pub from: ConsumeStartPosition,
+    /// Stop before this position in each partition: an offset, 5m (five minutes ago) or a timestamp
+    #[arg(long, value_name = "END", allow_hyphen_values = true)]
+    pub until: Option<ConsumeEndPosition>,
     /// Read this partition only; repeat the option for more
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     pub partition: Vec<i32>,
@@ -81,6 +85,9 @@ pub struct ConsumeOptions {
     /// Wait for new records at the end
     #[arg(long)]
     pub follow: bool,
+    /// Stop after this time. With --max, wait that long for the records, and fail without them
+    #[arg(long, value_name = "DURATION", value_parser = limits::DURATION.duration_parser())]
+    pub within: Option<Duration>,
     /// Read committed transactions only (isolation.level=read_committed)
     #[arg(long)]
     pub read_committed: bool,
@@ -147,7 +154,7 @@ impl ConsumeOptions {
 pub struct GroupMembershipArgs {
     /// Join this consumer group: share its partitions, and commit offsets
     #[arg(long, value_name = "GROUP", value_parser = clap::builder::NonEmptyStringValueParser::new())]
-    #[arg(conflicts_with_all = ["from", "partition"], help_heading = "Consumer group")]
+    #[arg(conflicts_with_all = ["from", "until", "partition"], help_heading = "Consumer group")]
     pub group: Option<String>,
     /// Where to start in a partition without a committed offset (auto.offset.reset)
     #[arg(long, value_enum, value_name = "WHERE", default_value_t, requires = "group")]
@@ -297,7 +304,7 @@ impl RecordsVerb for ConsumeCommand {
             .long("name")
             .value_name("NAME")
             .requires("group")
-            .conflicts_with_all(["max", "follow"])
+            .conflicts_with_all(["max", "follow", "within"])
             .help_heading("Consumer group")
             .help("Keep running in the background as the reader NAME, until `consume stop NAME`");
         let rate = Arg::new("rate")

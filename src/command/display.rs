@@ -18,7 +18,7 @@ use crate::produce::{
     CompressionArg, LoadControlAction, ProduceOrStopCommand, ProduceRecordOptions,
     ProduceRecordsCommandArgs,
 };
-use crate::{Acks, BrokerSelector};
+use crate::{Acks, BrokerSelector, NameListArgs, PartitionTarget};
 use clap::ValueEnum;
 use std::fmt;
 use std::time::Duration;
@@ -92,6 +92,14 @@ impl CommandLine {
         self
     }
 
+    fn with_names(self, names: &[String]) -> CommandLine {
+        names.iter().fold(self, |line, name| line.arg(name))
+    }
+
+    fn with_list_args(self, listed: &NameListArgs) -> CommandLine {
+        self.with_names(listed.pattern.as_slice()).flag_if("--names", listed.names_only)
+    }
+
     fn with_partitions(self, partitions: &[PartitionArg]) -> CommandLine {
         partitions.iter().fold(self, |line, partition| line.arg(&partition.to_string()))
     }
@@ -118,8 +126,8 @@ impl CommandLine {
         // A skew can begin with a dash, and `undo` takes a whole command.
         let dashed = !matches!(&*self.verb, "clock skew" | "undo")
             && self.raw_args.iter().any(|word| word.starts_with('-'));
-        // Before its options, a topic such as `stop` would be read as a subcommand.
-        let dashed = dashed || (!self.flags.is_empty() && self.starts_with_subcommand_name());
+        // A topic such as `stop` would be read as a subcommand.
+        let dashed = dashed || self.starts_with_subcommand_name();
         let words = self.raw_args.iter().map(|word| quote_word(word));
         let parts: Vec<String> = if dashed {
             self.flags.iter().cloned().chain(["--".to_owned()]).chain(words).collect()
@@ -342,8 +350,8 @@ fn disk_command_line(command: &DiskFaultCommand) -> CommandLine {
 
 fn topic_command_line(command: &TopicCommand) -> CommandLine {
     match command {
-        TopicCommand::List { internal } => {
-            CommandLine::new("topic list").flag_if("--internal", *internal)
+        TopicCommand::List { listed, internal } => {
+            CommandLine::new("topic list").with_list_args(listed).flag_if("--internal", *internal)
         }
         TopicCommand::Describe { name } => CommandLine::new("topic describe").arg(name),
         TopicCommand::Create { name, partitions, replicas, assignment, config, if_not_exists } => {
@@ -363,12 +371,21 @@ fn topic_command_line(command: &TopicCommand) -> CommandLine {
             .arg(name)
             .with_words(replicas)
             .with_reassign_flags(moving),
-        TopicCommand::Delete { name } => CommandLine::new("topic delete").arg(name),
         TopicCommand::Empty { name } => CommandLine::new("topic empty").arg(name),
-        TopicCommand::DeleteRecords { partition, before } => {
-            CommandLine::new("topic delete-records")
-                .arg(&partition.to_string())
-                .optional_flag("--before", *before)
+        TopicCommand::Delete { names, if_exists } => {
+            CommandLine::new("topic delete").with_names(names).flag_if("--if-exists", *if_exists)
+        }
+        TopicCommand::DeleteRecords {
+            target: PartitionTarget { partition, is_explicit },
+            before,
+        } => {
+            let line = CommandLine::new("topic delete-records");
+            let line = if *is_explicit {
+                line.arg(&partition.topic).flag("--partition", partition.partition)
+            } else {
+                line.arg(&partition.to_string())
+            };
+            line.optional_flag("--before", *before)
         }
     }
 }
@@ -396,7 +413,9 @@ fn reassign_command_line(command: &ReassignCommand) -> CommandLine {
 
 fn group_command_line(command: &GroupCommand) -> CommandLine {
     match command {
-        GroupCommand::List { lag } => CommandLine::new("group list").flag_if("--lag", *lag),
+        GroupCommand::List { listed, lag } => {
+            CommandLine::new("group list").with_list_args(listed).flag_if("--lag", *lag)
+        }
         GroupCommand::Describe { name } => CommandLine::new("group describe").arg(name),
         GroupCommand::Reset { name, topic, partition, to, execute } => {
             let line = CommandLine::new("group reset").arg(name);
@@ -404,9 +423,18 @@ fn group_command_line(command: &GroupCommand) -> CommandLine {
                 Some(topic) => line.arg(topic).optional_flag("--partition", *partition),
                 None => line.flag_if("--all-topics", true),
             };
-            line.flag("--to", to).flag_if("--execute", *execute)
+            let line = match to {
+                values::ResetPosition::Back(count) => line.flag("--shift-by", format!("-{count}")),
+                _ => line.flag("--to", to),
+            };
+            line.flag_if("--execute", *execute)
         }
-        GroupCommand::Delete { name } => CommandLine::new("group delete").arg(name),
+        GroupCommand::Delete { names, if_exists } => {
+            CommandLine::new("group delete").with_names(names).flag_if("--if-exists", *if_exists)
+        }
+        GroupCommand::DeleteOffsets { name, topic } => {
+            CommandLine::new("group delete-offsets").arg(name).arg(topic)
+        }
     }
 }
 
@@ -503,10 +531,12 @@ pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
     let ConsumeOptions {
         topic,
         from,
+        until,
         partition,
         condition,
         max,
         follow,
+        within,
         read_committed,
         rack,
         membership,
@@ -515,10 +545,12 @@ pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
     let line = CommandLine::new("consume")
         .arg(topic)
         .optional_flag("--from", from)
+        .optional_flag("--until", *until)
         .repeated_flag("--partition", partition)
         .optional_flag("--where", condition.as_ref())
         .optional_flag("--max", *max)
         .flag_if("--follow", *follow)
+        .optional_flag("--within", within.map(format_duration_arg))
         .flag_if("--read-committed", *read_committed)
         .optional_flag("--rack", rack.as_ref());
 

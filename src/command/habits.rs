@@ -10,6 +10,10 @@
 use crate::values::ConsumeStartPosition;
 use clap::{Arg, Command};
 
+/// The hidden flag with which the shell's `produce` and `consume` learn that their first word came
+/// from `--topic`, and so is no subcommand.
+pub const TOPIC_MARKER: &str = "first-word-is-topic";
+
 /// kcat's modes, and the commands for them.
 const KCAT_MODES: [(&str, &str); 3] = [("-C", "consume"), ("-P", "produce"), ("-L", "topics")];
 /// The options that other tools accept before the command. Each takes a value.
@@ -28,7 +32,9 @@ struct Replacement {
     ours: Option<&'static str>,
 }
 
-const REPLACEMENTS: [Replacement; 9] = [
+const REPLACEMENTS: [Replacement; 11] = [
+    Replacement { foreign: "-q", requires: "--names", ours: Some("--names") },
+    Replacement { foreign: "--quiet", requires: "--names", ours: Some("--names") },
     Replacement { foreign: "--format", requires: "--output", ours: Some("--output") },
     Replacement { foreign: "--json", requires: "--output", ours: Some("--output=json") },
     Replacement { foreign: "-J", requires: "--output", ours: Some("--output=json") },
@@ -161,9 +167,8 @@ fn take_implied_subcommand<'a>(
 fn subcommand_for_option<'a>(command: &'a Command, word: &str) -> Option<&'a Command> {
     match word.strip_prefix("--")? {
         "reset-offsets" => command.find_subcommand("reset"),
-        name @ ("list" | "describe" | "create" | "alter" | "delete" | "add" | "remove") => {
-            command.find_subcommand(name)
-        }
+        name @ ("list" | "describe" | "create" | "alter" | "delete" | "add" | "remove"
+        | "delete-offsets") => command.find_subcommand(name),
         _ => None,
     }
 }
@@ -180,6 +185,17 @@ fn translate_options(command: &Command, words: Vec<String>) -> Vec<String> {
         if is_kcat_offset(command, &word, words.peek().map(String::as_str)) {
             kept.push("--from".to_owned());
             kept.extend(words.next());
+            continue;
+        }
+
+        // kubectl's `-o name` and kafkactl's `-o compact`.
+        if ["-o", "--output"].contains(&word.as_str())
+            && find_option(command, "--names").is_some()
+            && words
+                .next_if(|format| ["name", "names", "compact"].contains(&format.as_str()))
+                .is_some()
+        {
+            kept.push("--names".to_owned());
             continue;
         }
 
@@ -230,6 +246,10 @@ fn translate_options(command: &Command, words: Vec<String>) -> Vec<String> {
         kept.push("--".to_owned());
         kept.append(&mut first);
     }
+    let marker = format!("--{TOPIC_MARKER}");
+    if !first.is_empty() && find_option(command, &marker).is_some() {
+        first.push(marker);
+    }
     [first, kept, last, words.collect()].concat()
 }
 
@@ -273,12 +293,12 @@ fn takes(command: &Command, placeholder: &str) -> bool {
 }
 
 /// Whether the value of an option is the next word, and not attached with `=`.
-fn needs_next_word(option: &Arg, word: &str) -> bool {
+pub fn needs_next_word(option: &Arg, word: &str) -> bool {
     option.get_action().takes_values() && !word.contains('=')
 }
 
 /// The option that a word names: `-o`, `--output` or `--output=json`.
-fn find_option<'a>(command: &'a Command, word: &str) -> Option<&'a Arg> {
+pub fn find_option<'a>(command: &'a Command, word: &str) -> Option<&'a Arg> {
     let name = word.split('=').next()?;
     command.get_arguments().find(|option| {
         let mut longs = option.get_all_aliases().into_iter().flatten().chain(option.get_long());

@@ -40,16 +40,16 @@ pub fn build_grammar() -> clap::Command {
         .subcommand_required(true)
         .disable_help_flag(false)
         .color(clap::ColorChoice::Never);
-    add_help_texts(add_common_flags(Command::augment_subcommands(command)))
+    add_help_texts(add_common_flags(Command::augment_subcommands(command)), "")
 }
 
 /// Adds the effect and the examples to the help of every subcommand of a clap tree that contains
-/// the command language.
-pub fn add_help_texts(command: clap::Command) -> clap::Command {
-    add_subcommand_help_texts(command, "")
+/// the command language. Each example starts with `prefix`.
+pub fn add_help_texts(command: clap::Command, prefix: &str) -> clap::Command {
+    add_subcommand_help_texts(command, "", prefix)
 }
 
-fn add_subcommand_help_texts(command: clap::Command, path: &str) -> clap::Command {
+fn add_subcommand_help_texts(command: clap::Command, path: &str, prefix: &str) -> clap::Command {
     command.mut_subcommands(|verb| {
         let name = if path.is_empty() {
             verb.get_name().to_owned()
@@ -59,8 +59,11 @@ fn add_subcommand_help_texts(command: clap::Command, path: &str) -> clap::Comman
 
         let verb = match find_help(&name) {
             Some(text) => {
-                let examples =
-                    text.examples.iter().map(|line| format!("\n  {line}")).collect::<String>();
+                let examples = text
+                    .examples
+                    .iter()
+                    .map(|line| format!("\n  {prefix}{line}"))
+                    .collect::<String>();
                 let title = if text.examples.len() == 1 { "Example" } else { "Examples" };
                 let has_condition =
                     verb.get_positionals().any(|argument| argument.get_id() == "predicate");
@@ -74,7 +77,7 @@ fn add_subcommand_help_texts(command: clap::Command, path: &str) -> clap::Comman
             None => verb,
         };
 
-        add_subcommand_help_texts(verb, &name)
+        add_subcommand_help_texts(verb, &name, prefix)
     })
 }
 

@@ -369,7 +369,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "topic list",
         "Changes nothing.",
-        &["topic list", "topic ls --internal"],
+        &["topic list", "topic ls --internal", "topic list 'orders*' --names"],
         &["topic describe"],
     ),
     define_help(
@@ -405,15 +405,19 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "topic delete",
         "Its records are deleted on every broker. A new topic of the same name gets another topic \
-         id.",
-        &["topic delete orders"],
+         id. If one of several topics does not exist, none is deleted.",
+        &["topic delete orders", "topic delete orders payments --if-exists"],
         &["topic empty", "topic delete-records"],
     ),
     define_help(
         "topic delete-records",
         "The log start offset rises on every replica. A consumer below it gets \
          OFFSET_OUT_OF_RANGE.",
-        &["topic delete-records orders-0 --before 1000", "topic delete-records orders-0"],
+        &[
+            "topic delete-records orders-0 --before 1000",
+            "topic delete-records orders-0",
+            "topic delete-records orders --partition 0",
+        ],
         &["topic empty", "topic delete"],
     ),
     define_help(
@@ -519,7 +523,12 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["quorum describe", "kill"],
     ),
     define_help("quorum describe", "Changes nothing.", &["quorum describe"], &["broker list"]),
-    define_help("group list", "Changes nothing.", &["group list"], &["group describe"]),
+    define_help(
+        "group list",
+        "Changes nothing.",
+        &["group list", "group list bill --names"],
+        &["group describe"],
+    ),
     define_help(
         "group describe",
         "Changes nothing.",
@@ -534,6 +543,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
             "group reset billing orders --to earliest",
             "group reset billing orders --to -100 --execute",
             "group reset billing orders-2 --to +1 --execute",
+            "group reset billing orders --shift-by -5",
             "group reset billing --all-topics --to latest",
         ],
         &["group describe"],
@@ -541,9 +551,15 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "group delete",
         "The next consumer that joins starts where its auto.offset.reset says. Refused while the \
-         group has members.",
-        &["group delete billing"],
-        &["group reset"],
+         group has members. If one of several groups does not exist, none is deleted.",
+        &["group delete billing", "group delete billing audit --if-exists"],
+        &["group reset", "group delete-offsets"],
+    ),
+    define_help(
+        "group delete-offsets",
+        "The group keeps its offsets in other topics. Refused while a member reads the topic.",
+        &["group delete-offsets billing orders"],
+        &["group delete", "group reset"],
     ),
     define_help(
         "transaction list",
@@ -598,6 +614,8 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
             "consume orders --from earliest --max 10",
             "consume orders --from -10 --follow",
             "consume orders --partition 0 --from 5m",
+            "consume orders --from 2h --until 1h",
+            "consume orders --max 1 --within 1m",
             "consume orders --group billing --max 10",
             "consume orders --group billing --name worker-1",
             "consume orders --group billing --name worker-2 --rate 5/s",

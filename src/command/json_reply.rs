@@ -2,7 +2,7 @@
 //!
 //! Not here: the transport of lines and replies (`control_socket`, `http`).
 
-use super::{Command, CommandParseError, Reply, parse_line};
+use super::{Command, CommandParseError, Reply, advice_for_error, parse_line};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -25,25 +25,36 @@ pub struct CommandReplyJson {
     /// The partitions that a failed `produce` or `consume` could not finish.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_partitions: Vec<i32>,
+    /// Where a successful command may not have done what its user meant.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+    /// What usually helps after this failure.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub hint: String,
 }
 
 impl From<Reply> for CommandReplyJson {
     fn from(reply: Reply) -> CommandReplyJson {
         match reply {
-            Reply::Done { text, data } => {
-                CommandReplyJson { ok: true, text, data, ..CommandReplyJson::default() }
+            Reply::Done { text, data, warnings } => {
+                CommandReplyJson { ok: true, text, data, warnings, ..CommandReplyJson::default() }
             }
-            Reply::Failed { reason, exit_code, partial: None, .. } => {
-                CommandReplyJson { text: reason, exit_code, ..CommandReplyJson::default() }
+            Reply::Failed { reason, exit_code, error_code, partial } => {
+                let hint = error_code.and_then(advice_for_error).unwrap_or_default().to_owned();
+                let failed = CommandReplyJson {
+                    text: reason,
+                    exit_code,
+                    hint,
+                    ..CommandReplyJson::default()
+                };
+                let Some(partial) = partial else { return failed };
+                CommandReplyJson {
+                    data: partial.data,
+                    partial_text: partial.text,
+                    missing_partitions: partial.missing_partitions,
+                    ..failed
+                }
             }
-            Reply::Failed { reason, exit_code, partial: Some(partial), .. } => CommandReplyJson {
-                ok: false,
-                text: reason,
-                data: partial.data,
-                exit_code,
-                partial_text: partial.text,
-                missing_partitions: partial.missing_partitions,
-            },
         }
     }
 }

@@ -16,6 +16,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod access;
+mod advice;
 mod broker_selector;
 pub mod client_faults;
 mod common_flags;
@@ -33,9 +34,12 @@ mod json_reply;
 pub mod limits;
 pub mod manual;
 mod multiword_args;
+mod name_list;
 mod parser;
+mod partition_target;
 mod pipeline_records;
 pub mod placement;
+pub mod positions;
 pub mod predicate;
 mod produce;
 mod properties;
@@ -54,12 +58,14 @@ pub mod timeouts;
 pub mod values;
 
 pub use access::{AclCommand, QuotaCommand, ScramUserCommand};
+pub use advice::advice_for_error;
 pub use broker_selector::{
     BrokerSelector, CoordinatorLookup, choose_coordinator, resolve_selector,
 };
 pub use common_flags::add_common_flags;
 pub use completion::{
-    CommandCompletionSource, CompletionCandidate, LineCompletion, QUOTA_KEYS, complete,
+    CommandCompletionSource, CompletionCandidate, LineCompletion, QUOTA_KEYS, argument_candidates,
+    complete,
 };
 pub use console::{ClientLibrary, ConsoleCommand, PartitionSortArg};
 pub use consume::{
@@ -71,7 +77,9 @@ pub use documentation::{ArgumentDoc, CommandDoc};
 pub use entrance::{Entrance, EntranceDefaults};
 pub use help::{add_help_texts, build_grammar, command_docs};
 pub use json_reply::{CommandReplyJson, execute_line};
+pub use name_list::NameListArgs;
 pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
+pub use partition_target::PartitionTarget;
 pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
 pub use produce::{

@@ -130,6 +130,7 @@ pub const DURATION: Limit = limit(
     &[
         "wait --within",
         "produce --within",
+        "consume --within",
         "chaos --for",
         "status --for",
         "fail --for",
@@ -255,7 +256,7 @@ impl Limit {
                 self.check(count).and_then(|()| T::try_from(count).map_err(|_| self.refusal()))
             }
             Err(error) if *error.kind() == IntErrorKind::PosOverflow => Err(self.refusal()),
-            _ => Err(format!("write a whole number from {min}")),
+            _ => Err(format!("write a whole number of at least {min}")),
         }
     }
 }
@@ -326,8 +327,10 @@ mod tests {
         "chaos --seed",
         "consume --from",
         "consume --partition",
+        "consume --until",
         "disk corrupt --offset",
         "group reset --partition",
+        "group reset --shift-by",
         "group reset --to",
         "message delay N",
         "message deliver N",
@@ -335,6 +338,7 @@ mod tests {
         "produce --partition",
         "topic create --assignment",
         "topic delete-records --before",
+        "topic delete-records --partition",
         "transaction abort --start-offset",
         "xray --offset",
         // A share is at most 100%, and each host has its range of speeds.

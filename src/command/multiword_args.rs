@@ -144,7 +144,11 @@ impl FromStr for ApiMessageSelector {
         let direction = match *direction {
             "request" => DroppedMessageDirection::Request,
             "response" => DroppedMessageDirection::Response,
-            other => return Err(format!("`{other}` of {api}: write request or response")),
+            other => {
+                return Err(format!(
+                    "`{other}` is not a kind of message: write request or response"
+                ));
+            }
         };
         Ok(ApiMessageSelector { direction, api: api.parse::<ApiKeyArg>()? })
     }
@@ -175,8 +179,8 @@ impl FromStr for ConfigResourceArg {
             },
             ["brokers"] => Ok(ConfigResourceArg::Brokers),
             _ => Err(format!(
-                "`{text}` has no settings: write topic orders, group billing, broker 2, brokers \
-                 or client-metrics NAME"
+                "`{text}` does not name what has the settings: write topic orders, group billing, \
+                 broker 2, brokers or client-metrics NAME"
             )),
         }
     }
@@ -216,8 +220,9 @@ impl Args for ClockSkewArgs {
 impl FromArgMatches for ClockSkewArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ClockSkewArgs, Error> {
         let skew = matches.get_one::<SkewMillis>("skew").copied();
-        let skew =
-            skew.ok_or_else(|| Error::raw(ErrorKind::MissingRequiredArgument, "by how much?\n"))?;
+        let skew = skew.ok_or_else(|| {
+            Error::raw(ErrorKind::MissingRequiredArgument, "the skew is missing\n")
+        })?;
         Ok(ClockSkewArgs { brokers: BrokerSelector::from_arg_matches(matches)?, skew })
     }
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {

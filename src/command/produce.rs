@@ -208,7 +208,7 @@ pub fn parse_acks(text: &str) -> Result<Acks, String> {
         "all" | "-1" => Ok(Acks::All),
         "1" => Ok(Acks::Leader),
         "0" => Ok(Acks::None),
-        _ => Err(format!("`{text}`: acks is all, 1 or 0")),
+        _ => Err(format!("`{text}` is not a value of acks: write all, 1 or 0")),
     }
 }
 

@@ -179,9 +179,9 @@ impl Command {
                 GroupCommand::List { .. }
                 | GroupCommand::Describe { .. }
                 | GroupCommand::Reset { execute: false, .. } => Properties::QUERY,
-                GroupCommand::Reset { execute: true, .. } | GroupCommand::Delete { .. } => {
-                    Properties::OTHER.destructive()
-                }
+                GroupCommand::Reset { execute: true, .. }
+                | GroupCommand::Delete { .. }
+                | GroupCommand::DeleteOffsets { .. } => Properties::OTHER.destructive(),
             },
             Command::Transaction(command) => match command {
                 TransactionCommand::List | TransactionCommand::Describe { .. } => Properties::QUERY,

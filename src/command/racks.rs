@@ -53,7 +53,7 @@ impl FromStr for Racks {
         match names.as_slice() {
             [none] if none.is_empty() => Ok(Racks::default()),
             names if names.iter().any(String::is_empty) => {
-                Err("write names with commas between, as a,b,c".to_owned())
+                Err("the name of a rack is empty: write a list such as a,b,c".to_owned())
             }
             _ => Ok(Racks(names)),
         }

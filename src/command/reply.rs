@@ -54,6 +54,9 @@ pub enum Reply {
         text: String,
         /// The same for programs; `null` if there is no data.
         data: Value,
+        /// Where the command may not have done what its user meant. A shell prints them to standard
+        /// error, and lessons do not compare them.
+        warnings: Vec<String>,
     },
     /// It failed and nothing changed, or the reason says what did.
     Failed {
@@ -80,12 +83,21 @@ impl Reply {
 
     /// A successful reply with a text and no JSON.
     pub fn success(text: impl Into<String>) -> Reply {
-        Reply::Done { text: text.into(), data: Value::Null }
+        Reply::success_with_data(text, Value::Null)
     }
 
     /// A successful reply with a text and the same content as JSON.
     pub fn success_with_data(text: impl Into<String>, data: Value) -> Reply {
-        Reply::Done { text: text.into(), data }
+        Reply::Done { text: text.into(), data, warnings: Vec::new() }
+    }
+
+    /// Adds warnings to a successful reply.
+    #[must_use]
+    pub fn with_warnings(mut self, more: impl IntoIterator<Item = String>) -> Reply {
+        if let Reply::Done { warnings, .. } = &mut self {
+            warnings.extend(more);
+        }
+        self
     }
 
     /// A failure with one of the exit codes above.
@@ -110,8 +122,9 @@ impl Reply {
     /// Converts the reply for a console, which shows one line as a summary and several as output.
     pub fn into_console_outcome(self) -> ConsoleCommandOutcome {
         match self {
-            Reply::Done { text, .. } => {
-                let mut lines = text.lines().map(str::to_owned);
+            Reply::Done { text, warnings, .. } => {
+                let warnings = warnings.iter().map(|warning| format!("Warning: {warning}."));
+                let mut lines = text.lines().map(str::to_owned).chain(warnings);
                 let summary = lines.next().unwrap_or_default();
                 let rest: Vec<String> = lines.collect();
                 if rest.is_empty() {
@@ -127,8 +140,10 @@ impl Reply {
                 let output = partial.text.lines().map(str::to_owned).collect();
                 ConsoleCommandOutcome::Incomplete { reason, output }
             }
-            Reply::Failed { reason, .. } => {
-                ConsoleCommandOutcome::Failed { reason, hint: String::new() }
+            Reply::Failed { reason, error_code, .. } => {
+                let hint =
+                    error_code.and_then(crate::advice_for_error).unwrap_or_default().to_owned();
+                ConsoleCommandOutcome::Failed { reason, hint }
             }
         }
     }

@@ -11,7 +11,7 @@ use super::values::{
     ApiKeyArg, ByteRate, KeyValueArg, LinkSelector, PartitionArg, Percentage, ReplicaAssignmentArg,
     ResetPosition, SkewMillis,
 };
-use crate::limits;
+use crate::{NameListArgs, PartitionTarget, limits};
 use clap::{Arg, ArgAction, Args, Subcommand};
 use std::time::Duration;
 
@@ -264,8 +264,11 @@ pub enum GroupCommand {
     /// List the consumer groups
     #[command(visible_alias = "ls")]
     List {
+        /// The pattern, and whether only names are printed.
+        #[command(flatten)]
+        listed: NameListArgs,
         /// Add the columns MEMBERS and LAG
-        #[arg(long)]
+        #[arg(long, conflicts_with = "names_only")]
         lag: bool,
     },
     /// Show a group's state, members, committed offsets and lag
@@ -286,20 +289,31 @@ pub enum GroupCommand {
         /// Reset only this partition of the topic
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
         partition: Option<i32>,
-        /// earliest, latest, an offset, +1 (skip one record), -10 (the last ten records of each
-        /// partition), 5m (five minutes ago) or a timestamp
-        #[arg(long, value_name = "WHERE", allow_hyphen_values = true)]
+        /// `--to` or `--shift-by`.
+        #[command(flatten)]
         to: ResetPosition,
         /// Reset the group; without this option its offsets stay
         #[arg(long)]
         execute: bool,
     },
-    /// Delete a group and its committed offsets
+    /// Delete groups and their committed offsets
     #[command(visible_alias = "rm")]
     Delete {
+        /// The groups
+        #[arg(value_name = "GROUP", required = true)]
+        names: Vec<String>,
+        /// Skip a group that does not exist, instead of failing
+        #[arg(long)]
+        if_exists: bool,
+    },
+    /// Delete the committed offsets of a group in one topic
+    DeleteOffsets {
         /// The group
         #[arg(value_name = "GROUP")]
         name: String,
+        /// The topic
+        #[arg(value_name = "TOPIC")]
+        topic: String,
     },
 }
 
@@ -315,12 +329,17 @@ fn reset_flags() -> [Arg; 2] {
 }
 
 impl GroupCommand {
+    /// The command that deletes one group.
+    pub fn delete(name: impl Into<String>) -> GroupCommand {
+        GroupCommand::Delete { names: vec![name.into()], if_exists: false }
+    }
+
     /// Whether it changes the group, and does not only show it.
     pub fn is_mutating(&self) -> bool {
         match self {
             GroupCommand::List { .. } | GroupCommand::Describe { .. } => false,
             GroupCommand::Reset { execute, .. } => *execute,
-            GroupCommand::Delete { .. } => true,
+            GroupCommand::Delete { .. } | GroupCommand::DeleteOffsets { .. } => true,
         }
     }
 
@@ -372,6 +391,9 @@ pub enum TopicCommand {
     /// List the topics
     #[command(visible_alias = "ls")]
     List {
+        /// The pattern, and whether only names are printed.
+        #[command(flatten)]
+        listed: NameListArgs,
         /// Include internal topics
         #[arg(long)]
         internal: bool,
@@ -430,17 +452,21 @@ pub enum TopicCommand {
         #[command(flatten)]
         moving: ReassignOptions,
     },
-    /// Delete a topic and its records
+    /// Delete topics and their records
     #[command(visible_alias = "rm")]
     Delete {
-        /// The topic
-        #[arg(value_name = "TOPIC")]
-        name: String,
+        /// The topics
+        #[arg(value_name = "TOPIC", required = true)]
+        names: Vec<String>,
+        /// Skip a topic that does not exist, instead of failing
+        #[arg(long)]
+        if_exists: bool,
     },
     /// Delete the oldest records of a partition
     DeleteRecords {
-        /// The partition
-        partition: PartitionArg,
+        /// The partition.
+        #[command(flatten)]
+        target: PartitionTarget,
         /// Delete the records below this offset [default: the high watermark]
         #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
         before: Option<i64>,
@@ -451,6 +477,13 @@ pub enum TopicCommand {
         #[arg(value_name = "TOPIC")]
         name: String,
     },
+}
+
+impl TopicCommand {
+    /// The command that deletes one topic.
+    pub fn delete(name: impl Into<String>) -> TopicCommand {
+        TopicCommand::Delete { names: vec![name.into()], if_exists: false }
+    }
 }
 
 /// A resource with settings: `topic orders`, `group billing`, `broker 2`, `brokers`.

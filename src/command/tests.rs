@@ -637,8 +637,12 @@ fn any_start_position() -> impl Strategy<Value = ConsumeStartPosition> {
 }
 
 fn any_reset_position() -> impl Strategy<Value = values::ResetPosition> {
-    use values::ResetPosition::{Forward, Log};
-    prop_oneof![any_start_position().prop_map(Log), any::<u64>().prop_map(Forward)]
+    use values::ResetPosition::{Back, Forward, Log};
+    prop_oneof![
+        any_start_position().prop_map(Log),
+        any::<u64>().prop_map(Forward),
+        (1..1_u64 << 63).prop_map(Back)
+    ]
 }
 
 fn any_produce() -> impl Strategy<Value = Command> {
@@ -713,7 +717,12 @@ fn any_membership() -> impl Strategy<Value = GroupMembershipArgs> {
 fn any_topic_command() -> impl Strategy<Value = TopicCommand> {
     let settings = || proptest::collection::vec(any_setting(), 0..3);
     prop_oneof![
-        any::<bool>().prop_map(|internal| TopicCommand::List { internal }),
+        (proptest::option::of(".{0,8}"), any::<[bool; 2]>()).prop_map(
+            |(pattern, [names_only, internal])| TopicCommand::List {
+                listed: NameListArgs { pattern, names_only },
+                internal
+            }
+        ),
         any_name().prop_map(|name| TopicCommand::Describe { name }),
         (
             any_name(),
@@ -747,10 +756,15 @@ fn any_topic_command() -> impl Strategy<Value = TopicCommand> {
         (any_name(), 1..=1_000_000_i32, settings()).prop_map(|(name, count, config)| {
             TopicCommand::Alter { name, partitions: Some(count), config }
         }),
-        any_name().prop_map(|name| TopicCommand::Delete { name }),
         any_name().prop_map(|name| TopicCommand::Empty { name }),
-        (any_partition(), proptest::option::of(0..i64::MAX))
-            .prop_map(|(partition, before)| TopicCommand::DeleteRecords { partition, before }),
+        (proptest::collection::vec(any_name(), 1..3), any::<bool>())
+            .prop_map(|(names, if_exists)| TopicCommand::Delete { names, if_exists }),
+        (any_partition(), any::<bool>(), proptest::option::of(0..i64::MAX)).prop_map(
+            |(partition, is_explicit, before)| TopicCommand::DeleteRecords {
+                target: PartitionTarget { partition, is_explicit },
+                before
+            }
+        ),
     ]
 }
 
@@ -943,6 +957,8 @@ fn any_command() -> impl Strategy<Value = Command> {
                 let consume = ConsumeOptions {
                     topic,
                     from,
+                    until: from.to_string().parse().ok(),
+                    within: follow.then_some(Duration::from_secs(5)),
                     partition,
                     condition,
                     max,
@@ -969,6 +985,8 @@ fn any_command() -> impl Strategy<Value = Command> {
                 let consume = ConsumeOptions {
                     topic,
                     from,
+                    until: None,
+                    within: None,
                     partition,
                     condition,
                     max,
@@ -1005,7 +1023,7 @@ fn any_command() -> impl Strategy<Value = Command> {
                 let partition = topic.as_ref().and(partition);
                 Command::Group(GroupCommand::Reset { name, topic, partition, to, execute })
             }),
-        ".{1,12}".prop_map(|name| Command::Group(GroupCommand::Delete { name })),
+        ".{1,12}".prop_map(|name| Command::Group(GroupCommand::delete(name))),
         (any_predicate(), any_duration())
             .prop_map(|(predicate, within)| Command::Wait { predicate, within }),
         any_predicate().prop_map(|predicate| Command::Expect { predicate }),

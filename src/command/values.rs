@@ -59,7 +59,7 @@ impl fmt::Display for PartitionArg {
 pub(crate) fn parse_broker_id(text: &str) -> Result<BrokerId, String> {
     match text.parse::<i32>() {
         Ok(id) if id >= 0 => Ok(BrokerId(id)),
-        _ => Err(format!("`{text}` is not a broker: ids are numbers")),
+        _ => Err(format!("`{text}` is not a broker: write its id, such as 2")),
     }
 }
 
@@ -577,7 +577,7 @@ impl FromStr for KeyValueArg {
             Some((key, value)) if !key.trim().is_empty() => {
                 Ok(KeyValueArg { key: key.trim().to_owned(), value: value.to_owned() })
             }
-            _ => Err(format!("`{text}` is not a setting: write KEY=VALUE")),
+            _ => Err(format!("`{text}` is not a name with a value: write KEY=VALUE")),
         }
     }
 }
@@ -679,6 +679,8 @@ pub enum ResetPosition {
     Log(ConsumeStartPosition),
     /// This number of offsets after the committed one: `+1`.
     Forward(u64),
+    /// This number of offsets before the committed one. Only `--shift-by` expresses it.
+    Back(u64),
 }
 
 impl FromStr for ResetPosition {
@@ -702,6 +704,7 @@ impl fmt::Display for ResetPosition {
         match self {
             ResetPosition::Log(position) => position.fmt(f),
             ResetPosition::Forward(count) => write!(f, "+{count}"),
+            ResetPosition::Back(count) => write!(f, "--shift-by -{count}"),
         }
     }
 }
@@ -743,8 +746,8 @@ impl FromStr for ApiNameArg {
             .map(ApiNameArg)
             .ok_or_else(|| {
                 format!(
-                    "`{text}` is not an API that brokers send here: Produce, Fetch, \
-                     AlterPartition, Vote, …"
+                    "`{text}` is not an API that brokers send here: write one such as Produce, \
+                     Fetch, AlterPartition or Vote"
                 )
             })
     }
@@ -768,7 +771,7 @@ impl FromStr for ApiKeyArg {
             .map(ApiKeyArg)
             .ok_or_else(|| {
                 format!(
-                    "`{text}` is not an API of Kafka: Produce, Fetch, Metadata, AlterPartition, …"
+                    "`{text}` is not an API of Kafka: write one such as Produce, Fetch or Metadata"
                 )
             })
     }

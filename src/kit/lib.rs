@@ -689,7 +689,7 @@ fn start_schema_registry(live: &LiveCluster) -> io::Result<HttpServer> {
 
 fn reply_to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
     match reply {
-        Reply::Done { text, data } => Ok(Answer { text, data }),
+        Reply::Done { text, data, .. } => Ok(Answer { text, data }),
         Reply::Failed { reason, exit_code: Reply::TIMED_OUT, .. } => {
             Err(Error::TimedOut { line: line.to_owned(), reason })
         }

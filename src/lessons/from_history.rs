@@ -50,13 +50,12 @@ fn command_topics(command: &Command) -> Vec<String> {
         | Command::Wipe { who: BrokerSelector::LeaderOf(partition) }
         | Command::Suspend { who: BrokerSelector::LeaderOf(partition) }
         | Command::Restart { who: BrokerSelector::LeaderOf(partition) }
-        | Command::Disk(DiskFaultCommand::Corrupt { partition: Some(partition), .. })
-        | Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => topic(partition),
-        Command::Topic(
-            TopicCommand::Alter { name, .. }
-            | TopicCommand::Delete { name }
-            | TopicCommand::Empty { name },
-        )
+        | Command::Disk(DiskFaultCommand::Corrupt { partition: Some(partition), .. }) => {
+            topic(partition)
+        }
+        Command::Topic(TopicCommand::DeleteRecords { target, .. }) => topic(&target.partition),
+        Command::Topic(TopicCommand::Delete { names, .. }) => names.clone(),
+        Command::Topic(TopicCommand::Alter { name, .. } | TopicCommand::Empty { name })
         | Command::Config(ConfigCommand::Alter {
             entity: ConfigResourceArg::Topic(name), ..
         }) => vec![name.clone()],
@@ -174,9 +173,10 @@ fn original_assignment<'a>(
     topic: &str,
 ) -> Option<&'a ReplicaAssignmentArg> {
     let is_changed = history.entries.iter().any(|entry| match &entry.command {
-        Command::Topic(
-            TopicCommand::Alter { name, partitions: Some(_), .. } | TopicCommand::Delete { name },
-        ) => name == topic,
+        Command::Topic(TopicCommand::Alter { name, partitions: Some(_), .. }) => name == topic,
+        Command::Topic(TopicCommand::Delete { names, .. }) => {
+            names.iter().any(|name| name == topic)
+        }
         other => other.reassign_options().is_some(),
     });
     if is_changed {

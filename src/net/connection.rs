@@ -447,7 +447,10 @@ impl ClientSocketStream {
                     )),
                 }
             }
-            Ok(_) => Err(ConnectError::new(ConnectionSetupStep::ApiVersions, "no ApiVersions")),
+            Ok(_) => Err(ConnectError::new(
+                ConnectionSetupStep::ApiVersions,
+                "its response is not one to ApiVersions",
+            )),
             Err(error) => Err(ConnectError::new(ConnectionSetupStep::ApiVersions, error)),
         }
     }
@@ -906,8 +909,8 @@ async fn read_responses(
         let frame = read_frame(&mut reader, tracker)
             .await
             .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))?;
-        let id =
-            codec::response_correlation_id(&frame).ok_or_else(|| broken("a truncated response"))?;
+        let id = codec::response_correlation_id(&frame)
+            .ok_or_else(|| broken("its response is truncated"))?;
 
         let pending = in_flight.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let (call, api, version, name) = match pending {
@@ -918,7 +921,7 @@ async fn read_responses(
                 let _ = login.send(frame);
                 continue;
             }
-            None => return Err(broken("a response with an unknown correlation id")),
+            None => return Err(broken("its response has an unknown correlation id")),
         };
 
         let result = match codec::decode_response(api, version, frame) {
@@ -960,7 +963,7 @@ async fn read_frame(
     };
 
     if length > RESPONSE_BYTES_MAX {
-        return Err(io::Error::other(format!("a response of {length} bytes")));
+        return Err(io::Error::other(format!("its response of {length} bytes is too large")));
     }
     let mut frame = BytesMut::with_capacity(length);
     let mut rest = reader.take(length as u64);

@@ -274,7 +274,7 @@ fn check_api_versions(transport: &mut TcpTransport) -> Result<String, String> {
     let Response::ApiVersions(response) =
         transport.send(DestinationBroker::Any, Request::ApiVersions(request))?
     else {
-        return Err("no ApiVersions".to_owned());
+        return Err("its response is not one to ApiVersions".to_owned());
     };
 
     let error = ErrorCode::from_code(response.error_code);

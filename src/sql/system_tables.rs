@@ -4,10 +4,8 @@
 //! They are requested when a statement reads them, with the requests of the corresponding commands,
 //! and for a single group or topic if the statement needs only that one (`system_vtab`).
 
-use kafkarium_admin::Transport;
-use kafkarium_command::{
-    Command, ConfigCommand, ConfigResourceArg, GroupCommand, Reply, TopicCommand,
-};
+use kafkarium_admin::{ListedTopic, Transport, queries};
+use kafkarium_command::ConfigResourceArg;
 use serde_json::{Value, json};
 
 pub(crate) use kafkarium_tasks::console::EventRowsFn;
@@ -94,49 +92,13 @@ pub(super) fn is_system_table(name: &str) -> bool {
     table_names().any(|known| known.eq_ignore_ascii_case(name))
 }
 
-fn run_admin_command(command: &Command, transport: &mut dyn Transport) -> Result<Value, String> {
-    match kafkarium_admin::run(command, transport) {
-        Some(Reply::Done { data, .. }) => Ok(data),
-        Some(Reply::Failed { reason, .. }) => Err(reason),
-        None => Err("this cluster does not report that".to_owned()),
-    }
-}
-
-fn admin_command_rows(
-    command: &Command,
-    transport: &mut dyn Transport,
-) -> Result<Vec<Value>, String> {
-    match run_admin_command(command, transport)? {
-        Value::Array(rows) => Ok(rows),
-        _ => Ok(Vec::new()),
-    }
-}
-
-/// Adds the common fields to each row.
-fn with_common_fields(rows: &Value, common: &Value) -> Vec<Value> {
-    let join = |row: &Value| {
-        let mut row = row.clone();
-        let common = common.clone();
-        if let (Value::Object(row), Value::Object(mut common)) = (&mut row, common) {
-            row.append(&mut common);
-        }
-        row
-    };
-    rows.as_array().into_iter().flatten().map(join).collect()
-}
-
 fn fetch_topic_rows(transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
-    admin_command_rows(&Command::Topic(TopicCommand::List { internal: true }), transport)
+    Ok(queries::topics(transport)?.iter().map(ListedTopic::to_json).collect())
 }
 
-/// The values of a field in all rows that have it.
-fn field_values(rows: &[Value], field: &str) -> Vec<String> {
-    rows.iter().filter_map(|row| row[field].as_str().map(str::to_owned)).collect()
-}
-
-/// All names, or only the one in the filter if it is among them.
-fn matching_names(all: Vec<String>, filter: Option<&str>) -> Vec<String> {
-    all.into_iter().filter(|name| filter.is_none_or(|filter| filter == name)).collect()
+/// Whether a statement needs the rows with this name.
+fn is_needed(name: &str, filter: Option<&str>) -> bool {
+    filter.is_none_or(|filter| filter == name)
 }
 
 fn fetch_partition_rows(
@@ -144,12 +106,20 @@ fn fetch_partition_rows(
     filter: Option<&str>,
 ) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
-    for name in matching_names(field_values(&fetch_topic_rows(transport)?, "name"), filter) {
-        let topic = run_admin_command(
-            &Command::Topic(TopicCommand::Describe { name: name.clone() }),
-            transport,
-        )?;
-        rows.extend(with_common_fields(&topic["partitions"], &json!({ "topic": name })));
+    for topic in queries::topics(transport)?.iter().filter(|topic| is_needed(&topic.name, filter)) {
+        for partition in queries::topic(&topic.name, transport)?.partitions {
+            rows.push(json!({
+                "topic": topic.name,
+                "partition": partition.number,
+                "leader": partition.leader,
+                "leader_epoch": partition.leader_epoch,
+                "isr": partition.isr,
+                "replicas": partition.replicas,
+                "offline_replicas": partition.offline_replicas,
+                "log_start_offset": partition.log_start_offset,
+                "high_watermark": partition.high_watermark,
+            }));
+        }
     }
     Ok(rows)
 }
@@ -159,24 +129,25 @@ fn fetch_group_rows(
     filter: Option<&str>,
 ) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
-    for name in matching_names(
-        field_values(
-            &admin_command_rows(&Command::Group(GroupCommand::List { lag: false }), transport)?,
-            "group",
-        ),
-        filter,
-    ) {
-        let group = run_admin_command(
-            &Command::Group(GroupCommand::Describe { name: name.clone() }),
-            transport,
-        )?;
-        let common =
-            json!({"name": name, "state": group["state"], "protocol_type": group["protocol_type"]});
-        let mut partitions = with_common_fields(&group["partitions"], &common);
-        // `end` would have to be quoted in SQL.
-        partitions.iter_mut().for_each(|row| row["high_watermark"] = row["end"].take());
-        // A group that has committed nothing is there all the same.
-        rows.extend(if partitions.is_empty() { vec![common] } else { partitions });
+    for listed in queries::groups(transport)?.iter().filter(|group| is_needed(&group.name, filter))
+    {
+        let group = queries::group(&listed.name, transport)?;
+        // A group that has committed nothing has one row, without a partition.
+        for index in 0..group.partitions.len().max(1) {
+            let at = group.partitions.get(index);
+            let consumed = if group.is_share() { None } else { at };
+            rows.push(json!({
+                "name": listed.name,
+                "state": group.state(),
+                "protocol_type": group.protocol_type(),
+                "topic": at.map(|at| &at.topic),
+                "partition": at.map(|at| at.partition),
+                "committed": consumed.and_then(|at| at.offset),
+                "high_watermark": at.and_then(|at| at.end),
+                "lag": at.and_then(|at| at.lag),
+                "member": consumed.and_then(|at| at.member_ids.last()),
+            }));
+        }
     }
     Ok(rows)
 }
@@ -190,24 +161,26 @@ fn fetch_config_rows(
     transport: &mut dyn Transport,
     filter: Option<&str>,
 ) -> Result<Vec<Value>, String> {
-    let describe = |entity| Command::Config(ConfigCommand::Describe { entity, all: true });
+    let brokers = kafkarium_admin::topic_copy::fetch_broker_ids(transport)?.into_iter();
+    let brokers =
+        brokers.map(|id| ("broker", id.to_string(), ConfigResourceArg::Broker(id.into())));
+    let topics = queries::topics(transport)?.into_iter();
+    let topics =
+        topics.map(|topic| ("topic", topic.name.clone(), ConfigResourceArg::Topic(topic.name)));
+
     let mut rows = Vec::new();
-    let brokers = kafkarium_admin::topic_copy::fetch_broker_ids(transport)?;
-    for broker in brokers
-        .into_iter()
-        .filter(|broker| filter.is_none_or(|filter| filter == broker.to_string()))
+    for (kind, name, entity) in brokers.chain(topics).filter(|(_, name, _)| is_needed(name, filter))
     {
-        let found =
-            run_admin_command(&describe(ConfigResourceArg::Broker(broker.into())), transport)?;
-        rows.extend(with_common_fields(
-            &found,
-            &json!({"kind": "broker", "entity": broker.to_string()}),
-        ));
-    }
-    for name in matching_names(field_values(&fetch_topic_rows(transport)?, "name"), filter) {
-        let found =
-            run_admin_command(&describe(ConfigResourceArg::Topic(name.clone())), transport)?;
-        rows.extend(with_common_fields(&found, &json!({"kind": "topic", "entity": name})));
+        for setting in queries::settings(&entity, transport)? {
+            rows.push(json!({
+                "kind": kind,
+                "entity": name,
+                "name": setting.name,
+                "value": setting.value,
+                "source": setting.source,
+                "read_only": setting.is_read_only,
+            }));
+        }
     }
     Ok(rows)
 }

@@ -93,13 +93,19 @@ impl WorkloadLauncher for &WorkloadTasks {
         true
     }
 
-    fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {
+    fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs, is_new_topic: bool) -> Reply {
         // With escapes the user gives the bytes.
         let parts =
             if produce.escapes { Vec::new() } else { vec![KeyOrValue::Key, KeyOrValue::Value] };
         let config = self.connection_config(jobs::CLIENT_ID);
-        self.run_job(jobs::produce_generated(config, produce.clone(), self.schemas(), parts))
-            .unwrap_or_else(|| Reply::failed("the producer ended without a result"))
+        self.run_job(jobs::produce_generated(
+            config,
+            produce.clone(),
+            self.schemas(),
+            parts,
+            is_new_topic,
+        ))
+        .unwrap_or_else(|| Reply::failed("the producer ended without a result"))
     }
 
     fn start_consumer(&mut self, join: &BackgroundConsumerSpec) -> bool {

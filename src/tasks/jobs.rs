@@ -114,6 +114,7 @@ pub(super) async fn produce_generated(
     produce: ProduceRecordsCommandArgs,
     schemas: Option<Arc<TopicSchemas>>,
     parts: Vec<KeyOrValue>,
+    is_new_topic: bool,
 ) -> Reply {
     let options = ProduceJobOptions::from_command(&produce, Entrance::Language);
     let records = GeneratedRecords::new(&produce, Entrance::Language);
@@ -121,6 +122,7 @@ pub(super) async fn produce_generated(
 
     let mut driver =
         TcpClientDriver::from_config(ProduceJob::new(options, source, Instant::ZERO), config);
+    driver.client.is_new_topic = is_new_topic;
     while driver.client.outcome().is_none() {
         step_produce(&mut driver, std::future::pending()).await;
     }

@@ -329,6 +329,7 @@ impl WorkloadTasks {
             ProduceRecordsCommandArgs::from_form(draft),
             self.shared.schemas(),
             typed.into_iter().filter_map(|(part, is_typed)| is_typed.then_some(part)).collect(),
+            false,
         );
 
         let task = self.runtime.spawn(async move {

@@ -55,7 +55,7 @@ pub trait WorkloadLauncher {
     /// Applies an action to a load; false if none with the name runs.
     fn control_load(&mut self, name: &str, action: LoadControlAction) -> bool;
     /// Writes records and waits until they are acknowledged or given up.
-    fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply;
+    fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs, is_new_topic: bool) -> Reply;
     /// Starts a background consumer in a group; false if one of its name runs.
     fn start_consumer(&mut self, options: &BackgroundConsumerSpec) -> bool;
     /// Lets the consumer with a name, or all, leave their groups. Returns their names.
@@ -97,30 +97,12 @@ pub fn format_auto_created(topic: &str) -> String {
     format!("There was no topic {topic}: the cluster has created it (auto.create.topics.enable).")
 }
 
-/// Adds to the reply of `produce` that its topic did not exist before.
-pub fn append_new_topic_note(reply: Reply, command: &ProduceOrStopCommand) -> Reply {
-    match (reply, command) {
-        (
-            Reply::Done { text, data },
-            ProduceOrStopCommand::Records(ProduceRecordsCommandArgs { topic, records, .. }),
-        ) => {
-            let note = match records.rate {
-                None => format_auto_created(topic),
-                Some(_) => format!(
-                    "There is no topic {topic} yet: the first record creates it, if \
-                     auto.create.topics.enable is on."
-                ),
-            };
-            Reply::Done { text: format!("{text}. {note}"), data }
-        }
-        (reply, _) => reply,
-    }
-}
-
 /// Executes `produce …` and `produce stop`. It does not wait for a load.
+/// With `is_new_topic`, the reply reports that the topic did not exist.
 pub fn execute_produce(
     clients: &mut dyn WorkloadLauncher,
     command: &ProduceOrStopCommand,
+    is_new_topic: bool,
 ) -> Reply {
     match command {
         ProduceOrStopCommand::Stop { name } => {
@@ -154,7 +136,9 @@ pub fn execute_produce(
                 return Reply::failed(reason);
             }
 
-            let Some(rate) = produce.records.rate else { return clients.produce_once(produce) };
+            let Some(rate) = produce.records.rate else {
+                return clients.produce_once(produce, is_new_topic);
+            };
             if produce.within.is_some() {
                 let reason =
                     "--within has no effect with --rate here: a load runs in the background";
@@ -168,7 +152,14 @@ pub fn execute_produce(
                     "a load {name} runs already: stop it, or choose another --name"
                 ));
             }
-            let text = format!("{name} writes {rate} to {topic}; `produce stop {name}` ends it");
+            let mut text =
+                format!("{name} writes {rate} to {topic}; `produce stop {name}` ends it");
+            if is_new_topic {
+                text += &format!(
+                    ". There is no topic {topic} yet: the first record creates it, if \
+                     auto.create.topics.enable is on."
+                );
+            }
             Reply::success_with_data(text, json!({ "load": name, "topic": topic }))
         }
     }
@@ -191,7 +182,9 @@ pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeComm
                 "--where has no effect with --name: a background consumer shows no records",
             );
         }
-        ConsumeCommand::Records(consume) if consume.follow && consume.max.is_none() => {
+        ConsumeCommand::Records(consume)
+            if consume.follow && consume.max.is_none() && consume.within.is_none() =>
+        {
             return Reply::failed(
                 "--follow needs --max here: only `kafkarium consume` and the console's tail \
                  follow without end",

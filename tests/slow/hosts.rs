@@ -73,6 +73,12 @@ const SCRIPT: &str = "
     group describe nobody
     group reset nobody orders --to earliest
     group delete nobody
+    group delete nobody nothing --if-exists
+    group delete-offsets nobody orders
+    topic delete orders nothing
+    topic list ord --names
+    consume orders --until 2
+    consume orders --from 4000000000000
     transaction list
     transaction describe nobody
     transaction abort nobody
@@ -255,7 +261,7 @@ fn normalize_text(text: &str) -> String {
 
 fn normalize_reply(reply: &Reply) -> NormalizedReply {
     match reply {
-        Reply::Done { text, data } => {
+        Reply::Done { text, data, .. } => {
             NormalizedReply { exit_code: 0, text: normalize_text(text), data: json_shape(data) }
         }
         Reply::Failed { reason, exit_code, .. } => NormalizedReply {

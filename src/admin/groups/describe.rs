@@ -7,29 +7,22 @@
 
 use super::super::{AdminError, Transport, check_error, send_request, topics};
 use super::description::{
-    GroupDescription, MemberDescription, format_heading, group_json, member_display_names,
+    CONSUMER, GroupDescription, GroupReport, MemberDescription, PartitionProgress,
 };
-use super::{
-    OffsetsByPartition, PLACEHOLDER, fetch_committed, find_coordinator, share_groups, to_group_id,
-};
+use super::{OffsetsByPartition, fetch_committed, find_coordinator, share_groups, to_group_id};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest,
     consumer_group_describe_response as newer, describe_groups_response as classic,
 };
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_base::format::format_table;
 use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, lag};
 use kafkarium_client::DestinationBroker;
-use kafkarium_command::Reply;
 use kafkarium_protocol::consumer_protocol::decode_assignment;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, streams};
-use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The protocol type whose assignments can be read.
-const CONSUMER: &str = "consumer";
 /// How older brokers report a group that does not exist.
 const DEAD: &str = "Dead";
 
@@ -46,7 +39,7 @@ pub(super) fn describe_group(
         .groups
         .into_iter()
         .next()
-        .ok_or_else(|| AdminError::new("the group is not described"))?;
+        .ok_or_else(|| AdminError::new("the coordinator has not described the group"))?;
 
     match ErrorCode::from_code(found.error_code) {
         ErrorCode::None if found.group_state.as_str() != DEAD => Ok(from_classic_group(found)),
@@ -272,99 +265,58 @@ fn from_consumer_member(member: newer::Member) -> MemberDescription {
     }
 }
 
-pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+pub(crate) fn describe(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<GroupReport, AdminError> {
     let coordinator = find_coordinator(name, transport)?;
     let group = describe_group(name, coordinator, transport)?;
-    if group.protocol_type == SHARE_GROUP_TYPE && group.epochs.is_some() {
-        return share_groups::describe(name, &group, coordinator, transport);
-    }
 
-    if NON_CONSUMER_GROUP_TYPES.contains(&group.protocol_type.as_str()) && group.epochs.is_none() {
-        let kind = &group.protocol_type;
-        let state = &group.state;
-        let text = format!(
-            "{name}: {state} · a {kind} group, without further details · coordinator \
-             {coordinator}"
-        );
-        let data = json!({ "group": name, "state": state, "protocol_type": kind, "coordinator": coordinator });
-        return Ok(Reply::success_with_data(text, data));
-    }
+    let partitions = if group.lacks_details() {
+        Vec::new()
+    } else if group.protocol_type == SHARE_GROUP_TYPE {
+        let offsets = share_groups::fetch_share_offsets(name, coordinator, transport)?;
+        fetch_progress(&group, &offsets.starts, |at, ends| offsets.lag(at, ends), transport)
+    } else {
+        let offsets = fetch_committed(name, coordinator, transport)?;
+        let lag_of = |at: &(String, i32), ends: &OffsetsByPartition| {
+            i64::try_from(lag(*offsets.get(at)?, *ends.get(at)?)).ok()
+        };
+        fetch_progress(&group, &offsets, lag_of, transport)
+    };
+    Ok(GroupReport { name: name.to_owned(), coordinator, group, partitions })
+}
 
-    let offsets = fetch_committed(name, coordinator, transport)?;
-    let names = member_display_names(&group.members);
-    let mut owners: BTreeMap<(String, i32), &MemberDescription> = BTreeMap::new();
+/// The partitions that have an offset or a member. `lag_of` gets a partition and the ends of all.
+fn fetch_progress(
+    group: &GroupDescription,
+    offsets: &OffsetsByPartition,
+    lag_of: impl Fn(&(String, i32), &OffsetsByPartition) -> Option<i64>,
+    transport: &mut dyn Transport,
+) -> Vec<PartitionProgress> {
+    let mut readers: BTreeMap<&(String, i32), Vec<String>> =
+        offsets.keys().map(|at| (at, Vec::new())).collect();
     for member in &group.members {
-        owners.extend(member.assigned.iter().map(|partition| (partition.clone(), member)));
+        for at in &member.assigned {
+            readers.entry(at).or_default().push(member.id.clone());
+        }
     }
 
     let mut ends = OffsetsByPartition::new();
-    let topics: BTreeSet<&String> =
-        offsets.keys().chain(owners.keys()).map(|(topic, _)| topic).collect();
-    for topic in topics {
+    for topic in BTreeSet::from_iter(readers.keys().map(|(topic, _)| topic)) {
         // The end of a deleted topic is unknown: the rest is still useful.
         let Ok(found) = topics::fetch_current_topic(topic, transport) else { continue };
-        ends.extend(
-            topics::list_offsets(&found, topics::LATEST, transport)
-                .into_iter()
-                .map(|(part, end)| ((topic.clone(), part), end)),
-        );
+        let latest = topics::list_offsets(&found, topics::LATEST, transport);
+        ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
     }
 
-    let partitions: BTreeSet<&(String, i32)> = offsets.keys().chain(owners.keys()).collect();
-    let mut rows = Vec::new();
-    let mut data = Vec::new();
-    for partition in partitions {
-        let offset = offsets.get(partition).copied();
-        let end = ends.get(partition).copied();
-        let owner = owners.get(partition);
-        let lag = offset.zip(end).and_then(|(offset, end)| i64::try_from(lag(offset, end)).ok());
-        let render = |number: Option<i64>| {
-            number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string())
-        };
-        let member = owner.map_or(PLACEHOLDER, |owner| names[owner.id.as_str()].as_str());
-        rows.push(vec![
-            format!("{}-{}", partition.0, partition.1),
-            render(offset),
-            render(end),
-            render(lag),
-            member.to_owned(),
-        ]);
-        data.push(json!({
-            "topic": partition.0, "partition": partition.1, "committed": offset, "end": end, "lag": lag,
-            "member": owner.map(|owner| owner.id.as_str()),
-        }));
-    }
-
-    let table = match rows.is_empty() {
-        true => "nothing committed".to_owned(),
-        false => format_table(&["PARTITION", "COMMITTED", "END", "LAG", "MEMBER"], &rows),
-    };
-    let lines = [
-        Some(format_heading(name, &group, coordinator)),
-        Some(table),
-        format_idle_members(&group, &names),
-        format_tasks(&group, &names),
-    ];
-    let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
-    Ok(Reply::success_with_data(text, group_json(name, &group, coordinator, data)))
-}
-
-/// The tasks of each member of a group of Kafka Streams.
-fn format_tasks(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
-    let busy = group.members.iter().filter(|member| !member.tasks.is_empty());
-    let lines: Vec<String> = busy
-        .map(|member| {
-            format!("tasks of {}: {}", names[member.id.as_str()], member.tasks.join(", "))
-        })
-        .collect();
-    (!lines.is_empty()).then(|| lines.join("\n"))
-}
-
-/// The members that no line about a partition names.
-fn format_idle_members(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
-    let idle = group.members.iter().filter(|member| member.assigned.is_empty());
-    let idle: Vec<&str> = idle.map(|member| names[member.id.as_str()].as_str()).collect();
-    // The assignments of other types of members, such as Connect's tasks, are not shown.
-    let what = if group.protocol_type == CONSUMER { "without a partition" } else { "members" };
-    (!idle.is_empty()).then(|| format!("{what}: {}", idle.join(", ")))
+    let partitions = readers.into_iter().map(|(at, member_ids)| PartitionProgress {
+        topic: at.0.clone(),
+        partition: at.1,
+        offset: offsets.get(at).copied(),
+        end: ends.get(at).copied(),
+        lag: lag_of(at, &ends),
+        member_ids,
+    });
+    partitions.collect()
 }

@@ -1,15 +1,44 @@
 //! A group and its members as `group describe` shows them, for every kind of group.
 
-use super::super::format_counted_noun;
-use kafkarium_base::groups::STREAMS_GROUP_TYPE;
+use crate::format_if_known;
+use kafkarium_base::format::{format_counted_noun, format_table};
+use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use kafkarium_command::Reply;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// This much of an id distinguishes members with the same name.
 const ID_CHARS: usize = 4;
+/// The protocol type whose assignments can be read.
+pub(super) const CONSUMER: &str = "consumer";
+
+/// The result of `group describe`.
+#[derive(Debug)]
+pub struct GroupReport {
+    pub(super) name: String,
+    pub(super) coordinator: BrokerId,
+    pub(super) group: GroupDescription,
+    /// Those with an offset or a member, in their order.
+    pub partitions: Vec<PartitionProgress>,
+}
+
+/// The position of a group in a partition. What is unknown is `None`.
+#[derive(Debug)]
+pub struct PartitionProgress {
+    pub topic: String,
+    pub partition: i32,
+    /// The committed offset, or the start offset of a share group.
+    pub offset: Option<i64>,
+    /// The high watermark.
+    pub end: Option<i64>,
+    pub lag: Option<i64>,
+    /// The members that read it. Only a share group has several.
+    pub member_ids: Vec<String>,
+}
 
 /// A group, with any protocol.
+#[derive(Debug)]
 pub(super) struct GroupDescription {
     pub(super) state: String,
     pub(super) protocol_type: String,
@@ -20,6 +49,14 @@ pub(super) struct GroupDescription {
     pub(super) members: Vec<MemberDescription>,
 }
 
+impl GroupDescription {
+    /// Whether its coordinator only lists it, and cannot describe it.
+    pub(super) fn lacks_details(&self) -> bool {
+        NON_CONSUMER_GROUP_TYPES.contains(&self.protocol_type.as_str()) && self.epochs.is_none()
+    }
+}
+
+#[derive(Debug)]
 pub(super) struct MemberDescription {
     pub(super) id: String,
     pub(super) instance_id: Option<String>,
@@ -39,7 +76,7 @@ impl MemberDescription {
 
 /// The name of each member, by its id: its instance or client id, with the end of its member id if
 /// another has the same name.
-pub(super) fn member_display_names(members: &[MemberDescription]) -> BTreeMap<&str, String> {
+fn member_display_names(members: &[MemberDescription]) -> BTreeMap<&str, String> {
     members.iter().map(|member| (member.id.as_str(), display_name(member, members))).collect()
 }
 
@@ -51,11 +88,7 @@ fn display_name(member: &MemberDescription, members: &[MemberDescription]) -> St
     format!("{} …{}", member.name(), &member.id[from..])
 }
 
-pub(super) fn format_heading(
-    name: &str,
-    group: &GroupDescription,
-    coordinator: BrokerId,
-) -> String {
+fn format_heading(name: &str, group: &GroupDescription, coordinator: BrokerId) -> String {
     let epochs = match group.epochs {
         Some((epoch, assigned)) if epoch != assigned => {
             format!("epoch {epoch}, assigned {assigned} · ")
@@ -71,7 +104,7 @@ pub(super) fn format_heading(
     )
 }
 
-pub(super) fn group_json(
+fn group_json(
     name: &str,
     group: &GroupDescription,
     coordinator: BrokerId,
@@ -89,4 +122,121 @@ pub(super) fn group_json(
         "assignment_epoch": group.epochs.map(|(_, assigned)| assigned),
         "coordinator": coordinator, "members": members.collect::<Vec<_>>(), "partitions": partitions,
     })
+}
+
+/// The tasks of each member of a group of Kafka Streams.
+fn format_tasks(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
+    let busy = group.members.iter().filter(|member| !member.tasks.is_empty());
+    let lines: Vec<String> = busy
+        .map(|member| {
+            format!("tasks of {}: {}", names[member.id.as_str()], member.tasks.join(", "))
+        })
+        .collect();
+    (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+/// The members that no line about a partition names.
+fn format_idle_members(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
+    let idle = group.members.iter().filter(|member| member.assigned.is_empty());
+    let idle: Vec<&str> = idle.map(|member| names[member.id.as_str()].as_str()).collect();
+    // The assignments of other types of members, such as Connect's tasks, are not shown.
+    let what = if group.protocol_type == CONSUMER { "without a partition" } else { "members" };
+    (!idle.is_empty()).then(|| format!("{what}: {}", idle.join(", ")))
+}
+
+impl GroupReport {
+    /// Kafka's name of its state, such as `Stable`.
+    pub fn state(&self) -> &str {
+        &self.group.state
+    }
+
+    /// `consumer`, `share`, `streams`, or what its members have chosen.
+    pub fn protocol_type(&self) -> &str {
+        &self.group.protocol_type
+    }
+
+    /// Whether it is a share group.
+    pub fn is_share(&self) -> bool {
+        self.group.protocol_type == SHARE_GROUP_TYPE
+    }
+
+    fn partition_row(&self, at: &PartitionProgress, names: &BTreeMap<&str, String>) -> Vec<String> {
+        let mut members = at.member_ids.iter().map(|id| names[id.as_str()].clone());
+        let members = if self.is_share() {
+            members.reduce(|list, name| format!("{list}, {name}"))
+        } else {
+            members.next_back()
+        };
+        vec![
+            format!("{}-{}", at.topic, at.partition),
+            format_if_known(at.offset),
+            format_if_known(at.end),
+            format_if_known(at.lag),
+            format_if_known(members),
+        ]
+    }
+
+    fn partition_json(&self, at: &PartitionProgress) -> Value {
+        let (offset_field, members_field, members) = if self.is_share() {
+            ("start", "members", json!(at.member_ids))
+        } else {
+            ("committed", "member", json!(at.member_ids.last()))
+        };
+        json!({
+            "topic": at.topic,
+            "partition": at.partition,
+            offset_field: at.offset,
+            "end": at.end,
+            "lag": at.lag,
+            members_field: members,
+        })
+    }
+
+    fn to_text(&self) -> String {
+        let GroupReport { name, coordinator, group, partitions } = self;
+        if group.lacks_details() {
+            return format!(
+                "{name}: {} · a {} group, without further details · coordinator {coordinator}",
+                group.state, group.protocol_type
+            );
+        }
+
+        let names = member_display_names(&group.members);
+        let rows = Vec::from_iter(partitions.iter().map(|at| self.partition_row(at, &names)));
+        let table = match (self.is_share(), rows.is_empty()) {
+            (true, true) => "nothing read".to_owned(),
+            (true, false) => format_table(&["PARTITION", "START", "END", "LAG", "MEMBERS"], &rows),
+            (false, true) => "nothing committed".to_owned(),
+            (false, false) => {
+                format_table(&["PARTITION", "COMMITTED", "END", "LAG", "MEMBER"], &rows)
+            }
+        };
+
+        let mut lines = vec![format_heading(name, group, *coordinator), table];
+        if !self.is_share() {
+            lines.extend(format_idle_members(group, &names));
+            lines.extend(format_tasks(group, &names));
+        }
+        lines.join("\n")
+    }
+
+    fn to_json(&self) -> Value {
+        let GroupReport { name, coordinator, group, partitions } = self;
+        if group.lacks_details() {
+            return json!({
+                "group": name,
+                "state": group.state,
+                "protocol_type": group.protocol_type,
+                "coordinator": coordinator,
+            });
+        }
+        let partitions = partitions.iter().map(|at| self.partition_json(at)).collect();
+        group_json(name, group, *coordinator, partitions)
+    }
+}
+
+impl From<GroupReport> for Reply {
+    fn from(report: GroupReport) -> Reply {
+        Reply::success_with_data(report.to_text(), report.to_json())
+    }
 }

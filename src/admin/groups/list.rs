@@ -10,16 +10,17 @@ use crate::{
 use kafka_protocol::messages::ListGroupsRequest;
 use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_client::DestinationBroker;
-use kafkarium_command::Reply;
+use kafkarium_command::{NameListArgs, Reply};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 
 /// A group as its coordinator lists it.
-pub(super) struct ListedGroup {
-    pub(super) name: String,
+#[derive(Debug)]
+pub struct ListedGroup {
+    pub name: String,
     state: String,
     /// `classic`, `consumer`, `share` or `streams`. Older brokers leave it empty.
-    pub(super) group_type: String,
+    pub group_type: String,
     protocol_type: String,
     pub(super) coordinator: BrokerId,
     /// `None` unless it was requested.
@@ -27,26 +28,31 @@ pub(super) struct ListedGroup {
 }
 
 /// The result of `group list`.
-pub(super) struct GroupList {
+pub(crate) struct GroupList {
+    listed: NameListArgs,
     /// In the order of their names.
-    pub(super) groups: Vec<ListedGroup>,
+    pub(crate) groups: Vec<ListedGroup>,
     /// The partitions of `__consumer_offsets` without a leader, whose groups are missing.
     leaderless_partitions: usize,
 }
 
 /// Lists the groups, and with `measures_lag` also their members and lags.
-pub(super) fn list_groups(
+pub(crate) fn list_groups(
+    listed: &NameListArgs,
     measures_lag: bool,
     transport: &mut dyn Transport,
 ) -> Result<GroupList, AdminError> {
-    let mut list = with_retries(transport, fetch_groups)?;
+    let mut list = with_retries(transport, |transport| fetch_groups(listed, transport))?;
     if measures_lag {
         lags::measure(&mut list.groups, transport);
     }
     Ok(list)
 }
 
-fn fetch_groups(transport: &mut dyn Transport) -> Result<GroupList, AdminError> {
+fn fetch_groups(
+    listed: &NameListArgs,
+    transport: &mut dyn Transport,
+) -> Result<GroupList, AdminError> {
     let metadata = fetch_metadata(None, transport)?;
     let mut groups = Vec::new();
     for broker in &metadata.brokers {
@@ -64,6 +70,7 @@ fn fetch_groups(transport: &mut dyn Transport) -> Result<GroupList, AdminError> 
             activity: None,
         }));
     }
+    groups.retain(|group| listed.selects(&group.name));
     groups.sort_by(|one, other| one.name.cmp(&other.name));
 
     let leaderless_partitions = metadata
@@ -73,7 +80,7 @@ fn fetch_groups(transport: &mut dyn Transport) -> Result<GroupList, AdminError> 
         .flat_map(|topic| &topic.partitions)
         .filter(|partition| partition.leader_id.0 < 0)
         .count();
-    Ok(GroupList { groups, leaderless_partitions })
+    Ok(GroupList { listed: listed.clone(), groups, leaderless_partitions })
 }
 
 impl ListedGroup {
@@ -111,20 +118,27 @@ impl ListedGroup {
 }
 
 impl From<GroupList> for Reply {
-    fn from(GroupList { groups, leaderless_partitions }: GroupList) -> Reply {
+    fn from(GroupList { listed, groups, leaderless_partitions }: GroupList) -> Reply {
+        let warning = listed.warning(groups.len());
+        let leaderless = format_counted_noun(leaderless_partitions, "partition");
+        let missing = (leaderless_partitions > 0).then(|| {
+            format!("groups may be missing: __consumer_offsets has {leaderless} without a leader")
+        });
+        if listed.names_only {
+            let names = Vec::from_iter(groups.into_iter().map(|group| group.name));
+            return Reply::success_with_data(names.join("\n"), json!(names))
+                .with_warnings(missing.or(warning));
+        }
+
         let heading = ["GROUP", "STATE", "KIND", "PROTOCOL", "COORDINATOR", "MEMBERS", "LAG"];
         let rows: Vec<Vec<String>> = groups.iter().map(ListedGroup::to_row).collect();
         let mut text = match rows.first() {
             Some(row) => format_table(&heading[..row.len()], &rows),
-            None => "no groups".to_owned(),
+            None => listed.empty_text("groups"),
         };
 
-        if leaderless_partitions > 0 {
-            text.push_str(&format!(
-                "\ngroups may be missing: __consumer_offsets has {} without a leader",
-                format_counted_noun(leaderless_partitions, "partition")
-            ));
-        }
+        text.extend(missing.map(|missing| format!("\n{missing}")));
         Reply::success_with_data(text, groups.iter().map(ListedGroup::to_json).collect())
+            .with_warnings(warning)
     }
 }

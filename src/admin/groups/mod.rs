@@ -2,18 +2,23 @@
 //!
 //! Not here: membership in a group.
 
-mod describe;
+mod delete_offsets;
+pub(crate) mod describe;
 mod description;
 mod lags;
-mod list;
+pub(crate) mod list;
 pub mod offsets;
 mod reset;
 mod share_groups;
 pub mod topic_lock;
 
+pub use description::{GroupReport, PartitionProgress};
+pub use list::ListedGroup;
+
 use super::{
     AdminError, Transport, check_error, from_wire_broker_id, send_request, str_bytes, with_retries,
 };
+use crate::deletion;
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -26,7 +31,6 @@ use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{GroupCommand, Reply};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use serde_json::json;
 use std::collections::BTreeMap;
 use topic_lock::MemberIdAndGeneration;
 
@@ -39,18 +43,25 @@ type OffsetsByPartition = BTreeMap<(String, i32), i64>;
 /// Runs a command about groups.
 pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = match command {
-        GroupCommand::List { lag } => list::list_groups(*lag, transport).map(Reply::from),
+        GroupCommand::List { listed, lag } => {
+            list::list_groups(listed, *lag, transport).map(Reply::from)
+        }
         GroupCommand::Describe { name } => {
             with_retries(transport, |transport| describe::describe(name, transport))
+                .map(Reply::from)
         }
         GroupCommand::Reset { name, topic: None, to, execute, .. } => {
-            reset::reset_all_topics(name, *to, *execute, transport)
+            reset::reset_all_topics(name, *to, *execute, transport).map(Reply::from)
         }
         GroupCommand::Reset { name, topic: Some(topic), partition, to, execute } => {
-            reset::reset_topic(name, topic, *partition, *to, *execute, transport)
+            reset::reset_topic(name, topic, *partition, *to, *execute, transport).map(Reply::from)
         }
-        GroupCommand::Delete { name } => {
-            with_retries(transport, |transport| delete(name, transport))
+        GroupCommand::Delete { names, if_exists } => {
+            deletion::delete_all(deletion::Kind::Group, names, *if_exists, transport)
+                .map(Reply::from)
+        }
+        GroupCommand::DeleteOffsets { name, topic } => {
+            delete_offsets::delete_offsets(name, topic, transport).map(Reply::from)
         }
     };
     outcome.unwrap_or_else(|error| error.into_reply(transport))
@@ -66,7 +77,7 @@ pub(crate) fn find_coordinator(
         .coordinators
         .into_iter()
         .next()
-        .ok_or_else(|| AdminError::new("no coordinator was named"))?;
+        .ok_or_else(|| AdminError::new("the broker has named no coordinator"))?;
     check_error(group, found.error_code, None)?;
     Ok(from_wire_broker_id(found.node_id))
 }
@@ -164,7 +175,13 @@ fn commit_with_metadata<'a>(
     })
 }
 
-fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+/// Fails unless a group exists.
+pub(crate) fn require_group(name: &str, transport: &mut dyn Transport) -> Result<(), AdminError> {
+    let coordinator = find_coordinator(name, transport)?;
+    describe::describe_group(name, coordinator, transport).map(drop)
+}
+
+pub(crate) fn delete(name: &str, transport: &mut dyn Transport) -> Result<(), AdminError> {
     let coordinator = find_coordinator(name, transport)?;
     let request = DeleteGroupsRequest::default().with_groups_names(vec![to_group_id(name)]);
     let response =
@@ -180,8 +197,6 @@ fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError
             ErrorCode::NonEmptyGroup,
             format!("{name} has members: stop its consumers first"),
         )),
-        _ => check_error(name, error, None).map(|()| {
-            Reply::success_with_data(format!("{name} is deleted."), json!({"group": name}))
-        }),
+        _ => check_error(name, error, None),
     }
 }

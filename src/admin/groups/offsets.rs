@@ -30,10 +30,7 @@ fn key_by_topic_partition(offsets: OffsetsByPartition) -> BTreeMap<TopicPartitio
 /// # Errors
 /// Why they are unknown.
 pub fn list_groups(transport: &mut dyn Transport) -> Result<Vec<String>, String> {
-    match super::list::list_groups(false, transport) {
-        Ok(list) => Ok(list.groups.into_iter().map(|group| group.name).collect()),
-        Err(error) => Err(error.into_message(transport)),
-    }
+    Ok(crate::queries::groups(transport)?.into_iter().map(|group| group.name).collect())
 }
 
 /// The committed offsets of a group; none if it does not exist.

@@ -5,27 +5,48 @@
 //! offsets. The new offsets are computed once, so that a repeated commit does not move a group by
 //! `+N` twice.
 
-use super::super::{AdminError, Transport, last_records, topics, with_retries};
+use super::super::{AdminError, Transport, format_if_known, last_records, topics, with_retries};
 use super::{
-    OffsetsByPartition, PLACEHOLDER, commit_offsets, describe, fetch_committed, find_coordinator,
-    share_groups,
+    OffsetsByPartition, commit_offsets, describe, fetch_committed, find_coordinator, share_groups,
 };
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
+use kafkarium_command::positions::{ClampedOffsets, NumericTime};
 use kafkarium_command::time::TimeArg;
 use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The offsets of a group before and after a reset.
-struct PlannedReset {
-    is_share: bool,
+/// The result of `group reset`.
+pub(super) struct OffsetReset {
+    group: String,
+    kind: GroupKind,
     before: OffsetsByPartition,
-    after: OffsetsByPartition,
+    after: NewOffsets,
+    is_executed: bool,
+    /// The sentence that names the zone of a time that was given without one.
+    zone_notice: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum GroupKind {
+    Consumer,
+    Share,
+    /// It does not exist, and the reset creates it as a consumer group.
+    New,
+}
+
+/// The offsets after a reset, and how they differ from what was typed.
+#[derive(Default)]
+struct NewOffsets {
+    offsets: OffsetsByPartition,
+    clamped: ClampedOffsets,
+    read_as_time: Option<NumericTime>,
 }
 
 /// Resets a group in a topic, or in one partition. `topic` can also be the name of a partition.
@@ -36,7 +57,7 @@ pub(super) fn reset_topic(
     to: ResetPosition,
     execute: bool,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<OffsetReset, AdminError> {
     let notice = assumed_zone_notice(to, transport);
     reset(group, execute, notice, transport, |before, transport| {
         let found = match partition {
@@ -46,8 +67,9 @@ pub(super) fn reset_topic(
             None => topics::fetch_topic_or_partition(topic, transport)?.0,
         };
 
-        let after = resolve_position(&found, to, before, transport)?;
-        if after.is_empty() {
+        let mut after = NewOffsets::default();
+        resolve_position(&found, to, before, &mut after, transport)?;
+        if after.offsets.is_empty() {
             let place =
                 partition.map_or_else(|| topic.to_owned(), |number| format!("{topic}-{number}"));
             return Err(AdminError::new(format!(
@@ -65,7 +87,7 @@ pub(super) fn reset_all_topics(
     to: ResetPosition,
     execute: bool,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<OffsetReset, AdminError> {
     let notice = assumed_zone_notice(to, transport);
     reset(group, execute, notice, transport, |before, transport| {
         let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
@@ -73,10 +95,10 @@ pub(super) fn reset_all_topics(
             return Err(AdminError::new(format!("{group} has committed no offsets: name a topic")));
         }
 
-        let mut after = OffsetsByPartition::new();
+        let mut after = NewOffsets::default();
         for name in names {
             let topic = topics::fetch_current_topic(name, transport)?;
-            after.extend(resolve_position(&topic, to, before, transport)?);
+            resolve_position(&topic, to, before, &mut after, transport)?;
         }
         Ok(after)
     })
@@ -90,8 +112,11 @@ pub fn reset_to_offsets(
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Reply {
-    reset(group, execute, None, transport, |_, transport| clamp_to_logs(offsets, transport))
-        .unwrap_or_else(|error| error.into_reply(transport))
+    let result = reset(group, execute, None, transport, |_, transport| {
+        let mut after = NewOffsets::default();
+        clamp_to_logs(offsets, &mut after, transport).map(|()| after)
+    });
+    result.map_or_else(|error| error.into_reply(transport), Reply::from)
 }
 
 /// The sentence that names the zone of a time that was given without one.
@@ -107,71 +132,67 @@ fn reset(
     execute: bool,
     notice: Option<String>,
     transport: &mut dyn Transport,
-    new_offsets: impl Fn(
-        &OffsetsByPartition,
-        &mut dyn Transport,
-    ) -> Result<OffsetsByPartition, AdminError>,
-) -> Result<Reply, AdminError> {
-    let PlannedReset { is_share, before, after } = with_retries(transport, |transport| {
+    new_offsets: impl Fn(&OffsetsByPartition, &mut dyn Transport) -> Result<NewOffsets, AdminError>,
+) -> Result<OffsetReset, AdminError> {
+    let (kind, before, after) = with_retries(transport, |transport| {
         let coordinator = find_coordinator(group, transport)?;
-        let is_share = require_no_members(group, coordinator, transport)?;
-        let before = fetch_group_offsets(group, is_share, coordinator, transport)?;
+        let kind = require_no_members(group, coordinator, transport)?;
+        let before = fetch_group_offsets(group, kind == GroupKind::Share, coordinator, transport)?;
         let after = new_offsets(&before, transport)?;
-        Ok(PlannedReset { is_share, before, after })
+        Ok((kind, before, after))
     })?;
 
     if execute {
         with_retries(transport, |transport| {
             let coordinator = find_coordinator(group, transport)?;
-            alter_group_offsets(group, is_share, &after, coordinator, transport)
+            let is_share = kind == GroupKind::Share;
+            alter_group_offsets(group, is_share, &after.offsets, coordinator, transport)
         })?;
     }
-    Ok(offset_reset_reply(group, &before, &after, execute, notice))
+    Ok(OffsetReset {
+        group: group.to_owned(),
+        kind,
+        before,
+        after,
+        is_executed: execute,
+        zone_notice: notice,
+    })
 }
 
-/// The new offset of each partition of a topic. `+N` leaves out those without a committed offset.
+/// Adds the new offset of each partition of a topic to `after`. A shift leaves out those without a
+/// committed offset.
 fn resolve_position(
     topic: &MetadataResponseTopic,
     to: ResetPosition,
     committed: &OffsetsByPartition,
+    after: &mut NewOffsets,
     transport: &mut dyn Transport,
-) -> Result<OffsetsByPartition, AdminError> {
-    let name = topics::topic_name_of(topic);
-    match to {
+) -> Result<(), AdminError> {
+    let shift = match to {
         ResetPosition::Log(position) => {
-            let offsets = resolve_log_position(topic, position, transport)?;
-            if offsets.len() < topic.partitions.len() {
-                return Err(AdminError::new_retriable(format!(
-                    "not every partition of {name} has a leader"
-                )));
-            }
-            Ok(offsets
-                .into_iter()
-                .map(|(partition, offset)| ((name.clone(), partition), offset))
-                .collect())
+            return resolve_log_position(topic, position, after, transport);
         }
-        ResetPosition::Forward(count) => {
-            let mut wanted = BTreeMap::new();
-            for number in topic.partitions.iter().map(|partition| partition.partition_index) {
-                if let Some(offset) = committed.get(&(name.clone(), number)) {
-                    wanted.insert(
-                        TopicPartition::new(&name, number),
-                        offset.saturating_add_unsigned(count),
-                    );
-                }
-            }
-            clamp_to_logs(&wanted, transport)
+        ResetPosition::Forward(count) => 0_i64.saturating_add_unsigned(count),
+        ResetPosition::Back(count) => 0_i64.saturating_sub_unsigned(count),
+    };
+
+    let name = topics::topic_name_of(topic);
+    let mut wanted = BTreeMap::new();
+    for number in topic.partitions.iter().map(|partition| partition.partition_index) {
+        if let Some(offset) = committed.get(&(name.clone(), number)) {
+            wanted.insert(TopicPartition::new(&name, number), offset.saturating_add(shift));
         }
     }
+    clamp_to_logs(&wanted, after, transport)
 }
 
-/// Replaces each offset outside its partition's log by the nearer end.
+/// Adds offsets to `after`. One outside its partition's log is replaced by the nearer end.
 fn clamp_to_logs(
     offsets: &BTreeMap<TopicPartition, i64>,
+    after: &mut NewOffsets,
     transport: &mut dyn Transport,
-) -> Result<OffsetsByPartition, AdminError> {
+) -> Result<(), AdminError> {
     let names: BTreeSet<&str> = offsets.keys().map(|at| at.topic.as_str()).collect();
-    let mut clamped = OffsetsByPartition::new();
     for name in names {
         let topic = topics::fetch_current_topic(name, transport)?;
         let (starts, ends) = topics::fetch_offset_ranges(&topic, transport);
@@ -180,7 +201,7 @@ fn clamp_to_logs(
             if !topic.partitions.iter().any(|part| part.partition_index == at.partition) {
                 let has = format_counted_noun(topic.partitions.len(), "partition");
                 return Err(AdminError::new(format!(
-                    "{name} has {has}: there is no {}",
+                    "{name} has {has}: there is no partition {}",
                     at.partition
                 )));
             }
@@ -188,14 +209,15 @@ fn clamp_to_logs(
             else {
                 return Err(AdminError::new_retriable(format!("{at} has no leader that answers")));
             };
-            clamped.insert((name.to_owned(), at.partition), *offset.clamp(start, end));
+            let offset = after.clamped.clamp(at, *offset, *start..*end);
+            after.offsets.insert((name.to_owned(), at.partition), offset);
         }
     }
-    Ok(clamped)
+    Ok(())
 }
 
 /// The committed offsets of a group, or the start offsets of a share group.
-fn fetch_group_offsets(
+pub(super) fn fetch_group_offsets(
     name: &str,
     is_share: bool,
     coordinator: BrokerId,
@@ -221,13 +243,12 @@ fn alter_group_offsets(
     }
 }
 
-/// Refuses a group with members, whose commits would overwrite a reset. Returns whether it is a
-/// share group.
+/// Refuses a group with members, whose commits would overwrite a reset.
 fn require_no_members(
     name: &str,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
-) -> Result<bool, AdminError> {
+) -> Result<GroupKind, AdminError> {
     match describe::describe_group(name, coordinator, transport) {
         Ok(group) if !group.members.is_empty() => {
             let members = format_counted_noun(group.members.len(), "member");
@@ -235,55 +256,38 @@ fn require_no_members(
                 "{name} has {members}: stop its consumers first, or they overwrite the new offsets"
             )))
         }
-        Ok(group) => Ok(group.protocol_type == SHARE_GROUP_TYPE),
-        // A group that does not exist yet can get start offsets.
-        Err(error) if !error.is_retriable => Ok(false),
+        Ok(group) if group.protocol_type == SHARE_GROUP_TYPE => Ok(GroupKind::Share),
+        Ok(_) => Ok(GroupKind::Consumer),
+        Err(error) if error.code == Some(ErrorCode::GroupIdNotFound) => Ok(GroupKind::New),
+        // The requests for its offsets report such an error too, if it matters.
+        Err(error) if !error.is_retriable => Ok(GroupKind::Consumer),
         Err(error) => Err(error),
     }
 }
 
-/// The offsets of a group before and after a reset.
-fn offset_reset_reply(
-    name: &str,
-    before: &OffsetsByPartition,
-    after: &OffsetsByPartition,
-    execute: bool,
-    notice: Option<String>,
-) -> Reply {
-    let render =
-        |offset: Option<&i64>| offset.map_or_else(|| PLACEHOLDER.to_owned(), ToString::to_string);
-    let row = |(at, offset): (&(String, i32), &i64)| {
-        vec![format!("{}-{}", at.0, at.1), render(before.get(at)), offset.to_string()]
-    };
-    let rows: Vec<Vec<String>> = after.iter().map(row).collect();
-
-    let last = if execute { "Committed." } else { "Nothing has changed: --execute does it." };
-    let notice = notice.map(|notice| format!("{notice}\n")).unwrap_or_default();
-    let text =
-        format!("{}\n{notice}{last}", format_table(&["PARTITION", "BEFORE", "AFTER"], &rows));
-    let partition = |(at, offset): (&(String, i32), &i64)| json!({"topic": at.0, "partition": at.1, "before": before.get(at), "after": offset});
-    let partitions: Vec<Value> = after.iter().map(partition).collect();
-    Reply::success_with_data(
-        text,
-        json!({"group": name, "executed": execute, "partitions": partitions}),
-    )
-}
-
-/// The offset of a position in each partition whose leader answers, within its log.
+/// Adds the offset of a position in each partition of a topic to `after`.
 fn resolve_log_position(
     topic: &MetadataResponseTopic,
-    to: ConsumeStartPosition,
+    mut to: ConsumeStartPosition,
+    after: &mut NewOffsets,
     transport: &mut dyn Transport,
-) -> Result<BTreeMap<i32, i64>, AdminError> {
+) -> Result<(), AdminError> {
+    let name = topics::topic_name_of(topic);
     let (starts, ends) = topics::fetch_offset_ranges(topic, transport);
+    if let ConsumeStartPosition::Offset(number) = to
+        && let Some(time) = NumericTime::beyond(number, ends.values().copied())
+    {
+        to = time.position();
+        after.read_as_time = Some(time);
+    }
+
     let mut last_starts = BTreeMap::new();
     for part in &topic.partitions {
         let number = part.partition_index;
-        let name = topic.name.as_ref().map_or("", |name| name.as_str());
         if let (ConsumeStartPosition::Last(count), Some(start), Some(end)) =
             (to, starts.get(&number), ends.get(&number))
         {
-            let source = (&TopicPartition::new(name, number), BrokerId(part.leader_id.0));
+            let source = (&TopicPartition::new(&name, number), BrokerId(part.leader_id.0));
             last_starts.insert(
                 number,
                 last_records::find_start_offset(source, *start..*end, count, transport)?,
@@ -298,22 +302,63 @@ fn resolve_log_position(
     let at_timestamp =
         timestamp_ms.map(|at_ms| topics::list_offsets(topic, at_ms, transport)).unwrap_or_default();
 
-    let targets = ends.into_iter().filter_map(|(part, end)| {
-        let start = starts.get(&part).copied()?;
-        let wanted = match to {
+    let no_leader =
+        || AdminError::new_retriable(format!("not every partition of {name} has a leader"));
+    for part in BTreeSet::from_iter(topic.partitions.iter().map(|part| part.partition_index)) {
+        let of = |offsets: &BTreeMap<i32, i64>| offsets.get(&part).copied().ok_or_else(no_leader);
+        let start = of(&starts)?;
+        let end = of(&ends)?;
+        let offset = match to {
             ConsumeStartPosition::Earliest => start,
             ConsumeStartPosition::Latest => end,
-            ConsumeStartPosition::Offset(offset) => offset,
-            ConsumeStartPosition::Last(_) => *last_starts.get(&part)?,
-            ConsumeStartPosition::Time(_) => {
-                match at_timestamp.get(&part).copied()? {
-                    // No record is that late.
-                    ..0 => end,
-                    offset => offset,
-                }
+            ConsumeStartPosition::Offset(offset) => {
+                after.clamped.clamp(TopicPartition::new(&name, part), offset, start..end)
             }
+            ConsumeStartPosition::Last(_) => of(&last_starts)?,
+            ConsumeStartPosition::Time(_) => match of(&at_timestamp)? {
+                // No record is that late.
+                ..0 => end,
+                offset => offset,
+            },
         };
-        Some((part, wanted.clamp(start, end)))
-    });
-    Ok(targets.collect())
+        after.offsets.insert((name.clone(), part), offset.min(end).max(start));
+    }
+    Ok(())
+}
+
+impl From<OffsetReset> for Reply {
+    fn from(reset: OffsetReset) -> Reply {
+        let OffsetReset { group, kind, before, after, is_executed, zone_notice } = reset;
+        let mut rows = Vec::new();
+        let mut partitions = Vec::new();
+        for (at @ (topic, number), offset) in &after.offsets {
+            let before = before.get(at);
+            rows.push(vec![
+                format!("{topic}-{number}"),
+                format_if_known(before),
+                offset.to_string(),
+            ]);
+            partitions.push(
+                json!({"topic": topic, "partition": number, "before": before, "after": offset}),
+            );
+        }
+
+        let table = format_table(&["PARTITION", "BEFORE", "AFTER"], &rows);
+        let notice = zone_notice.map(|notice| format!("{notice}\n")).unwrap_or_default();
+        let last =
+            if is_executed { "Committed." } else { "Nothing has changed: --execute does it." };
+        let data = json!({"group": group, "executed": is_executed, "partitions": partitions});
+
+        let created = match (kind, is_executed) {
+            (GroupKind::New, true) => Some(format!("there was no group {group}, so it is created")),
+            (GroupKind::New, false) => {
+                Some(format!("there is no group {group}, so --execute would create it"))
+            }
+            _ => None,
+        };
+        let warnings =
+            [created, after.read_as_time.map(NumericTime::warning), after.clamped.warning()];
+        Reply::success_with_data(format!("{table}\n{notice}{last}"), data)
+            .with_warnings(warnings.into_iter().flatten())
+    }
 }

@@ -4,25 +4,20 @@
 //! Invariant: the start offset changes only while the group has no members, as the cluster
 //! requires.
 
-use super::super::{AdminError, Transport, check_error, send_request, topics};
-use super::description::{
-    GroupDescription, MemberDescription, format_heading, group_json, member_display_names,
-};
-use super::{OffsetsByPartition, PLACEHOLDER, to_group_id};
+use super::super::{AdminError, Transport, check_error, send_request};
+use super::description::{GroupDescription, MemberDescription};
+use super::{OffsetsByPartition, to_group_id};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
     alter_share_group_offsets_request as alter, share_group_describe_response,
 };
-use kafkarium_base::format::format_table;
 use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_command::Reply;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::newer_versions::LAG;
-use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// A share group; `None` if the cluster cannot describe it.
 pub(super) fn describe_share_group(
@@ -168,63 +163,4 @@ pub(super) fn alter_start_offsets(
     check_error(group, response.error_code, response.error_message.as_ref())?;
     let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
     partitions.try_for_each(|one| check_error(group, one.error_code, one.error_message.as_ref()))
-}
-
-/// The description of a share group.
-pub(super) fn describe(
-    name: &str,
-    group: &GroupDescription,
-    coordinator: BrokerId,
-    transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
-    let offsets = fetch_share_offsets(name, coordinator, transport)?;
-    let names = member_display_names(&group.members);
-    let mut readers: BTreeMap<(String, i32), Vec<&MemberDescription>> = BTreeMap::new();
-    for member in &group.members {
-        for partition in &member.assigned {
-            readers.entry(partition.clone()).or_default().push(member);
-        }
-    }
-
-    let keys: BTreeSet<&(String, i32)> = offsets.starts.keys().chain(readers.keys()).collect();
-    let mut ends = OffsetsByPartition::new();
-    for topic in keys.iter().map(|(topic, _)| topic).collect::<BTreeSet<&String>>() {
-        // The end of a deleted topic is unknown.
-        let Ok(found) = topics::fetch_current_topic(topic, transport) else { continue };
-        let latest = topics::list_offsets(&found, topics::LATEST, transport);
-        ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
-    }
-
-    let mut rows = Vec::new();
-    let mut data = Vec::new();
-    for partition in keys {
-        let start = offsets.starts.get(partition).copied();
-        let end = ends.get(partition).copied();
-        let lag = offsets.lag(partition, &ends);
-        let members: Vec<&MemberDescription> = readers.get(partition).cloned().unwrap_or_default();
-        let shown: Vec<&str> =
-            members.iter().map(|member| names[member.id.as_str()].as_str()).collect();
-        let shown = if shown.is_empty() { PLACEHOLDER.to_owned() } else { shown.join(", ") };
-        let render = |number: Option<i64>| {
-            number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string())
-        };
-        rows.push(vec![
-            format!("{}-{}", partition.0, partition.1),
-            render(start),
-            render(end),
-            render(lag),
-            shown,
-        ]);
-        data.push(json!({
-            "topic": partition.0, "partition": partition.1, "start": start, "end": end, "lag": lag,
-            "members": members.iter().map(|member| member.id.as_str()).collect::<Vec<_>>(),
-        }));
-    }
-
-    let partitions = match rows.is_empty() {
-        true => "nothing read".to_owned(),
-        false => format_table(&["PARTITION", "START", "END", "LAG", "MEMBERS"], &rows),
-    };
-    let text = format!("{}\n{partitions}", format_heading(name, group, coordinator));
-    Ok(Reply::success_with_data(text, group_json(name, group, coordinator, data)))
 }

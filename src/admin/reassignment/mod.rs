@@ -11,6 +11,7 @@
 
 mod progress;
 mod reassigner;
+mod results;
 #[cfg(test)]
 mod tests;
 mod throttle;
@@ -20,116 +21,94 @@ pub use reassigner::{
     ReassignmentOutcome, ReassignmentProgress, ReassignmentRunner, ReassignmentStateMachine,
 };
 
-use super::{
-    AdminError, Transport, fetch_metadata, format_counted_noun, from_wire_broker_id, partitions,
-    with_retries,
-};
+use super::{AdminError, Transport, fetch_metadata, from_wire_broker_id, partitions, with_retries};
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafkarium_command::placement::{
     ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
 };
-use kafkarium_command::values::join_ids;
-use kafkarium_command::{Command, PartitionArg, ReassignCommand, Reply};
+use kafkarium_command::{Command, PartitionArg, ReassignCommand, ReassignOptions, Reply};
 use kafkarium_protocol::ids::BrokerId;
-use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use results::{DrainProgress, Moves};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Pause between two checks whether moves have ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The reply to a command, and the work that remains.
-type StartedReassignment = (Reply, Option<ReassignmentStateMachine>);
+/// What a command has done, and the work that remains.
+type StartedReassignment<'a> = (Moves<'a>, Option<ReassignmentStateMachine>);
 
 /// Runs a command that moves partitions or cancels moves. `None`: it is another one. The caller has
 /// to drive the reassigner until it has ended.
 pub fn start_command(
     command: &Command,
     transport: &mut dyn Transport,
-) -> Option<StartedReassignment> {
-    let outcome = match command {
-        Command::Reassign(ReassignCommand::Cancel { partitions }) => {
+) -> Option<(Reply, Option<ReassignmentStateMachine>)> {
+    let goal = ReassignmentGoal::from_command(command);
+    let mut earlier_throttles = None;
+    let started = match (command, &goal) {
+        (Command::Reassign(ReassignCommand::Cancel { partitions }), _) => {
             with_retries(transport, |transport| cancel(partitions, transport))
         }
-        _ if command.reassign_options().is_some()
-            && ReassignmentGoal::from_command(command).is_none() =>
-        {
+        (_, Some((goal, options))) => {
+            if !options.plan {
+                earlier_throttles = describe_earlier_throttles(transport);
+            }
+            with_retries(transport, |transport| start_moves(goal, options, transport))
+        }
+        _ if command.reassign_options().is_some() => {
             Err(AdminError::new("name the brokers by their ids"))
         }
-        _ => {
-            let (request, moving) = ReassignmentGoal::from_command(command)?;
-            let is_plain = moving.throttle.is_none() && moving.batch.is_none();
-            let left = if moving.plan { None } else { describe_earlier_throttles(transport) };
-            let started = with_retries(transport, |transport| match &request {
-                _ if moving.plan => {
-                    let (layout, moves) = plan_moves(&request, true, transport)?;
-                    let plan =
-                        ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
-                    Ok((Reply::success_with_data(plan.to_text(), plan.to_json()), None))
-                }
-                ReassignmentGoal::Explicit { partitions, to } if is_plain => {
-                    Ok((partitions::start_or_cancel_moves(partitions, Some(to), transport)?, None))
-                }
-                ReassignmentGoal::Drain { brokers, only_leaders } => {
-                    let (layout, moves) = plan_moves(&request, false, transport)?;
-                    let plan =
-                        ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
-                    BrokerDrainOptions { brokers, only_leaders: *only_leaders, waits: is_plain }
-                        .start_drain(&layout, plan, transport)
-                }
-                _ => {
-                    let is_old = matches!(request, ReassignmentGoal::Spread { over: Some(_), .. });
-                    let (layout, moves) = plan_moves(&request, !is_old, transport)?;
-                    let plan =
-                        ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
-                    if let ReassignmentGoal::Spread { topics, over: None } = &request {
-                        elect_preferred_leaders(&layout, topics, transport);
-                    }
-                    let reassigner = if plan.moves.is_empty() {
-                        None
-                    } else {
-                        Some(ReassignmentStateMachine::new(&plan).try_poll(transport)?)
-                    };
-                    Ok((started_reply(&request, &plan), reassigner))
-                }
-            });
-
-            started.map(|(reply, reassigner)| match (reply, left) {
-                (Reply::Done { text, data, .. }, Some(left)) => {
-                    (Reply::success_with_data(format!("{text} {left}"), data), reassigner)
-                }
-                (reply, _) => (reply, reassigner),
-            })
-        }
+        _ => return None,
     };
-    Some(outcome.map_or_else(|error| (error.into_reply(transport), None), append_warnings))
+
+    Some(match started {
+        Ok((moves, reassigner)) => {
+            (moves.to_reply(earlier_throttles, reassigner.as_ref()), reassigner)
+        }
+        Err(error) => (error.into_reply(transport), None),
+    })
 }
 
-/// The result, with the exceptions from what was requested.
-fn append_warnings((reply, reassigner): StartedReassignment) -> StartedReassignment {
-    let Some(known) = &reassigner else { return (reply, reassigner) };
-    let throttle = match known.permanently_throttled_topics() {
-        [] => None,
-        topics => Some(format!(
-            "The brokers' throttle for {} also applies to this move.",
-            topics.join(", ")
-        )),
-    };
-    let rejections = known.rejection_summary();
-    let warnings: Vec<&str> =
-        known.obstacles().iter().chain(&throttle).chain(&rejections).map(String::as_str).collect();
+fn start_moves<'a>(
+    goal: &'a ReassignmentGoal<'a>,
+    options: &ReassignOptions,
+    transport: &mut dyn Transport,
+) -> Result<StartedReassignment<'a>, AdminError> {
+    let is_plain = options.throttle.is_none() && options.batch.is_none();
+    if let ReassignmentGoal::Explicit { partitions, to } = goal
+        && is_plain
+        && !options.plan
+    {
+        let moves = partitions::start_or_cancel_moves(partitions, Some(to), transport)?;
+        return Ok((Moves::Requested(moves), None));
+    }
 
-    let reply = match reply {
-        reply if warnings.is_empty() => reply,
-        Reply::Done { text, .. } if rejections.is_some() => {
-            Reply::failed(format!("{text} {}", warnings.join(" ")))
+    let omits_sizes = matches!(
+        goal,
+        ReassignmentGoal::Drain { .. } | ReassignmentGoal::Spread { over: Some(_), .. }
+    );
+    let (layout, moves) = plan_moves(goal, options.plan || !omits_sizes, transport)?;
+    let plan = ReassignmentPlan::new(moves, options).with_detected_obstacles(&layout);
+    match goal {
+        _ if options.plan => return Ok((Moves::Planned(plan), None)),
+        ReassignmentGoal::Drain { brokers, only_leaders } => {
+            let drain =
+                BrokerDrainOptions { brokers, only_leaders: *only_leaders, waits: is_plain };
+            return drain.start_drain(&layout, plan, transport);
         }
-        Reply::Done { text, data, .. } => {
-            Reply::success_with_data(format!("{text} {}", warnings.join(" ")), data)
+        ReassignmentGoal::Spread { topics, over: None } => {
+            elect_preferred_leaders(&layout, topics, transport)
         }
-        failed @ Reply::Failed { .. } => failed,
+        _ => {}
+    }
+
+    let reassigner = if plan.moves.is_empty() {
+        None
+    } else {
+        Some(ReassignmentStateMachine::new(&plan).try_poll(transport)?)
     };
-    (reply, reassigner)
+    Ok((Moves::Started(goal, plan), reassigner))
 }
 
 /// The current replicas of the cluster, without sizes.
@@ -266,50 +245,11 @@ fn has_other_leader(held: &CurrentPartitionPlacement) -> bool {
         && preferred.is_some_and(|preferred| held.in_sync.contains(preferred))
 }
 
-/// The reply after moves have begun.
-fn started_reply(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> Reply {
-    let moving = plan.moves.len();
-    if let ReassignmentGoal::Spread { topics, over: Some(to) } = goal {
-        let to: BTreeSet<BrokerId> = to.iter().copied().collect();
-        let what = topics.join(", ");
-        let to = to.into_iter().collect::<Vec<_>>();
-        let message = match moving {
-            0 => format!("{what}: spread evenly over {} already.", join_ids(&to)),
-            moving => format!(
-                "{what}: {} moving, spread over {}.",
-                format_partitions_are(moving),
-                join_ids(&to)
-            ),
-        };
-        let to: Vec<i32> = to.iter().map(|id| id.0).collect();
-        return Reply::success_with_data(
-            message,
-            json!({"topics": topics, "to": to, "moving": moving}),
-        );
-    }
-
-    let sentence = match (moving, goal) {
-        (0, ReassignmentGoal::Spread { .. }) => {
-            "Spread evenly already: nothing has to move.".to_owned()
-        }
-        (0, ReassignmentGoal::ReplicationFactor { topic, count }) => {
-            format!("{topic} has {} of each partition already.", format_replica_count(*count))
-        }
-        (0, _) => "Nothing has to move.".to_owned(),
-        _ => format!("{} `reassign list` shows how far they are.", plan.summary()[0]),
-    };
-    Reply::success_with_data(sentence, json!({"moving": moving, "bytes": plan.bytes_to_copy()}))
-}
-
-fn format_replica_count(number: usize) -> String {
-    format_counted_noun(number, "replica")
-}
-
 /// Cancels the moves of some partitions, or all. Throttles are removed as soon as nothing moves.
 fn cancel(
     named: &[PartitionArg],
     transport: &mut dyn Transport,
-) -> Result<StartedReassignment, AdminError> {
+) -> Result<StartedReassignment<'static>, AdminError> {
     let all;
     let selected = if named.is_empty() {
         all = partitions::fetch_moving_partitions(transport)?.into_iter().collect::<Vec<_>>();
@@ -318,14 +258,14 @@ fn cancel(
         named
     };
 
-    let reply = match selected {
-        [] => Reply::success_with_data(
-            "no reassignment in progress",
-            json!({"partitions": [], "to": Value::Null}),
-        ),
+    let moves = match selected {
+        [] => partitions::RequestedMoves::default(),
         selected => partitions::start_or_cancel_moves(selected, None, transport)?,
     };
-    Ok((reply, transport.allows_cleanup().then(ReassignmentStateMachine::new_cleanup_only)))
+    Ok((
+        Moves::Requested(moves),
+        transport.allows_cleanup().then(ReassignmentStateMachine::new_cleanup_only),
+    ))
 }
 
 /// `drain`: removes leaders, and unless `only_leaders` replicas too, from brokers that keep
@@ -343,7 +283,7 @@ impl BrokerDrainOptions<'_> {
         layout: &ClusterReplicaPlacement,
         plan: ReassignmentPlan,
         transport: &mut dyn Transport,
-    ) -> Result<StartedReassignment, AdminError> {
+    ) -> Result<StartedReassignment<'static>, AdminError> {
         if plan.batch_size < plan.moves.len() {
             // All leaders move at once; the replicas then move in batches.
             let leaders = layout
@@ -372,12 +312,14 @@ impl BrokerDrainOptions<'_> {
         let touched = layout.partitions.iter().filter(is_touched).count();
         let leaves = |to: &[BrokerId]| !to.iter().any(|replica| self.brokers.contains(replica));
         let moved = plan.moves.iter().filter(|planned| leaves(&planned.to)).count();
-        let (reply, is_over) = self.wait_until_drained((moved, touched - moved), transport)?;
+        let progress = self.wait_until_drained((moved, touched - moved), transport)?;
         // A reassigner with throttles has to stay until they are removed.
         reassigner.take_if(|reassigner| {
-            is_over && reassigner.rejection_summary().is_none() && !reassigner.has_set_throttles()
+            progress.copies == 0
+                && reassigner.rejection_summary().is_none()
+                && !reassigner.has_set_throttles()
         });
-        Ok((reply, reassigner))
+        Ok((Moves::Drained(progress), reassigner))
     }
 
     /// Elects the preferred leaders of their partitions, which are other brokers now.
@@ -393,13 +335,13 @@ impl BrokerDrainOptions<'_> {
         }
     }
 
-    /// Reports the progress, and whether all is done, after waiting if required. `planned`: the
-    /// partitions that move, and those that stay.
+    /// Returns the progress, after waiting if required. `planned`: the partitions that move, and
+    /// those that stay.
     fn wait_until_drained(
         &self,
         planned: (usize, usize),
         transport: &mut dyn Transport,
-    ) -> Result<(Reply, bool), AdminError> {
+    ) -> Result<DrainProgress, AdminError> {
         let drained = self.brokers;
         let (moved, kept) = planned;
         let (leads, copies) = loop {
@@ -423,59 +365,13 @@ impl BrokerDrainOptions<'_> {
             }
         };
 
-        let subject = if drained.len() == 1 { "Broker" } else { "Brokers" };
-        let verb =
-            |one: &'static str, many: &'static str| if drained.len() == 1 { one } else { many };
-        let subject = format!("{subject} {}", join_ids(drained));
-        let mut text = match leads {
-            0 => format!("{subject} {} no partition.", verb("leads", "lead")),
-            leads => format!(
-                "{subject} still {} {}.",
-                verb("leads", "lead"),
-                format_counted_noun(leads, "partition")
-            ),
-        };
-        if copies > 0 {
-            text.push_str(&format!(
-                " {} still being copied to others: `reassign list` shows them.",
-                format_partitions_are(copies)
-            ));
-        } else if moved > 0 {
-            text.push_str(&format!(" {} copied to others.", format_partitions_were(moved)));
-        }
-        if kept > 0 && !self.only_leaders {
-            text.push_str(&format!(
-                " {} here: there are no more brokers than replicas.",
-                format_partitions_keep(kept)
-            ));
-        }
-
-        let brokers: Vec<i32> = drained.iter().map(|id| id.0).collect();
-        let data = json!({"brokers": brokers, "leads": leads, "copying": copies, "moved": moved - copies.min(moved), "kept": kept});
-        Ok((Reply::success_with_data(text, data), copies == 0))
+        Ok(DrainProgress {
+            brokers: drained.to_vec(),
+            only_leaders: self.only_leaders,
+            leads,
+            moved,
+            copies,
+            kept,
+        })
     }
-}
-
-fn format_partitions_are(number: usize) -> String {
-    format!(
-        "{} {}",
-        format_counted_noun(number, "partition"),
-        if number == 1 { "is" } else { "are" }
-    )
-}
-
-fn format_partitions_were(number: usize) -> String {
-    format!(
-        "{} {}",
-        format_counted_noun(number, "partition"),
-        if number == 1 { "was" } else { "were" }
-    )
-}
-
-fn format_partitions_keep(number: usize) -> String {
-    format!(
-        "{} {}",
-        format_counted_noun(number, "partition"),
-        if number == 1 { "keeps its replica" } else { "keep their replicas" }
-    )
 }

@@ -6,7 +6,8 @@
 //! Not here: moving partitions.
 
 use super::super::{
-    AdminError, Transport, format_broker_ids, format_counted_noun, partitions, topics,
+    AdminError, Transport, format_broker_ids, format_counted_noun, from_wire_broker_ids,
+    partitions, topics,
 };
 use super::throttle;
 use kafka_protocol::messages::DescribeLogDirsRequest;
@@ -74,9 +75,9 @@ pub(super) fn fetch_replica_sizes(
 /// A partition that moves.
 struct OngoingReassignment {
     partition: PartitionArg,
-    replicas: String,
-    fields: Value,
+    replicas: Vec<BrokerId>,
     adding: Vec<BrokerId>,
+    removing: Vec<BrokerId>,
     leader: Option<BrokerId>,
 }
 
@@ -102,23 +103,10 @@ fn fetch_ongoing_reassignments(
         for part in &topic.partitions {
             let partition =
                 PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
-            let list = |ids: &[kafka_protocol::messages::BrokerId]| {
-                ids.iter().map(|id| id.0).collect::<Vec<_>>()
-            };
-            let adding = format_broker_ids(&part.adding_replicas);
-            let removing = format_broker_ids(&part.removing_replicas);
             all.push(OngoingReassignment {
-                replicas: format!(
-                    "replicas {} · adding {adding} · removing {removing}",
-                    format_broker_ids(&part.replicas)
-                ),
-                fields: json!({
-                    "partition": partition.to_string(),
-                    "replicas": list(&part.replicas),
-                    "adding": list(&part.adding_replicas),
-                    "removing": list(&part.removing_replicas),
-                }),
-                adding: part.adding_replicas.iter().map(|id| BrokerId(id.0)).collect(),
+                replicas: from_wire_broker_ids(&part.replicas),
+                adding: from_wire_broker_ids(&part.adding_replicas),
+                removing: from_wire_broker_ids(&part.removing_replicas),
                 leader: None,
                 partition,
             });
@@ -133,10 +121,24 @@ fn fetch_ongoing_reassignments(
     Ok(all)
 }
 
+/// The result of `reassign list`.
+#[derive(Default)]
+pub(crate) struct ReassignmentList {
+    moves: Vec<OngoingReassignment>,
+    /// The throttles that are set although nothing moves.
+    stale_throttles: throttle::ConfiguredReplicationThrottles,
+    /// The sizes of the leaders and the new replicas, in bytes.
+    sizes: BTreeMap<(BrokerId, PartitionArg), u64>,
+    running: Vec<BrokerId>,
+    total_bytes: u64,
+    left_bytes: u64,
+    bytes_per_s: u64,
+}
+
 /// Lists the moves in progress.
 pub(crate) fn list_ongoing_reassignments(
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<ReassignmentList, AdminError> {
     let mut all = fetch_ongoing_reassignments(transport)?;
     if all.is_empty() {
         // Without the right to read settings, the moves are still listed.
@@ -146,11 +148,7 @@ pub(crate) fn list_ongoing_reassignments(
             all = fetch_ongoing_reassignments(transport)?;
         }
         if all.is_empty() {
-            let mut text = "no reassignment in progress".to_owned();
-            if !left.is_empty() {
-                text = format!("{text}; {}", left.describe());
-            }
-            return Ok(Reply::success_with_data(text, json!([])));
+            return Ok(ReassignmentList { stale_throttles: left, ..ReassignmentList::default() });
         }
     }
 
@@ -176,50 +174,85 @@ pub(crate) fn list_ongoing_reassignments(
     };
     let (was, _) = total(&before);
     let (copied, total_bytes) = total(&now);
-    let left = total_bytes.saturating_sub(copied);
-    let rate = copied.saturating_sub(was);
-    let left_ms = (rate > 0).then(|| left.saturating_mul(1_000) / rate);
 
-    let mut lines = Vec::new();
-    let mut data = Vec::new();
-    let running = throttle::fetch_running_brokers(transport)?;
-    for moving in &all {
-        let known = moving.copied_and_total_bytes(&now);
-        let shown = known.map(|(copied, total_bytes)| {
-            format!(" · {} of {} copied", format_bytes(copied), format_bytes(total_bytes))
-        });
-        let waits = match moving.adding.iter().find(|broker| !running.contains(broker)) {
+    Ok(ReassignmentList {
+        moves: all,
+        sizes: now,
+        running: Vec::from_iter(throttle::fetch_running_brokers(transport)?),
+        total_bytes,
+        left_bytes: total_bytes.saturating_sub(copied),
+        bytes_per_s: copied.saturating_sub(was),
+        ..ReassignmentList::default()
+    })
+}
+
+impl ReassignmentList {
+    fn move_to_text(&self, moving: &OngoingReassignment) -> String {
+        let copied = match moving.copied_and_total_bytes(&self.sizes) {
+            Some((copied, total)) => {
+                format!(" · {} of {} copied", format_bytes(copied), format_bytes(total))
+            }
+            None => String::new(),
+        };
+        let waits = match moving.adding.iter().find(|broker| !self.running.contains(broker)) {
             _ if moving.leader.is_none() => " · waits for a leader".to_owned(),
             Some(absent) => format!(" · waits for broker {absent}, which does not run"),
             None => String::new(),
         };
-        lines.push(format!(
-            "{} · {}{}{waits}",
+        format!(
+            "{} · replicas {} · adding {} · removing {}{copied}{waits}",
             moving.partition,
-            moving.replicas,
-            shown.unwrap_or_default()
-        ));
-        let mut fields = moving.fields.clone();
-        fields["bytes"] = json!(known.map(|(_, total_bytes)| total_bytes));
-        fields["bytes_left"] = json!(known.map(|(copied, total_bytes)| total_bytes - copied));
-        data.push(fields);
+            format_broker_ids(&moving.replicas),
+            format_broker_ids(&moving.adding),
+            format_broker_ids(&moving.removing)
+        )
     }
 
-    if total_bytes > 0 {
-        let estimate = left_ms.map(|left_ms| {
-            format!(
-                " · {}/s · about {} left",
-                format_bytes(rate),
-                format_duration(left_ms.div_ceil(1_000).max(1) * 1_000)
-            )
-        });
-        let moving = format_counted_noun(all.len(), "partition");
-        let estimate = estimate.unwrap_or_default();
-        lines.push(format!(
-            "{moving} · {} of {} to copy{estimate}",
-            format_bytes(left),
-            format_bytes(total_bytes)
-        ));
+    fn move_to_json(&self, moving: &OngoingReassignment) -> Value {
+        let known = moving.copied_and_total_bytes(&self.sizes);
+        json!({
+            "partition": moving.partition.to_string(),
+            "replicas": moving.replicas,
+            "adding": moving.adding,
+            "removing": moving.removing,
+            "bytes": known.map(|(_, total)| total),
+            "bytes_left": known.map(|(copied, total)| total - copied),
+        })
     }
-    Ok(Reply::success_with_data(lines.join("\n"), Value::Array(data)))
+
+    /// The line below the moves; `None` if their sizes are unknown.
+    fn summary(&self) -> Option<String> {
+        if !self.stale_throttles.is_empty() {
+            return Some(format!(
+                "no reassignment in progress; {}",
+                self.stale_throttles.describe()
+            ));
+        }
+        if self.total_bytes == 0 {
+            return self.moves.is_empty().then(|| "no reassignment in progress".to_owned());
+        }
+
+        let estimate = match self.left_bytes.saturating_mul(1_000).checked_div(self.bytes_per_s) {
+            Some(left_ms) => format!(
+                " · {}/s · about {} left",
+                format_bytes(self.bytes_per_s),
+                format_duration(left_ms.div_ceil(1_000).max(1) * 1_000)
+            ),
+            None => String::new(),
+        };
+        Some(format!(
+            "{} · {} of {} to copy{estimate}",
+            format_counted_noun(self.moves.len(), "partition"),
+            format_bytes(self.left_bytes),
+            format_bytes(self.total_bytes)
+        ))
+    }
+}
+
+impl From<ReassignmentList> for Reply {
+    fn from(list: ReassignmentList) -> Reply {
+        let lines = list.moves.iter().map(|moving| list.move_to_text(moving)).chain(list.summary());
+        let data = list.moves.iter().map(|moving| list.move_to_json(moving)).collect();
+        Reply::success_with_data(Vec::from_iter(lines).join("\n"), data)
+    }
 }

@@ -122,7 +122,7 @@ impl ConsoleArgs {
 fn parse_theme(name: &str) -> Result<ThemeName, String> {
     ThemeName::parse(name).ok_or_else(|| {
         let names: Vec<&str> = ThemeName::ALL.iter().map(|theme| theme.name()).collect();
-        format!("there are {}", names.join(", "))
+        format!("the themes are {}", names.join(", "))
     })
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Invariants: a terminal and a pipe get the same output, except that control characters are
 //! escaped for a terminal. A closed pipe is no error; it ends a command that has nothing to do but
-//! print. JSON has one object per line.
+//! print. A line of JSON is one value.
 //!
 //! Not here: the texts.
 
@@ -30,7 +30,7 @@ pub(crate) enum OutputFormat {
     /// For people
     #[default]
     Text,
-    /// For programs: one JSON object per line
+    /// For programs
     Json,
 }
 
@@ -79,6 +79,11 @@ pub(crate) fn print_notice(message: &str) {
 /// Prints a warning to standard error.
 pub(crate) fn print_warning(warning: &str) {
     print_notice(&format!("{WARNING_NOTICE}{warning}"));
+}
+
+/// Prints each warning to standard error.
+pub(crate) fn print_warnings(warnings: impl IntoIterator<Item = impl AsRef<str>>) {
+    warnings.into_iter().for_each(|warning| print_warning(warning.as_ref()));
 }
 
 /// Names the zone of each time that was given without one.

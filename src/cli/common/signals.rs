@@ -5,16 +5,117 @@
 //!
 //! Not here: the clean end itself.
 
+use super::output;
 use super::runtime::new_runtime;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Wrappers forward a signal that the terminal has already sent: a second one within this time is a
 /// duplicate.
 const DUPLICATE_WINDOW: Duration = Duration::from_millis(300);
+
+/// How long a write may stay blocked after SIGTERM.
+const BLOCKED_OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// SIGINT, SIGTERM and SIGHUP, for a command that awaits them on its own runtime.
+pub(crate) struct Signals {
+    terminate: Signal,
+    interrupt: Signal,
+    hangup: Option<Signal>,
+    /// Whether the command has taken one.
+    is_noticed: Arc<AtomicBool>,
+}
+
+impl Signals {
+    /// Starts to listen, inside a runtime.
+    ///
+    /// # Errors
+    /// If the operating system gives no signal handler.
+    pub(crate) fn listen() -> io::Result<Signals> {
+        Ok(Signals {
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+            // To listen for it would be to take it.
+            hangup: if ignores_hangup() { None } else { Some(signal(SignalKind::hangup())?) },
+            is_noticed: Arc::default(),
+        })
+    }
+
+    /// Waits for the next signal. The future is cancel-safe.
+    pub(crate) async fn next(&mut self) -> SignalKind {
+        let of_terminal = async {
+            match &mut self.hangup {
+                Some(hangup) => hangup.recv().await,
+                None => std::future::pending().await,
+            }
+        };
+        let kind = tokio::select! {
+            _ = self.terminate.recv() => SignalKind::terminate(),
+            _ = self.interrupt.recv() => SignalKind::interrupt(),
+            _ = of_terminal => SignalKind::hangup(),
+        };
+        self.is_noticed.store(true, Ordering::Relaxed);
+        kind
+    }
+
+    /// Lets SIGTERM end the process even while the command waits for a full pipe, and so does not
+    /// get to [`Signals::next`].
+    ///
+    /// # Errors
+    /// If the operating system gives no thread or no signal handler.
+    pub(crate) fn exit_if_blocked(&self) -> io::Result<()> {
+        let is_noticed = Arc::clone(&self.is_noticed);
+        let runtime = new_runtime()?;
+        let context = runtime.enter();
+        let mut terminate = signal(SignalKind::terminate())?;
+        drop(context);
+
+        let watch = move || {
+            runtime.block_on(terminate.recv());
+            std::thread::sleep(BLOCKED_OUTPUT_TIMEOUT);
+            if !is_noticed.load(Ordering::Relaxed) {
+                // Standard error may be the same pipe, so there is no message.
+                exit_as_if_killed(SignalKind::terminate());
+            }
+        };
+        std::thread::Builder::new().name("signals".to_owned()).spawn(watch).map(drop)
+    }
+}
+
+/// For a command with nothing to clean up: a signal ends the process at once, after a message
+/// about how far it has got.
+pub(crate) struct InterruptNotice(Arc<Mutex<String>>);
+
+impl InterruptNotice {
+    /// Starts to listen. `state` is the clause that the message has.
+    ///
+    /// # Errors
+    /// If the operating system gives no thread or no signal handler.
+    pub(crate) fn register(state: String) -> io::Result<InterruptNotice> {
+        let runtime = new_runtime()?;
+        let context = runtime.enter();
+        let mut signals = Signals::listen()?;
+        drop(context);
+
+        let state = Arc::new(Mutex::new(state));
+        let notice = InterruptNotice(Arc::clone(&state));
+        std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
+            let kind = runtime.block_on(signals.next());
+            let state = state.lock().unwrap_or_else(PoisonError::into_inner);
+            output::print_notice(&format!("kafkarium: interrupted: {state}"));
+            exit_as_if_killed(kind);
+        })?;
+        Ok(notice)
+    }
+
+    /// Replaces the clause.
+    pub(crate) fn update(&self, state: String) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = state;
+    }
+}
 
 /// How urgently the process is asked to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,10 +159,7 @@ impl ShutdownSignal {
     pub(crate) fn register() -> io::Result<ShutdownSignal> {
         let runtime = new_runtime()?;
         let context = runtime.enter();
-        let mut terminate = signal(SignalKind::terminate())?;
-        let mut interrupt = signal(SignalKind::interrupt())?;
-        // To listen for it would be to take it.
-        let mut hangup = if ignores_hangup() { None } else { Some(signal(SignalKind::hangup())?) };
+        let mut signals = Signals::listen()?;
         drop(context);
 
         let shutdown = ShutdownSignal::default();
@@ -69,17 +167,7 @@ impl ShutdownSignal {
         std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
             runtime.block_on(async {
                 loop {
-                    let of_terminal = async {
-                        match &mut hangup {
-                            Some(hangup) => hangup.recv().await,
-                            None => std::future::pending().await,
-                        }
-                    };
-                    receiver.on_signal(tokio::select! {
-                        _ = terminate.recv() => SignalKind::terminate(),
-                        _ = interrupt.recv() => SignalKind::interrupt(),
-                        _ = of_terminal => SignalKind::hangup(),
-                    });
+                    receiver.on_signal(signals.next().await);
                 }
             });
         })?;

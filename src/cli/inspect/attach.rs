@@ -94,7 +94,9 @@ impl AttachArgs {
     fn resolve_cluster(&self, is_line_output: bool) -> Result<ConnectionArgs, CliError> {
         let Some(which) = &self.which else { return self.choose_cluster(is_line_output) };
         if let Some(other) = self.cluster.explicit_servers().or(self.cluster.cluster_name()) {
-            return Err(CliError::usage(format!("{which} or {other}: which cluster is it?")));
+            return Err(CliError::usage(format!(
+                "both {which} and {other} name a cluster: leave out one of them"
+            )));
         }
         if self.cluster.names_host() {
             return Err(CliError::usage(format!(

@@ -18,9 +18,8 @@ use std::time::Instant;
 /// # Errors
 /// If there is none of that name.
 pub(crate) fn parse_mutant(name: &str) -> Result<Mutant, String> {
-    Mutant::by_name(name).ok_or_else(|| {
-        format!("there is no such mutant; kafkarium sim --mutants lists them: {name}")
-    })
+    Mutant::by_name(name)
+        .ok_or_else(|| format!("there is no mutant {name}: `kafkarium sim --mutants` lists them"))
 }
 
 /// Every mutant with what it breaks.

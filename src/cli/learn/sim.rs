@@ -5,6 +5,7 @@ use super::mutant_search;
 use super::world::{SimWorldArgs, read_fault_plan};
 use crate::cli::common::output;
 use crate::cli::common::progress::CliProgressPrinter;
+use crate::cli::common::signals::InterruptNotice;
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use clap::Args;
 use kafkarium_base::mutant::Mutant;
@@ -359,6 +360,7 @@ fn run_seeds(args: &SimArgs) -> Result<SimSummary, CliError> {
     let count = args.seeds.unwrap_or(if args.seed.is_some() { 1 } else { SEEDS_DEFAULT });
     let started_at = Instant::now();
     let next = AtomicU64::new(first);
+    let interrupt = InterruptNotice::register("no seed has ended".to_owned())?;
     let mut summary = SimSummary::default();
 
     std::thread::scope(|scope| {
@@ -385,6 +387,11 @@ fn run_seeds(args: &SimArgs) -> Result<SimSummary, CliError> {
                 output::clear_progress();
             }
             summary.add_run(args, &report, is_deterministic)?;
+            interrupt.update(format!(
+                "the seeds {first} to {} have run, and {} failed",
+                summary.last,
+                summary.failed.len()
+            ));
             progress.print_if_due(|elapsed| {
                 let done = summary.done;
                 let failed = summary.failed.len();

@@ -6,6 +6,7 @@
 //!
 //! Not here: the installation of the pages.
 
+mod completions;
 mod http;
 mod keys;
 mod pages;
@@ -13,6 +14,7 @@ mod reference;
 mod settings;
 mod terms;
 
+pub use completions::CompletionsArgs;
 pub use pages::generate_pages;
 
 use crate::cli::common::output;
@@ -54,27 +56,6 @@ const FILES: &[(&str, &str)] = &[
     ),
     ("$XDG_STATE_HOME/kafkarium/lessons", "The lessons that you have read."),
 ];
-
-/// Arguments of `completions`.
-#[derive(Debug, Args)]
-pub struct CompletionsArgs {
-    /// The shell
-    shell: clap_complete::Shell,
-}
-
-impl CompletionsArgs {
-    /// Writes the script to standard output.
-    pub fn run(&self) -> CliResult {
-        let mut script = Vec::new();
-        clap_complete::generate(
-            self.shell,
-            &mut crate::cli::build_clap_command(),
-            "kafkarium",
-            &mut script,
-        );
-        escape::sanitized_stdout().write_all(&script).map_err(CliError::from)
-    }
-}
 
 /// Arguments of `man`.
 #[derive(Debug, Args)]

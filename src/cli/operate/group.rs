@@ -33,7 +33,7 @@ pub(super) fn with_offsets_file(group: Command) -> Command {
         .long("from-file")
         .value_name("FILE")
         .value_parser(value_parser!(PathBuf))
-        .conflicts_with_all(["topic", "all_topics", "partition", "to"])
+        .conflicts_with_all(["topic", "all_topics", "partition", "to", "shift_by"])
         .help(
             "Reset the group to the offsets in a file with lines of topic,partition,offset; - \
              reads standard input",

@@ -74,9 +74,10 @@ fn with_shell_options(verb: clap::Command) -> clap::Command {
 
 impl Subcommand for LanguageArgs {
     fn augment_subcommands(program: clap::Command) -> clap::Command {
-        let language = kafkarium_command::add_help_texts(Command::augment_subcommands(
-            clap::Command::default(),
-        ));
+        let language = kafkarium_command::add_help_texts(
+            Command::augment_subcommands(clap::Command::default()),
+            "kafkarium ",
+        );
         let verbs =
             language.get_subcommands().filter(|verb| !RECORD_COMMANDS.contains(&verb.get_name()));
         program.subcommands(verbs.cloned().map(with_shell_options))
@@ -177,7 +178,8 @@ impl LanguageArgs {
         match action {
             ShellAction::Execute(command) => {
                 let mut command = Command::clone(command);
-                if let Command::Group(GroupCommand::List { lag }) = &mut command
+                if let Command::Group(GroupCommand::List { listed, lag }) = &mut command
+                    && !listed.names_only
                     && defaults.lists_lag
                 {
                     // Programs read the columns of the plain table.

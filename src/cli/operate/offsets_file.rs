@@ -97,7 +97,7 @@ fn parse_row<'a>(
         (Some(columns), _) => columns,
         (None, 3) => &[Topic, Partition, Offset][..],
         (None, 4) => &[Group, Topic, Partition, Offset][..],
-        (None, _) => return Err("it is not topic,partition,offset".to_owned()),
+        (None, _) => return Err("a line needs the cells topic,partition,offset".to_owned()),
     };
 
     let cell =
@@ -164,7 +164,7 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
             continue;
         }
         if offsets.insert(at.clone(), offset).is_some_and(|before| before != offset) {
-            return Err(format!("line {line} has another offset for {at} than a line before"));
+            return Err(format!("line {line} has another offset for {at} than an earlier line"));
         }
     }
 
@@ -233,7 +233,7 @@ mod tests {
     fn errors_name_their_line() {
         for (text, message) in [
             ("", "there are no offsets in it"),
-            ("orders,0\n", "line 1: it is not topic,partition,offset"),
+            ("orders,0\n", "line 1: a line needs the cells topic,partition,offset"),
             ("orders,0,5\norders,one,5\n", "line 2: one is not a valid partition"),
             ("orders,0,-1\n", "line 1: -1 is not a valid offset"),
             (
@@ -248,7 +248,7 @@ mod tests {
             ("offset,topic,partition\n5,orders\n", "line 2: the partition is missing"),
             (
                 "orders,0,5\norders,0,6\n",
-                "line 2 has another offset for orders-0 than a line before",
+                "line 2 has another offset for orders-0 than an earlier line",
             ),
             ("audit,orders,0,5\n", "it has no offsets of billing, but of audit"),
             ("orders,0,5\n\"orders,1,5\n", "line 2: a quote is opened and never closed"),

@@ -12,15 +12,18 @@ use crate::cli::common::output::{self, OutputFormat};
 use crate::cli::common::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
 use crate::cli::common::runtime::new_runtime;
 use crate::cli::common::schema_files::SchemaFileArgs;
+use crate::cli::common::signals::Signals;
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::remote::name_hints::UsedName;
 use crate::cli::remote::registry_url::RegistryUrlArgs;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
 use kafkarium_admin::permissions::RequiredAcl;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::member::GroupMemberClientEvent;
+use kafkarium_command::positions::ConsumeEndPosition;
 use kafkarium_command::values::unescape;
 use kafkarium_command::{
     Command, ConsumeCommand, ConsumeOptions, DisplayRecord, Entrance, GroupMembershipArgs,
@@ -28,16 +31,15 @@ use kafkarium_command::{
 };
 use kafkarium_net::wall_ms;
 use kafkarium_protocol::codec::Request;
-use kafkarium_schemas::TopicSchemas;
+use kafkarium_schemas::{KeyOrValue, TopicSchemas, wire};
 use kafkarium_tasks::jobs::{ConsumeDriver, connect_consume, step_consume};
 use kafkarium_tasks::{record_to_json, to_decoded_record};
 use kafkarium_text::escape::{self, TerminalSanitizingWriter};
-use kafkarium_workload::job::{ConsumeJobOptions, JobFailure, JobOutcome, RecordSink};
+use kafkarium_workload::job::{ConsumeJob, ConsumeJobOptions, JobFailure, JobOutcome, RecordSink};
 use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::signal::unix::{SignalKind, signal};
 
 /// After this time without a record a message explains what the command waits for.
 const PROGRESS_DELAY: Duration = Duration::from_secs(2);
@@ -74,8 +76,8 @@ impl ConsumeArgs {
         }
     }
 
-    /// Whether a host cannot run the read: it has no files and no login, sends one reply, and
-    /// answers `consume help` with the help.
+    /// Whether a host cannot run the read: it has no files and no login, and sends one reply. The
+    /// topic `help` keeps the output that it has always had.
     fn needs_this_process(&self, consume: &ConsumeOptions) -> bool {
         let is_endless = consume.follow && consume.max.is_none();
         is_endless
@@ -113,7 +115,10 @@ impl ConsumeArgs {
         consume.validate().map_err(CliError::usage)?;
         let job = ConsumeJobOptions::from_command(consume, Entrance::Shell, wall_ms())
             .map_err(CliError::usage)?;
-        output::print_assumed_zone(consume.from.time().into_iter().chain(job.filter.times()));
+        let end = consume.until.and_then(ConsumeEndPosition::time);
+        output::print_assumed_zone(
+            consume.from.time().into_iter().chain(end).chain(job.filter.times()),
+        );
         self.warn_of_ignored_options();
 
         let options = &self.options;
@@ -127,6 +132,7 @@ impl ConsumeArgs {
             separator: unescape(options.separator.as_deref().unwrap_or("\t")),
             schemas: options.schemas.build_topic_schemas(&self.cluster, files)?,
             has_failed: false,
+            has_decoded: false,
         };
 
         let runtime = new_runtime().map_err(CliError::internal)?;
@@ -160,6 +166,9 @@ impl ConsumeArgs {
             self.cluster.check_writable()?;
         }
         self.cluster.require_topic(&consume.topic, false)?;
+        if let Some(group) = &consume.membership.group {
+            self.cluster.warn_if_misspelt(UsedName::Group(group));
+        }
 
         let probe = match consume.membership.protocol {
             GroupProtocolArg::Consumer => {
@@ -180,7 +189,9 @@ async fn drive(
     driver: &mut ConsumeDriver<RecordPrinter>,
     consume: &ConsumeOptions,
 ) -> io::Result<()> {
-    let mut interrupts = signal(SignalKind::interrupt())?;
+    let mut signals = Signals::listen()?;
+    signals.exit_if_blocked()?;
+    let mut warnings = None;
     let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
     let mut last_record_at = Instant::ZERO;
 
@@ -188,7 +199,7 @@ async fn drive(
         let scanned = driver.client.scanned_count();
         tokio::select! {
             biased;
-            _ = interrupts.recv() => {
+            _ = signals.next() => {
                 if driver.client.outcome().is_some() {
                     break;
                 }
@@ -200,6 +211,10 @@ async fn drive(
 
         let job = &driver.client;
         let now = Instant::from_millis(driver.now_ms());
+        // A job that follows its topic warns as soon as it has caught up.
+        if warnings.is_none() && job.is_at_end() {
+            output::print_warnings(&*warnings.insert(collect_warnings(job)));
+        }
         if job.scanned_count() > scanned {
             last_record_at = now;
         }
@@ -216,7 +231,46 @@ async fn drive(
         }
     }
     output::clear_progress();
+
+    let printed = warnings.unwrap_or_default();
+    output::print_warnings(
+        collect_warnings(&driver.client).iter().filter(|warning| !printed.contains(warning)),
+    );
     Ok(())
+}
+
+/// The warnings of the job, and those for output that may be a dump.
+fn collect_warnings(job: &ConsumeJob<RecordPrinter>) -> Vec<String> {
+    let mut warnings = job.warnings();
+    if job.sink.is_terminal || job.selected_count() == 0 {
+        return warnings;
+    }
+
+    if job.has_uncommitted_records() {
+        warnings.push(format!(
+            "{} has records of aborted or open transactions, which look like committed ones in \
+             this output: --read-committed leaves them out",
+            job.topic()
+        ));
+    }
+    if job.sink.has_decoded {
+        let warning = "the records are decoded, so `produce` would restore them as text: for an \
+                       exact dump, use --schema-registry none and no schema file";
+        warnings.push(warning.to_owned());
+    }
+    warnings
+}
+
+/// Whether a schema replaces the key or the value of a record with text.
+fn is_decoded(read: &ConsumerRecord, schemas: &TopicSchemas) -> bool {
+    let record = &read.record;
+    let decode = |part, bytes: Option<&[u8]>| {
+        schemas
+            .decode(&read.partition.topic, part, bytes?, wire::id_header(&record.headers, part))?
+            .ok()
+    };
+    decode(KeyOrValue::Value, record.value.as_deref()).is_some()
+        || decode(KeyOrValue::Key, record.key.as_deref()).is_some()
 }
 
 fn print_outcome(driver: &ConsumeDriver<RecordPrinter>, consume: &ConsumeOptions) -> CliResult {
@@ -235,12 +289,16 @@ fn print_outcome(driver: &ConsumeDriver<RecordPrinter>, consume: &ConsumeOptions
         return Err(CliError::failed(error).with_code(error.code()));
     }
     // The records are printed already.
-    if let Reply::Failed { reason, error_code, .. } = job.to_reply(&[], driver.last_error()) {
-        let status = if job.sink.has_failed { ExitStatus::Io } else { ExitStatus::Failed };
+    if let Reply::Failed { reason, exit_code, error_code, .. } =
+        job.to_reply(&[], driver.last_error())
+    {
+        let status =
+            if job.sink.has_failed { ExitStatus::Io } else { ExitStatus::from_code(exit_code) };
         return Err(CliError::new(status, reason).with_code(error_code));
     }
     if io::stderr().is_terminal() {
-        output::print_notice(&format!("{} records of {}", job.selected_count(), consume.topic));
+        let records = format_counted_noun(job.selected_count(), "record");
+        output::print_notice(&format!("{records} of {}", consume.topic));
     }
     Ok(())
 }
@@ -284,6 +342,8 @@ struct RecordPrinter {
     schemas: Option<Arc<TopicSchemas>>,
     /// Whether the output has failed, other than by a closed pipe.
     has_failed: bool,
+    /// Whether JSON has a key or a value that a schema has decoded.
+    has_decoded: bool,
 }
 
 impl RecordPrinter {
@@ -303,6 +363,8 @@ impl RecordPrinter {
                 write_record_text(&mut self.out, &decoded, &self.parts, &self.separator)?;
             }
             (OutputFormat::Json, schemas) => {
+                self.has_decoded =
+                    self.has_decoded || schemas.is_some_and(|schemas| is_decoded(record, schemas));
                 serde_json::to_writer(&mut self.out, &record_to_json(record, schemas))?
             }
         }

@@ -137,7 +137,7 @@ impl InputRecordParser {
         match self.bytes_max.filter(|limit| size > *limit) {
             None => Ok(()),
             Some(limit) => Err(format!(
-                "the record has {} bytes, and {} takes {} at most: its setting max.message.bytes",
+                "the record has {} bytes, and {} takes {} at most: raise its max.message.bytes",
                 size, self.topic, limit
             )),
         }
@@ -148,7 +148,12 @@ impl InputRecordParser {
             self.key_separator.as_ref().map(String::as_bytes).filter(|between| !between.is_empty())
         {
             let at = line.windows(separator.len()).position(|window| window == separator);
-            let at = at.ok_or_else(|| "no separator between key and value".to_owned())?;
+            let at = at.ok_or_else(|| {
+                format!(
+                    "there is no separator `{}` between key and value",
+                    separator.escape_ascii()
+                )
+            })?;
             record.key = self.bytes_unless_null(line.split_to(at));
             line.advance(separator.len());
         }
@@ -182,7 +187,17 @@ fn format_json_error(error: &serde_json::Error) -> String {
     let message = error.to_string();
     let message =
         message.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&message);
-    if column > 0 { format!("{message} (character {column})") } else { message.to_owned() }
+    let place = if column > 0 { format!(" at character {column}") } else { String::new() };
+    let message = match message {
+        "expected value" | "expected ident" => {
+            "a value is missing, or a text lacks its double quotes"
+        }
+        "key must be a string" => "the name of a field needs double quotes",
+        "trailing characters" => "more text follows its end",
+        _ if error.is_eof() => "it ends too early, and cannot continue on the next line",
+        other => other,
+    };
+    format!("the JSON is invalid{place}: {message}")
 }
 
 fn deserialize_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> {
@@ -190,7 +205,13 @@ fn deserialize_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> 
 }
 
 fn parse_json_line(line: &[u8], record: &mut OutgoingRecord) -> Result<(), String> {
-    let OrderedJsonFields(fields) = deserialize_json(input::decode_utf8(line)?)?;
+    let line = input::decode_utf8(line)?;
+    if !line.trim_start().starts_with('{') {
+        let example = r#"{"key":"a","value":"b"}"#;
+        return Err(format!("--format json needs an object such as {example} on each line"));
+    }
+
+    let OrderedJsonFields(fields) = deserialize_json(line)?;
     for (name, field) in fields {
         match name.as_str() {
             "key" => record.key = json_value_to_bytes(field)?,
@@ -208,12 +229,17 @@ fn parse_json_line(line: &[u8], record: &mut OutgoingRecord) -> Result<(), Strin
                 let at =
                     text.map_or_else(|| field.get().parse().ok(), |text| parse_timestamp(&text));
                 record.timestamp_ms = at.ok_or(
-                    "`timestamp` is neither a number of milliseconds nor as 2026-01-31T12:00:00Z",
+                    "`timestamp` is neither milliseconds nor a time like 2026-01-31T12:00:00Z",
                 )?;
             }
             // `consume` writes these fields too, and its output has to be readable.
             "topic" | "offset" | "leader_epoch" | "key_error" | "value_error" => {}
-            other => return Err(format!("`{other}` is not a part of a record")),
+            other => {
+                return Err(format!(
+                    "`{other}` is not a part of a record: use key, value, headers, partition and \
+                     timestamp, or leave out --format json to write each line as a value"
+                ));
+            }
         }
     }
     Ok(())
@@ -248,7 +274,7 @@ fn parse_headers(value: &RawValue) -> Result<Vec<(String, Option<Bytes>)>, Strin
 }
 
 fn parse_header(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
-    let wrong = || "a header is a pair of name and value".to_owned();
+    let wrong = || "each header has to be a pair of name and value".to_owned();
     let (name, value) =
         serde_json::from_str::<(String, &RawValue)>(pair.get()).map_err(|_| wrong())?;
     if !value.get().starts_with('{') {
@@ -280,7 +306,9 @@ pub(crate) fn parse_headers_cell(cell: &str) -> Result<Vec<(String, Option<Bytes
 
 fn parse_hex(value: &RawValue) -> Result<Bytes, String> {
     let digits = serde_json::from_str::<String>(value.get()).ok();
-    digits.and_then(|digits| decode_hex(&digits)).ok_or_else(|| "not hexadecimal".to_owned())
+    digits
+        .and_then(|digits| decode_hex(&digits))
+        .ok_or_else(|| "a field for bytes is not hexadecimal text".to_owned())
 }
 
 /// A part of a record that `consume` shows beside the value.

@@ -7,6 +7,7 @@ pub(crate) mod format;
 pub(crate) mod produce;
 mod produce_input;
 mod produce_run;
+mod produce_warnings;
 pub(crate) mod resend;
 pub(crate) mod schemas;
 mod shared_verb;

@@ -10,6 +10,7 @@
 use super::format::{DecimalSign, InputRecordParser, KeyValueSerializers, ProduceInputFormat};
 use super::produce_input::{InputRecords, ShellRecordSource};
 use super::produce_run::ProduceRun;
+use super::produce_warnings::{self, RecordWarnings};
 use super::shared_verb::SharedVerb;
 use crate::cli::common::input::{self, StdinState};
 use crate::cli::common::output::{self, OutputFormat};
@@ -145,11 +146,11 @@ impl ProduceFileOptions {
                 self.separator.is_some() && !is_csv,
                 "CSV; in text --key-separator is between key and value",
             ),
-            ("--decimal-sign", self.decimal_sign.is_some() && !is_csv, "CSV"),
-            ("--object", self.object && !is_csv, "CSV"),
+            ("--decimal-sign", self.decimal_sign.is_some() && !is_csv, "CSV: add --format csv"),
+            ("--object", self.object && !is_csv, "CSV: add --format csv"),
         ];
         match unused.iter().find(|(_, is_unused, _)| *is_unused) {
-            Some((option, _, of)) => Err(CliError::usage(format!("{option} is for {of}"))),
+            Some((option, _, of)) => Err(CliError::usage(format!("{option} is only for {of}"))),
             None => Ok(()),
         }
     }
@@ -249,9 +250,8 @@ impl ProduceArgs {
         if produce.records.rate.is_some() {
             return entrance.defaults().runs_rate_in_background;
         }
-        // The control socket would answer `produce help` with the help, and would ignore a login.
+        // The control socket would ignore a login.
         entrance != Entrance::Shell
-            && produce.topic != "help"
             && self.cluster.has_host()
             && !self.cluster.has_client_settings()
     }
@@ -298,10 +298,24 @@ impl ProduceArgs {
         let encoders = self.load_schema_encoders(&produce.topic)?;
         self.cluster.require_topic(&produce.topic, true)?;
 
+        let settings = self.fetch_settings(&produce.topic)?;
+        produce_warnings::warn_of_options(produce, settings.as_ref());
+        if let Some(file) = options.input_file()
+            && options.format == ProduceInputFormat::Text
+            && options.key_separator.is_none()
+        {
+            produce_warnings::warn_of_file_name(file);
+        }
+        // Compression makes batches smaller, so then only the leader knows what is too large.
+        let bytes_max = match (&settings, produce.records.compression) {
+            (Some(settings), CompressionArg::None) => Some(settings.max_message_bytes),
+            _ => None,
+        };
+
         let is_regular_file = options.input_file().is_some_and(Path::is_file);
         let parser = InputRecordParser {
             encoders,
-            bytes_max: self.fetch_max_message_bytes(produce)?,
+            bytes_max,
             topic: produce.topic.clone(),
             template: RecordTemplate::new(produce, self.entrance()),
             writes_tombstones: produce.records.tombstone,
@@ -315,29 +329,28 @@ impl ProduceArgs {
         };
 
         Ok(if reads_input {
-            ShellRecordSource::Input(InputRecords::open(file, parser)?)
+            // It notes the time before the first record is read.
+            let warnings = RecordWarnings::new(produce, settings.unwrap_or_default());
+            let mut input = InputRecords::open(file, parser)?;
+            input.warnings = warnings;
+            ShellRecordSource::Input(Box::new(input))
         } else {
-            ShellRecordSource::Generated(GeneratedRecords::new(produce, self.entrance()), parser)
+            let records = GeneratedRecords::new(produce, self.entrance());
+            ShellRecordSource::Generated(Box::new(records), Box::new(parser))
         })
     }
 
-    /// The largest batch that the topic accepts, if it is known and limits the size of a record:
-    /// compression makes batches smaller. Without it, the leader reports records that are too
-    /// large.
-    fn fetch_max_message_bytes(
-        &self,
-        produce: &ProduceRecordsCommandArgs,
-    ) -> Result<Option<usize>, CliError> {
+    /// The settings of the topic, if they can be read.
+    fn fetch_settings(&self, topic: &str) -> Result<Option<topic_copy::TopicConfigs>, CliError> {
         let mut transport = self.cluster.open_transport()?;
         // While ZooKeeper is down, the request would block a thread of the broker.
-        if produce.records.compression != CompressionArg::None || transport.may_use_zookeeper() {
+        if transport.may_use_zookeeper() {
             return Ok(None);
         }
 
         // A producer need not have the right to read settings.
-        let topics = std::slice::from_ref(&produce.topic);
-        let settings = topic_copy::fetch_topic_configs(topics, &mut transport).unwrap_or_default();
-        Ok(settings.get(&produce.topic).map(|settings| settings.max_message_bytes))
+        let settings = topic_copy::fetch_topic_configs(&[topic.to_owned()], &mut transport);
+        Ok(settings.unwrap_or_default().remove(topic))
     }
 
     /// The encoders for records with schemas.

@@ -8,6 +8,7 @@
 
 use super::csv_input;
 use super::format::{InputRecordParser, ProduceInputFormat};
+use super::produce_warnings::{RecordWarnings, warn_of_first_line};
 use crate::cli::common::input::BomDecodingReader;
 use crate::cli::common::output;
 use crate::cli::exit::{CliError, ExitStatus};
@@ -34,9 +35,9 @@ const RECORDS_QUEUED_MAX: usize = 1_024;
 
 /// The records of `kafkarium produce`.
 pub(super) enum ShellRecordSource {
-    Input(InputRecords),
+    Input(Box<InputRecords>),
     /// The parser encodes them with their schemas.
-    Generated(GeneratedRecords, InputRecordParser),
+    Generated(Box<GeneratedRecords>, Box<InputRecordParser>),
 }
 
 impl ShellRecordSource {
@@ -98,6 +99,7 @@ pub(super) struct InputRecords {
     pub(super) is_typed: bool,
     /// The exit status if the input has failed.
     pub(super) failure_status: ExitStatus,
+    pub(super) warnings: RecordWarnings,
     parser: InputRecordParser,
     messages: mpsc::Receiver<InputMessage>,
     /// The rest of the last chunk.
@@ -152,6 +154,7 @@ impl InputRecords {
             arrived,
             is_typed: false,
             failure_status: ExitStatus::Failed,
+            warnings: RecordWarnings::default(),
             parser,
             messages,
             lines: Bytes::new(),
@@ -175,7 +178,10 @@ impl InputRecords {
             let line = self.line_count + 1;
             match self.messages.try_recv() {
                 Ok(InputMessage::Lines(lines)) => self.lines = lines,
-                Ok(InputMessage::Record(record)) => return Ok(NextRecord::Ready(record)),
+                Ok(InputMessage::Record(record)) => {
+                    self.warnings.check(&record);
+                    return Ok(NextRecord::Ready(record));
+                }
                 Ok(InputMessage::End) => {
                     if self.early_count > 1 {
                         output::print_notice(&format!(
@@ -224,6 +230,9 @@ impl InputRecords {
 
     fn parse_line(&mut self, line: Bytes, wall_ms: i64) -> Result<OutgoingRecord, String> {
         let number = self.line_count;
+        if number == 1 {
+            warn_of_first_line(&line, self.parser.format);
+        }
         let record = self.parser.parse_line(line, self.record_count, wall_ms);
         let record = record.map_err(|reason| format!("line {number}: {reason}"))?;
         self.record_count += 1;
@@ -238,6 +247,8 @@ impl InputRecords {
                      timestamp has milliseconds"
                 ));
             }
+        } else {
+            self.warnings.check(&record);
         }
         Ok(record)
     }

@@ -1,18 +1,19 @@
 //! Drives the job of `kafkarium produce`, and prints its progress and its outcome.
 //!
 //! Invariant: the exit code is 0 only if every record of the source was acknowledged, or an endless
-//! source was stopped. That also holds after Ctrl-C, and if the output is closed.
+//! source was stopped. That also holds after a signal, and if the output is closed.
 
 use super::produce_input::ShellRecordSource;
 use crate::cli::common::output::{self, OutputFormat};
 use crate::cli::common::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
 use crate::cli::common::runtime::new_runtime;
+use crate::cli::common::signals::Signals;
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::remote::reply::ReplyPrinter;
 use bytesize::ByteSize;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_base::time::Instant;
-use kafkarium_client::producer::{BatchDeliveryReport, DeliveryError};
+use kafkarium_client::producer::BatchDeliveryReport;
 use kafkarium_command::{Entrance, ProduceRecordsCommandArgs};
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
@@ -28,7 +29,6 @@ use serde_json::json;
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::signal::unix::{SignalKind, signal};
 
 /// After this time without an acknowledgement a message gives the reason.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
@@ -88,7 +88,10 @@ impl ProduceRun<'_> {
         let shows_progress = !input.is_some_and(|input| input.is_typed);
         let prints_positions = self.format == OutputFormat::Json && !self.prints_reply();
 
-        let mut interrupts = signal(SignalKind::interrupt())?;
+        let mut signals = Signals::listen()?;
+        if prints_positions {
+            signals.exit_if_blocked()?;
+        }
         let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
         let mut printed = Ok(());
         // The number of written records when a stall was last reported.
@@ -101,7 +104,7 @@ impl ProduceRun<'_> {
             let wake = async {
                 tokio::select! {
                     biased;
-                    _ = interrupts.recv() => is_interrupted = true,
+                    _ = signals.next() => is_interrupted = true,
                     () = arrived.notified() => {}
                 }
             };
@@ -137,7 +140,7 @@ impl ProduceRun<'_> {
         let waited = STALL_TIMEOUT.as_secs();
         let limit = humantime::format_duration(self.produce.within.unwrap_or(COMMAND_TIMEOUT));
         output::print_notice(&format!(
-            "Not acknowledged for {waited} s{cause}. A record is tried again for {limit}: --within"
+            "Not acknowledged for {waited} s{cause}. Retrying for up to {limit} (--within)."
         ));
     }
 
@@ -162,12 +165,13 @@ impl ProduceRun<'_> {
 
         if !job.expects_acknowledgements() && written > 0 {
             output::print_notice(
-                "With --acks 0 that means sent: no broker confirms that it has them",
+                "With --acks 0 the records are only sent: no broker confirms that it has them.",
             );
         }
         if unconfirmed > 0 {
             output::print_notice(&format!(
-                "{unconfirmed} more were sent and not acknowledged: they may be there, too"
+                "The topic may also have {} without an acknowledgement.",
+                format_counted_noun(unconfirmed, "record")
             ));
         }
     }
@@ -187,8 +191,11 @@ impl ProduceRun<'_> {
                 format!("{interruption} with {pending} not acknowledged")
             }
             JobFailure::Delivery(first) => {
-                let first = self.describe_failure(first, driver.last_error());
-                format!("{} records failed; the first: {first}", progress.failed)
+                let first = self.describe_failure(first, driver);
+                match progress.failed {
+                    1 => format!("1 record failed{first}"),
+                    count => format!("{count} records failed, the first one{first}"),
+                }
             }
             cause => {
                 let status =
@@ -199,21 +206,24 @@ impl ProduceRun<'_> {
         if has_rest {
             reason += "; the rest of the input is not sent";
         }
-        Err(CliError::failed(reason).with_code(cause.code()))
+        Err(CliError::failed(reason).with_code(cause.code()).with_advice())
     }
 
-    fn describe_failure(&self, failure: &FailedDelivery, last_error: Option<&str>) -> String {
+    /// The end of a sentence about a record that has failed: where, and why.
+    fn describe_failure(&self, failure: &FailedDelivery, driver: &Driver) -> String {
         let FailedDelivery { partition, payload_bytes, error, .. } = failure;
         let topic = &self.produce.topic;
-        let at = partition.map(|partition| format!("{topic}-{partition}: ")).unwrap_or_default();
-        match (error, last_error) {
-            (DeliveryError::Rejected(ErrorCode::MessageTooLarge), _) => format!(
-                "{at}{error}: a record of {payload_bytes} bytes, and the topic's \
-                 max.message.bytes is less"
-            ),
-            (_, Some(last)) if error.code().is_none() => format!("{at}{error} (last: {last})"),
-            _ => format!("{at}{error}"),
-        }
+        let place =
+            partition.map(|partition| format!(" in {topic}-{partition}")).unwrap_or_default();
+        let detail = match (driver.client.broker_message(), error.code(), driver.last_error()) {
+            (Some(message), ..) => format!(" ({})", message.trim_end_matches('.')),
+            (None, Some(ErrorCode::MessageTooLarge), _) => {
+                format!(" (it has {payload_bytes} bytes)")
+            }
+            (None, None, Some(last)) => format!(" (last error: {last})"),
+            _ => String::new(),
+        };
+        format!("{place}: {error}{detail}")
     }
 }
 

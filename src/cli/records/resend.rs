@@ -14,6 +14,7 @@ use crate::cli::remote::name_hints::{UsedName, unknown_name};
 use clap::Args;
 use kafkarium_admin::groups::offsets;
 use kafkarium_admin::topic_copy::{self, OffsetSpec};
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::dead_letter::ResentDeadLetterOffsets;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::record_filter;
@@ -84,6 +85,7 @@ impl DeadLetterResendArgs {
         );
         let filter = filter.map_err(CliError::usage)?;
         output::print_assumed_zone(filter.times());
+        output::print_warnings(filter.warnings());
 
         if !self.dry_run {
             self.cluster.check_writable()?;
@@ -97,7 +99,10 @@ impl DeadLetterResendArgs {
             }
         }
         if self.to.as_ref() == Some(&self.topic) {
-            return Err(CliError::usage(format!("they are in {} already", self.topic)));
+            return Err(CliError::usage(format!(
+                "--to names {}, where the dead letters are already",
+                self.topic
+            )));
         }
 
         let partitions =
@@ -147,7 +152,10 @@ impl DeadLetterResendArgs {
         )
         .map_err(CliError::failed)?;
         let committed = committed.ok_or_else(|| {
-            CliError::failed(format!("{}: a transaction is in progress", self.group))
+            CliError::failed(format!(
+                "an open transaction still changes the offsets of {}: try again later",
+                self.group
+            ))
         })?;
 
         let resend_partition = |(at, start): (TopicPartition, i64)| {
@@ -241,13 +249,15 @@ impl DeadLetterResendArgs {
                 CopyOrResendOutcome::Done => break,
                 CopyOrResendOutcome::Interrupted => {
                     let message = format!(
-                        "interrupted: the same command sends the others; {} are sent",
-                        stats.sent
+                        "interrupted after sending {}: run the same command again for the others",
+                        format_counted_noun(stats.sent, "record")
                     );
                     return Err(closed.take().unwrap_or_else(|| CliError::failed(message)));
                 }
                 CopyOrResendOutcome::Replaced => {
-                    return Err(CliError::failed("another process has started to send them"));
+                    return Err(CliError::failed(
+                        "another process has started to send these dead letters",
+                    ));
                 }
                 CopyOrResendOutcome::Aborted(reason) if attempt >= ATTEMPTS_MAX => {
                     return Err(CliError::failed(reason));
@@ -279,11 +289,9 @@ impl DeadLetterResendArgs {
             }
         }
 
-        let done = if self.dry_run { "would be sent; without --dry-run they are" } else { "sent" };
-        output::print_notice(&format!(
-            "{} of {} records that were not sent before {done}.",
-            stats.sent, stats.checked
-        ));
+        let verb = if self.dry_run { "Without --dry-run, this would send" } else { "Sent" };
+        let pending = format_counted_noun(stats.checked, "pending dead letter");
+        output::print_notice(&format!("{verb} {} of {pending}.", stats.sent));
         match &stats.without_origin {
             None => Ok(()),
             Some((first, count)) => {
@@ -292,7 +300,9 @@ impl DeadLetterResendArgs {
                 } else {
                     (&*format!("{count} records are"), "them")
                 };
-                Err(CliError::failed(format!("{left} left: {first}; --to TOPIC sends {them}")))
+                Err(CliError::failed(format!(
+                    "{left} not sent, because {first}: name a topic for {them} with --to"
+                )))
             }
         }
     }

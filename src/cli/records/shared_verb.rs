@@ -10,6 +10,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches};
 use kafkarium_command::RecordsVerb;
+use kafkarium_command::habits::TOPIC_MARKER;
 
 /// The id of the words after the first one.
 const SUBCOMMAND_ARGS: &str = "subcommand_args";
@@ -86,7 +87,13 @@ impl<V: RecordsVerb, O: Args> Args for SharedVerb<V, O> {
         let help = first_word_help(&declaration::<V>());
         let command = V::augment_options(command)
             .mut_arg("topic", |topic| topic.long_help(help))
-            .arg(Arg::new(SUBCOMMAND_ARGS).action(clap::ArgAction::Append).hide(true));
+            .arg(Arg::new(SUBCOMMAND_ARGS).action(clap::ArgAction::Append).hide(true))
+            .arg(
+                Arg::new(TOPIC_MARKER)
+                    .long(TOPIC_MARKER)
+                    .action(clap::ArgAction::SetTrue)
+                    .hide(true),
+            );
         O::augment_args(ConnectionArgs::augment_args(command))
     }
 
@@ -105,7 +112,9 @@ impl<V: RecordsVerb, O: Args> FromArgMatches for SharedVerb<V, O> {
         let first = matches.get_one::<String>("topic").map_or("", String::as_str);
         let rest = matches.get_many::<String>(SUBCOMMAND_ARGS).unwrap_or_default();
         let rest: Vec<&str> = rest.map(String::as_str).collect();
-        let is_subcommand = match (declared.find_subcommand(first), rest.first(), &any_option) {
+        let subcommand =
+            if matches.get_flag(TOPIC_MARKER) { None } else { declared.find_subcommand(first) };
+        let is_subcommand = match (subcommand, rest.first(), &any_option) {
             (None, Some(word), _) => return Err(unexpected_argument(V::NAME, word)),
             (Some(_), Some(_), Some(option)) => return Err(unexpected_argument(V::NAME, option)),
             (Some(_), Some(_), None) => true,

@@ -18,7 +18,7 @@ use kafkarium_admin::Transport;
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
-use kafkarium_command::{Entrance, Reply};
+use kafkarium_command::Entrance;
 use kafkarium_net::client_config::clusters::ClustersFile;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties};
 use kafkarium_net::config::ConnectionConfig;
@@ -394,12 +394,20 @@ impl ConnectionArgs {
 
     /// Adds the nearest name for a misspelt one, or that a group is a share group.
     pub(crate) fn explain_names(&self, failure: CliError, names: &[UsedName]) -> CliError {
-        name_hints::explain(failure, names, |command| {
-            match kafkarium_admin::run(command, &mut self.open_transport().ok()?)? {
-                Reply::Done { data, .. } => Some(data),
-                Reply::Failed { .. } => None,
-            }
-        })
+        if failure.status != ExitStatus::Failed || names.is_empty() {
+            return failure;
+        }
+        match self.names_from_brokers() {
+            Some(source) => name_hints::explain(failure, names, &source),
+            None => failure,
+        }
+    }
+
+    /// Warns if a command is about to create a name that is nearly an existing one.
+    pub(crate) fn warn_if_misspelt(&self, name: UsedName) {
+        if let Some(source) = self.names_from_brokers() {
+            name_hints::warn_if_misspelt(name, source);
+        }
     }
 
     /// The error if no broker answers. It names a running broker if the cluster is one of this
@@ -462,7 +470,10 @@ impl ConnectionArgs {
                     }
                     return Ok(());
                 }
-                ErrorCode::UnknownTopicOrPartition if create && !is_creating => is_creating = true,
+                ErrorCode::UnknownTopicOrPartition if create && !is_creating => {
+                    self.warn_if_misspelt(UsedName::Topic(topic));
+                    is_creating = true;
+                }
                 // The topic is being created: this error means that it is not known yet.
                 ErrorCode::UnknownTopicOrPartition
                     if create && transport.wait_before_retry(Duration::from_millis(50)) => {}
@@ -471,9 +482,8 @@ impl ConnectionArgs {
                     return Err(self.explain_names(failure, &[UsedName::Topic(topic)]));
                 }
                 error => {
-                    return Err(
-                        CliError::failed(format!("{topic}: {error}")).with_code(Some(error))
-                    );
+                    let failure = CliError::failed(format!("{topic}: {error}"));
+                    return Err(failure.with_code(Some(error)).with_advice());
                 }
             }
         }

@@ -4,6 +4,7 @@
 
 use super::own_clusters::{self, OwnCluster};
 use crate::cli::common::progress::with_wait_notice;
+use crate::cli::common::signals::InterruptNotice;
 use crate::cli::exit::{CliError, ExitStatus};
 use kafkarium_cluster::control_socket::ControlSocketClient;
 use kafkarium_command::{Command, CommandReplyJson, ConsoleCommand, Reply, StatusOptions};
@@ -23,6 +24,15 @@ pub(super) fn send(host: &OwnCluster, command: &Command) -> Result<CommandReplyJ
     }
 
     let line = command.to_string();
+    if matches!(
+        command,
+        Command::Chaos { .. }
+            | Command::Restart { .. }
+            | Command::Drain { .. }
+            | Command::Produce(_)
+    ) {
+        InterruptNotice::register(format!("`{line}` may still continue inside the cluster"))?;
+    }
     let reply = match command {
         Command::Console(ConsoleCommand::Keep { file }) => save_recording(&mut client, &line, file),
         _ => with_wait_notice(|| describe_wait(command, &host.socket), || client.execute(&line)),

@@ -7,11 +7,13 @@
 
 use super::choice::{ChosenCluster, DefaultCluster};
 use super::connection::ConnectionArgs;
-use super::own_clusters::{self, OwnCluster};
+use super::names::NameSource;
+use super::own_clusters::OwnCluster;
 use super::reply::ReplyPrinter;
 use super::status::StatusConnectionArgs;
 use super::{attached, control, name_hints};
 use crate::cli::common::output::{self, OutputFormat};
+use crate::cli::common::signals::InterruptNotice;
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use kafkarium_admin::Transport;
 use kafkarium_admin::reassignment::{self, ReassignmentOutcome, ReassignmentStateMachine};
@@ -38,9 +40,11 @@ impl ConnectionArgs {
         let names = name_hints::names_in(command);
         match (self.route(command, printer.entrance)?, command.route()) {
             (Some(host), _) => {
-                let query = |query: &Command| own_clusters::query(&host.socket, &query.to_string());
+                let source = NameSource::Host(host.socket.clone());
                 let reply = control::send(&host, command)?;
-                printer.print(reply).map_err(|failure| name_hints::explain(failure, &names, query))
+                printer
+                    .print(reply)
+                    .map_err(|failure| name_hints::explain(failure, &names, &source))
             }
             (None, CommandRoute::Requests) => self.send_requests(command, printer),
             (None, CommandRoute::Observation) => {
@@ -95,6 +99,9 @@ impl ConnectionArgs {
         if command.deletes_data() {
             self.print_cluster();
         }
+        if let Some(source) = self.names_from_brokers() {
+            name_hints::warn_of_names(command, source);
+        }
 
         let (reply, rest) = match reassignment::start_command(command, &mut transport) {
             Some(started) => started,
@@ -143,10 +150,17 @@ fn await_reassignment(
     mut reassigner: ReassignmentStateMachine,
     transport: &mut dyn Transport,
 ) -> CliResult {
+    let state = |progress| {
+        format!(
+            "{progress}; moves in progress still complete, and the same command starts the rest"
+        )
+    };
+    let interrupt = InterruptNotice::register(state(reassigner.progress()))?;
     let mut reported = None;
     let mut polls = 0_u32;
     loop {
         let progress = reassigner.progress();
+        interrupt.update(state(progress));
         if !reassigner.is_watch_only() && reported != Some(progress) {
             reported = Some(progress);
             output::print_notice(&progress.to_string());

@@ -7,6 +7,7 @@ pub(crate) mod connection;
 pub(crate) mod control;
 pub(crate) mod execute;
 pub(crate) mod name_hints;
+pub(super) mod names;
 pub(crate) mod node_faults;
 pub(crate) mod own_clusters;
 pub(crate) mod registry_url;

@@ -1,15 +1,21 @@
 //! Explains the failure of a command by the names in it: a topic or group is misspelt, or the group
-//! is a share group.
+//! is a share group. Warns of a misspelt name that a command accepts.
 //!
 //! Invariant: the exit code and the start of the message stay.
 
+use super::names::{NameSource, look_up_within};
+use crate::cli::common::output;
 use crate::cli::exit::{CliError, ExitStatus};
+use kafkarium_base::acl::ResourceType;
 use kafkarium_base::spelling::nearest_name;
 use kafkarium_command::{
-    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ElectCommand, GroupCommand,
-    GroupProtocolArg, ReassignCommand, TopicCommand, quote_word,
+    AclCommand, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ElectCommand,
+    GroupCommand, GroupProtocolArg, ReassignCommand, TopicCommand, quote_word,
 };
-use serde_json::Value;
+use std::time::Duration;
+
+/// How long a warning may delay its command.
+const WARNING_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A name in a command.
 #[derive(Debug, Clone, Copy)]
@@ -27,17 +33,17 @@ pub(crate) fn names_in(command: &Command) -> Vec<UsedName<'_>> {
             TopicCommand::Describe { name }
             | TopicCommand::Alter { name, .. }
             | TopicCommand::Replicate { name, .. }
-            | TopicCommand::Delete { name }
             | TopicCommand::Empty { name },
         )
         | Command::Config(
             ConfigCommand::Describe { entity: ConfigResourceArg::Topic(name), .. }
             | ConfigCommand::Alter { entity: ConfigResourceArg::Topic(name), .. },
         ) => vec![UsedName::Topic(name)],
-        Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => {
-            vec![UsedName::Topic(&partition.topic)]
+        Command::Topic(TopicCommand::DeleteRecords { target, .. }) => {
+            vec![UsedName::Topic(&target.partition.topic)]
         }
         Command::Spread { topics, .. }
+        | Command::Topic(TopicCommand::Delete { names: topics, .. })
         | Command::Reassign(ReassignCommand::Topic { topics, .. }) => {
             topics.iter().map(|name| UsedName::Topic(name)).collect()
         }
@@ -59,11 +65,15 @@ pub(crate) fn names_in(command: &Command) -> Vec<UsedName<'_>> {
             partitions.iter().map(|partition| UsedName::Topic(&partition.topic)).collect()
         }
         Command::Group(
-            GroupCommand::Describe { name }
-            | GroupCommand::Delete { name }
-            | GroupCommand::Reset { name, topic: None, .. },
+            GroupCommand::Describe { name } | GroupCommand::Reset { name, topic: None, .. },
         ) => {
             vec![UsedName::Group(name)]
+        }
+        Command::Group(GroupCommand::Delete { names, .. }) => {
+            names.iter().map(|name| UsedName::Group(name)).collect()
+        }
+        Command::Group(GroupCommand::DeleteOffsets { name, topic }) => {
+            vec![UsedName::Group(name), UsedName::Topic(topic)]
         }
         Command::Group(GroupCommand::Reset { name, topic: Some(topic), partition, .. }) => {
             // The argument may name a partition.
@@ -79,47 +89,39 @@ pub(crate) fn names_in(command: &Command) -> Vec<UsedName<'_>> {
     }
 }
 
-/// Adds the first hint that applies. `query` returns the data of a command's reply.
-pub(crate) fn explain(
-    failure: CliError,
-    names: &[UsedName],
-    query: impl Fn(&Command) -> Option<Value>,
-) -> CliError {
+/// Adds the first hint that applies.
+pub(crate) fn explain(failure: CliError, names: &[UsedName], source: &NameSource) -> CliError {
     if failure.status != ExitStatus::Failed {
         return failure;
     }
     let hint = names
         .iter()
-        .find_map(|used| hint_for_name(*used, &failure.reason, &query))
+        .find_map(|used| hint_for_name(*used, &failure.reason, source))
         .unwrap_or_default();
     CliError { reason: failure.reason + &hint, ..failure }
 }
 
 /// The hint for one name of a command that has failed with `reason`, if the name is the cause.
-fn hint_for_name(
-    used: UsedName,
-    reason: &str,
-    query: &impl Fn(&Command) -> Option<Value>,
-) -> Option<String> {
-    let (name, list, field) = match used {
-        UsedName::Topic(name) => {
-            (name, Command::Topic(TopicCommand::List { internal: true }), "name")
-        }
-        UsedName::Group(name) | UsedName::ConsumerGroup(name) => {
-            (name, Command::Group(GroupCommand::List { lag: false }), "group")
-        }
-    };
+fn hint_for_name(used: UsedName, reason: &str, source: &NameSource) -> Option<String> {
+    let (UsedName::Topic(name) | UsedName::Group(name) | UsedName::ConsumerGroup(name)) = used;
     // A message without the name has another cause.
     if !reason.contains(name) {
         return None;
     }
 
-    let Value::Array(rows) = query(&list)? else { return None };
-    let Some(row) = rows.iter().find(|row| row[field] == name) else {
-        return suggest(name, rows.iter().filter_map(|row| row[field].as_str()));
+    if let UsedName::Topic(_) = used {
+        let topics = source.topic_names()?;
+        if topics.iter().any(|topic| topic == name) {
+            return None;
+        }
+        return suggest(name, topics.iter().map(String::as_str));
+    }
+    let groups = source.groups()?;
+    let Some(group) = groups.iter().find(|group| group.name == name) else {
+        return suggest(name, groups.iter().map(|group| group.name.as_str()));
     };
 
-    let is_share = row["type"].as_str()?.eq_ignore_ascii_case("share");
+    let is_share = group.group_type.eq_ignore_ascii_case("share");
     if !is_share || !matches!(used, UsedName::ConsumerGroup(_)) {
         return None;
     }
@@ -142,4 +144,71 @@ pub(crate) fn unknown_name<'a>(
 ) -> CliError {
     let hint = suggest(name, known.into_iter().map(String::as_str)).unwrap_or_default();
     CliError::failed(format!("there is no {kind} {name}{hint}"))
+}
+
+/// Warns if a name that need not exist is new, and nearly that of another topic or group.
+pub(crate) fn warn_if_misspelt(used: UsedName, source: NameSource) {
+    let (kind, name, known) = match used {
+        UsedName::Topic(name) => {
+            ("topic", name, look_up_within(WARNING_TIMEOUT, move || source.topic_names()))
+        }
+        UsedName::Group(name) | UsedName::ConsumerGroup(name) => {
+            ("group", name, look_up_within(WARNING_TIMEOUT, move || source.group_names()))
+        }
+    };
+    if let Some(nearest) = likely_original(name, &known.unwrap_or_default()) {
+        output::print_warning(&format!(
+            "{name} is a new name for a {kind}: did you mean {nearest}?"
+        ));
+    }
+}
+
+/// The known name of which a new one is probably a misspelling. Names of a series, such as `run-1`
+/// and `run-2`, and very short ones differ on purpose.
+fn likely_original<'a>(name: &str, known: &'a [String]) -> Option<&'a str> {
+    if name.len() < 4 || known.iter().any(|known| known == name) {
+        return None;
+    }
+    let letters = |name: &str| name.replace(|character: char| !character.is_alphabetic(), "");
+    let digits = |name: &str| name.replace(|character: char| !character.is_ascii_digit(), "");
+    let nearest = nearest_name(name, known.iter().map(String::as_str))?;
+    (letters(name) != letters(nearest) || digits(name) == digits(nearest)).then_some(nearest)
+}
+
+/// Warns of the names of an admin command that a cluster accepts, but its user may not mean.
+pub(super) fn warn_of_names(command: &Command, source: NameSource) {
+    match command {
+        Command::Group(GroupCommand::Reset { name, topic: Some(_), .. })
+        | Command::Config(
+            ConfigCommand::Alter { entity: ConfigResourceArg::Group(name), .. }
+            | ConfigCommand::Describe { entity: ConfigResourceArg::Group(name), .. },
+        ) => warn_if_misspelt(UsedName::Group(name), source),
+        Command::Acl(AclCommand::Add(change)) if !change.prefixed => {
+            let name = &change.resource.name;
+            match change.resource.kind {
+                _ if name.len() > 1 && name.ends_with('*') => output::print_warning(&format!(
+                    "the ACL is for the very name {name}: use --prefixed instead of the star"
+                )),
+                ResourceType::Topic => warn_if_misspelt(UsedName::Topic(name), source),
+                ResourceType::Group => warn_if_misspelt(UsedName::Group(name), source),
+                _ => {}
+            }
+        }
+        Command::Elect(
+            ElectCommand::Preferred { partitions } | ElectCommand::Unclean { partitions },
+        )
+        | Command::Reassign(
+            ReassignCommand::Start { partitions, .. } | ReassignCommand::Cancel { partitions },
+        ) if !partitions.is_empty() => {
+            let topics =
+                look_up_within(WARNING_TIMEOUT, move || source.topic_names()).unwrap_or_default();
+            for name in partitions.iter().filter(|name| topics.contains(&name.to_string())) {
+                output::print_warning(&format!(
+                    "{name} is read as partition {} of {}, and not as the topic {name}",
+                    name.partition, name.topic
+                ));
+            }
+        }
+        _ => {}
+    }
 }

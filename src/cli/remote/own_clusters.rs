@@ -15,7 +15,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
-use std::sync::{OnceLock, mpsc};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 const ALL_DOWN: &str = "no broker of your cluster runs: `kafkarium heal` starts them";
@@ -226,17 +226,9 @@ pub(crate) fn query_within(
 ) -> Option<CommandReplyJson> {
     let socket = socket.to_owned();
     let line = line.to_owned();
-    let (sender, receiver) = mpsc::channel();
-    let ask = move || {
-        sender
-            .send(
-                ControlSocketClient::connect(&socket).and_then(|mut client| client.execute(&line)),
-            )
-            .is_ok()
-    };
-
-    std::thread::Builder::new().spawn(ask).ok()?;
-    receiver.recv_timeout(timeout).ok()?.ok()
+    super::names::look_up_within(timeout, move || {
+        ControlSocketClient::connect(&socket).ok()?.execute(&line).ok()
+    })
 }
 
 /// `HOST:PORT` of each bootstrap server, without a protocol such as `SSL://`.

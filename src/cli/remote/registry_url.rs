@@ -19,8 +19,8 @@ const DEFAULT_URL: &str = "http://localhost:8081";
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
 pub(crate) struct RegistryUrlArgs {
-    /// Decode and encode records with the schemas of this registry [default: schema.registry.url of
-    /// the cluster's configuration; without URL: http://localhost:8081]
+    /// Decode and encode records with the schemas of this registry, or with none [default:
+    /// schema.registry.url of the cluster's configuration; without URL: http://localhost:8081]
     #[arg(long, value_name = "URL", num_args = 0..=1, default_missing_value = DEFAULT_URL)]
     #[arg(
         env = "KAFKARIUM_SCHEMA_REGISTRY",
@@ -41,7 +41,9 @@ impl RegistryUrlArgs {
         cluster: &ConnectionArgs,
     ) -> Result<ConnectionConfig, CliError> {
         let mut config = cluster.connection_config()?;
-        if let Some(url) = self.schema_registry.as_ref().filter(|url| !url.is_empty()) {
+        if self.schema_registry.as_deref() == Some("none") {
+            config.registry = None;
+        } else if let Some(url) = self.schema_registry.as_ref().filter(|url| !url.is_empty()) {
             let named = SchemaRegistryClientConfig::from_url(url).map_err(CliError::usage)?;
             let known = config.registry.as_ref().and_then(|known| known.as_ref().ok());
             // The login in an entry is for the registry in that entry.

@@ -33,11 +33,17 @@ impl ReplyPrinter {
             }
             _ if !reply.ok => {
                 output::print_text(&reply.partial_text)?;
-                return Err(CliError::new(status, reply.text));
+                let line_break = if reply.hint.is_empty() { "" } else { "\n" };
+                return Err(CliError::new(
+                    status,
+                    format!("{}{line_break}{}", reply.text, reply.hint),
+                ));
             }
             OutputFormat::Json => output::print_json(&reply.data)?,
             OutputFormat::Text => output::print_text(&reply.text)?,
         }
+
+        output::print_warnings(&reply.warnings);
 
         // The reason is part of what was printed.
         if status == ExitStatus::Done { Ok(()) } else { Err(CliError::new(status, "")) }

@@ -130,7 +130,7 @@ fn shorten_argument(argument: Arg, path: &str) -> Arg {
 
 /// The example of a command: its own, that of the command language, or that of its first
 /// subcommand.
-fn find_example(command: &Command, path: &str, docs: &[CommandDoc]) -> Option<String> {
+pub(super) fn find_example(command: &Command, path: &str, docs: &[CommandDoc]) -> Option<String> {
     if let Some((_, example)) = EXAMPLES.iter().find(|(command, _)| *command == path) {
         return Some((*example).to_owned());
     }
@@ -219,6 +219,15 @@ mod tests {
         assert!(help("kafkarium up --help").contains("--log-dirs"));
         assert!(!help("kafkarium up -h").contains("--log-dirs"));
         assert!(help("kafkarium kill -h").contains("Example:\n  kafkarium kill 2"));
+
+        for (line, part) in [
+            ("kafkarium produce --help", "kafkarium produce orders --file orders.txt"),
+            ("kafkarium consume --help", "prints one JSON object per line"),
+            ("kafkarium topics list --help", "prints one JSON array"),
+            ("kafkarium ctl kill --help", "kafkarium ctl kill 2"),
+        ] {
+            assert!(help(line).contains(part), "{line}");
+        }
 
         // Here `-h` is an argument of the service, and the hidden option still works.
         assert!(parse(&args("kafkarium check --junit report.xml -- service -h")).is_ok());

@@ -11,8 +11,8 @@ const TIPS: &[(&str, &[&str], &str)] = &[
     ("consume", &["--property", "--formatter", "%", "-K"], "consume TOPIC --with key,offset"),
     ("consume", &["--isolation-level"], "consume TOPIC --read-committed"),
     ("consume", &["--tail", "--last"], "consume TOPIC --from -10"),
-    // It ends by itself after the last record.
-    ("consume", &["--timeout", "--within"], "consume TOPIC"),
+    ("consume", &["--timeout"], "consume TOPIC --within 1m"),
+    ("consume", &["--to", "--end", "--before"], "consume TOPIC --until 5m"),
     ("produce", &["--property", "--reader-property"], "produce TOPIC --key-separator :"),
     ("produce", &["-f", "-l"], "produce TOPIC --file FILE"),
     (
@@ -22,10 +22,10 @@ const TIPS: &[(&str, &[&str], &str)] = &[
     ),
     ("topics", &["--under-", "--unavailable-"], "status --why"),
     ("topics", &["--zookeeper"], "topics list -b HOST:PORT"),
-    ("topics", &["<TOPIC>", "--if-"], "topics list"),
+    ("topics", &["<TOPIC>"], "topics list"),
     ("group", &["--all-groups", "<GROUP>"], "group list"),
     ("group", &["--members", "--state", "--offsets"], "group describe GROUP"),
-    ("group", &["--shift-by"], "group export GROUP"),
+    ("group", &["--topic"], "group delete-offsets GROUP TOPIC"),
     ("group", &["--by-duration", "--to-datetime"], "group reset GROUP TOPIC --to 5m"),
     ("produce", &["--max", "--limit"], "produce TOPIC -n 10"),
     ("logs", &["logs"], "consume TOPIC"),
@@ -43,7 +43,9 @@ pub(crate) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error 
     };
 
     let listed = TIPS.iter().find(|(name, starts, _)| {
-        name == verb && starts.iter().any(|start| wrong.starts_with(start))
+        // Only a deletion is pointed to a command that deletes.
+        let applies = starts[0] != "--topic" || words.get(1).is_some_and(|word| word == "delete");
+        applies && name == verb && starts.iter().any(|start| wrong.starts_with(start))
     });
     let line = match (listed, kafkarium_command::parse_words(words)) {
         (Some((.., line)), _) => {
@@ -66,14 +68,9 @@ pub(crate) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error 
         }
     };
 
-    let next = if wrong == "--shift-by" {
-        ", shift the offsets in its output, and pass that file to group reset --from-file"
-    } else {
-        ""
-    };
     error.insert(
         ContextKind::Suggested,
-        ContextValue::StyledStrs(vec![format!("try `kafkarium {line}`{next}").into()]),
+        ContextValue::StyledStrs(vec![format!("try `kafkarium {line}`").into()]),
     );
     error
 }

@@ -93,9 +93,9 @@ pub(super) fn changes_of(command: &Command) -> Vec<Change> {
 
 fn changes_without_throttle(command: &Command) -> Vec<Change> {
     match command {
-        Command::Topic(command) => topic_change(command).into_iter().collect(),
+        Command::Topic(command) => topic_changes(command),
         Command::Config(command) => config_change(command).into_iter().collect(),
-        Command::Group(command) => group_change(command).into_iter().collect(),
+        Command::Group(command) => group_changes(command),
         Command::Transaction(command) => transaction_changes(command),
         Command::Produce(command) => produce_changes(command),
         Command::Consume(command) => consume_change(command).into_iter().collect(),
@@ -178,20 +178,24 @@ fn alter_partitions(partitions: &[PartitionArg], all: &'static str) -> Vec<Chang
     alter_topics(partitions.iter().map(|partition| &partition.topic), all)
 }
 
-fn topic_change(command: &TopicCommand) -> Option<Change> {
+fn topic_changes(command: &TopicCommand) -> Vec<Change> {
     match command {
-        TopicCommand::List { .. } | TopicCommand::Describe { .. } => None,
+        TopicCommand::List { .. } | TopicCommand::Describe { .. } => Vec::new(),
         // Every group or transaction would depend on it.
         TopicCommand::Create { name, .. } if kafkarium_view::is_internal(name) => {
-            Some(Change::Shared("an internal topic"))
+            vec![Change::Shared("an internal topic")]
         }
-        TopicCommand::Create { name, .. } => Some(Change::Create(Resource::topic(name))),
+        TopicCommand::Create { name, .. } => vec![Change::Create(Resource::topic(name))],
         TopicCommand::Alter { name, .. }
-        | TopicCommand::Replicate { name, .. }
-        | TopicCommand::Delete { name }
-        | TopicCommand::Empty { name } => Some(Change::Alter(Resource::topic(name))),
-        TopicCommand::DeleteRecords { partition, .. } => {
-            Some(Change::Alter(Resource::topic(&partition.topic)))
+        | TopicCommand::Empty { name }
+        | TopicCommand::Replicate { name, .. } => {
+            vec![Change::Alter(Resource::topic(name))]
+        }
+        TopicCommand::DeleteRecords { target, .. } => {
+            vec![Change::Alter(Resource::topic(&target.partition.topic))]
+        }
+        TopicCommand::Delete { names, .. } => {
+            names.iter().map(|name| Change::Alter(Resource::topic(name))).collect()
         }
     }
 }
@@ -214,13 +218,16 @@ fn config_change(command: &ConfigCommand) -> Option<Change> {
     })
 }
 
-fn group_change(command: &GroupCommand) -> Option<Change> {
+fn group_changes(command: &GroupCommand) -> Vec<Change> {
     match command {
         GroupCommand::List { .. }
         | GroupCommand::Describe { .. }
-        | GroupCommand::Reset { execute: false, .. } => None,
-        GroupCommand::Reset { name, .. } => Some(Change::Use(Resource::group(name))),
-        GroupCommand::Delete { name } => Some(Change::Alter(Resource::group(name))),
+        | GroupCommand::Reset { execute: false, .. } => Vec::new(),
+        GroupCommand::Reset { name, .. } => vec![Change::Use(Resource::group(name))],
+        GroupCommand::DeleteOffsets { name, .. } => vec![Change::Alter(Resource::group(name))],
+        GroupCommand::Delete { names, .. } => {
+            names.iter().map(|name| Change::Alter(Resource::group(name))).collect()
+        }
     }
 }
 

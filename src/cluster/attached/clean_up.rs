@@ -118,7 +118,7 @@ impl AttachedCluster {
                 // A load that still has records to send would create the topic again.
                 self.inner.workload.on_topic_deleted(&name);
                 self.delete_topic_settings(&name);
-                self.delete(&Command::Topic(TopicCommand::Delete { name }))
+                self.delete(&Command::Topic(TopicCommand::delete(name)))
             }
             ResourceKind::Group => self.remove_group(resource, details),
             ResourceKind::TransactionalId => self.end_transaction(name),
@@ -158,8 +158,7 @@ impl AttachedCluster {
             )));
         }
 
-        let removal =
-            self.delete(&Command::Group(GroupCommand::Delete { name: group.name.clone() }))?;
+        let removal = self.delete(&Command::Group(GroupCommand::delete(&group.name)))?;
         if details.group_settings.is_empty() {
             return Ok(removal);
         }

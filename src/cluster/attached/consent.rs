@@ -347,8 +347,10 @@ impl AttachedCluster {
             let id = data["id"].as_str().and_then(|id| Uuid::parse_str(id).ok());
             created.topic_id = id.filter(|id| !id.is_nil()).map(TopicId).or(created.topic_id);
         }
-        if let Command::Topic(TopicCommand::Delete { name }) = command {
-            log.created.remove(&Resource::topic(name));
+        if let Command::Topic(TopicCommand::Delete { names, .. }) = command {
+            for name in names {
+                log.created.remove(&Resource::topic(name));
+            }
         }
         if consent.is_foreign && log.foreign_changes.len() < FOREIGN_CHANGES_MAX {
             log.foreign_changes.push(command.clone().redacted().to_string());

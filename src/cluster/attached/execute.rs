@@ -264,7 +264,7 @@ impl AttachedCluster {
                 self.execute_pipelines_command(name.as_deref(), tapping)
             }
             Command::Produce(command) => {
-                match (commands::execute_produce(&mut clients, command), command) {
+                match (commands::execute_produce(&mut clients, command, false), command) {
                     (reply, ProduceOrStopCommand::Records(produce)) => self.explain_missing_acl(
                         reply,
                         RequiredAcl::topic_write(&produce.topic),

@@ -43,18 +43,16 @@ impl AttachedObserverState {
                 Some((severity, text.to_owned()))
             }
             Command::Group(group) if group.is_mutating() => self.unknown_group_warning(group),
-            Command::Topic(
-                TopicCommand::Delete { name }
-                | TopicCommand::Empty { name }
-                | TopicCommand::Alter { name, .. }
-                | TopicCommand::DeleteRecords {
-                    partition: kafkarium_command::PartitionArg { topic: name, .. },
-                    ..
-                },
-            ) if !self.coverage.knows_topics => Some((
-                CommandEffectSeverity::Notice,
-                format!("Whether there is a topic {name} is not known yet."),
-            )),
+            Command::Topic(topic) if !self.coverage.knows_topics => {
+                let name = match topic {
+                    TopicCommand::Delete { names, .. } => names.first()?,
+                    TopicCommand::Alter { name, .. } | TopicCommand::Empty { name } => name,
+                    TopicCommand::DeleteRecords { target, .. } => &target.partition.topic,
+                    _ => return None,
+                };
+                let text = format!("Whether there is a topic {name} is not known yet.");
+                Some((CommandEffectSeverity::Notice, text))
+            }
             _ => None,
         }
     }
@@ -81,18 +79,33 @@ impl AttachedObserverState {
         &self,
         command: &GroupCommand,
     ) -> Option<(CommandEffectSeverity, String)> {
-        let (name, effect) = match command {
-            GroupCommand::Delete { name } => (name, "is removed"),
-            GroupCommand::Reset { name, .. } => (name, "is overwritten"),
-            GroupCommand::List { .. } | GroupCommand::Describe { .. } => return None,
-        };
-        let is_listed = self.observer.group_names(usize::MAX).iter().any(|known| **known == **name);
+        match command {
+            GroupCommand::Delete { names, .. } => names
+                .iter()
+                .filter_map(|name| self.unknown_offsets_warning(name, "is removed"))
+                .max(),
+            GroupCommand::DeleteOffsets { name, topic } => {
+                self.unknown_offsets_warning(name, &format!("for {topic} is removed"))
+            }
+            GroupCommand::Reset { name, .. } => {
+                self.unknown_offsets_warning(name, "is overwritten")
+            }
+            GroupCommand::List { .. } | GroupCommand::Describe { .. } => None,
+        }
+    }
+
+    fn unknown_offsets_warning(
+        &self,
+        name: &str,
+        effect: &str,
+    ) -> Option<(CommandEffectSeverity, String)> {
+        let is_listed = self.observer.group_names(usize::MAX).iter().any(|known| **known == *name);
         match is_listed {
             false if !self.coverage.knows_groups => Some((
                 CommandEffectSeverity::Notice,
                 format!("What {name} has committed {effect}. How much that is is not known yet."),
             )),
-            true if !self.coverage.groups_with_offsets.contains(name.as_str()) => Some((
+            true if !self.coverage.groups_with_offsets.contains(name) => Some((
                 CommandEffectSeverity::Severe,
                 format!("What {name} has committed {effect}. How much that is is not known yet."),
             )),

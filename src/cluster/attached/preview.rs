@@ -5,12 +5,13 @@
 
 use super::handle::AttachedCluster;
 use super::observer_state::AttachedObserverState;
+use kafkarium_command::positions::NumericTime;
 use kafkarium_command::time::TimeArg;
 use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
 use kafkarium_command::{
     AclCommand, BrokerSelector, Command, ConfigResourceArg, ElectCommand, GroupCommand,
-    PartitionArg, QuotaCommand, ScramUserCommand, TopicCommand, TransactionCommand,
-    UserLoginFaultCommand,
+    PartitionArg, PartitionTarget, QuotaCommand, ScramUserCommand, TopicCommand,
+    TransactionCommand, UserLoginFaultCommand,
 };
 use kafkarium_observer::observation::Observer;
 use kafkarium_view::{AttachedClusterDataKind, DeleteCommandPreview};
@@ -158,15 +159,18 @@ fn preview_destructive_command(
         return preview_config_change(command, observer, server);
     }
     Some(match command {
-        Command::Topic(TopicCommand::Delete { name }) => DeleteCommandPreview {
+        Command::Topic(TopicCommand::Delete { names, .. }) => DeleteCommandPreview {
             effect: String::new(),
-            name: name.clone(),
-            users: observer.describe_topic_usage(name),
-            request: format!("DeleteTopics {name}"),
+            name: names.join(" "),
+            users: names.iter().flat_map(|name| observer.describe_topic_usage(name)).collect(),
+            request: format!("DeleteTopics {}", names.join(", ")),
             to: controller(),
-            same_as: tool("kafka-topics", format!("--delete --topic {name}")),
+            same_as: tool("kafka-topics", format!("--delete --topic {}", names.join(","))),
         },
-        Command::Topic(TopicCommand::DeleteRecords { partition, before }) => DeleteCommandPreview {
+        Command::Topic(TopicCommand::DeleteRecords {
+            target: PartitionTarget { partition, .. },
+            before,
+        }) => DeleteCommandPreview {
             effect: String::new(),
             name: partition.to_string(),
             users: observer.describe_topic_usage(&partition.topic),
@@ -202,13 +206,27 @@ fn preview_destructive_command(
                 format!("--election-type unclean {}", format_election_flags(partitions)),
             ),
         },
-        Command::Group(GroupCommand::Delete { name }) => DeleteCommandPreview {
+        Command::Group(GroupCommand::Delete { names, .. }) => DeleteCommandPreview {
+            effect: String::new(),
+            name: names.join(" "),
+            users: Vec::new(),
+            request: format!("DeleteGroups {}", names.join(", ")),
+            to: format_coordinator(&names.join(" and of ")),
+            same_as: tool(
+                "kafka-consumer-groups",
+                format!("--delete --group {}", names.join(" --group ")),
+            ),
+        },
+        Command::Group(GroupCommand::DeleteOffsets { name, topic }) => DeleteCommandPreview {
             effect: String::new(),
             name: name.clone(),
             users: Vec::new(),
-            request: format!("DeleteGroups {name}"),
+            request: format!("OffsetDelete {name}: every partition of {topic}"),
             to: format_coordinator(name),
-            same_as: tool("kafka-consumer-groups", format!("--delete --group {name}")),
+            same_as: tool(
+                "kafka-consumer-groups",
+                format!("--delete-offsets --group {name} --topic {topic}"),
+            ),
         },
         Command::Group(reset @ GroupCommand::Reset { name, topic, to, execute: true, .. }) => {
             let is_topic = |topic: &str| observer.metadata_image().topic_ids.contains_key(topic);
@@ -317,11 +335,18 @@ fn format_reset_flag(to: &ResetPosition) -> String {
     let position = match to {
         ResetPosition::Log(position) => position,
         ResetPosition::Forward(count) => return format!("--shift-by {count}"),
+        ResetPosition::Back(count) => return format!("--shift-by -{count}"),
     };
     match position {
         ConsumeStartPosition::Earliest => "--to-earliest".to_owned(),
         ConsumeStartPosition::Latest => "--to-latest".to_owned(),
-        ConsumeStartPosition::Offset(offset) => format!("--to-offset {offset}"),
+        ConsumeStartPosition::Offset(offset) => match NumericTime::plausible(*offset) {
+            Some(time) => format!(
+                "--to-datetime {} (unless the log has the offset {offset})",
+                time.position()
+            ),
+            None => format!("--to-offset {offset}"),
+        },
         ConsumeStartPosition::Last(records) => format!("--to-latest, then --shift-by -{records}"),
         ConsumeStartPosition::Time(TimeArg::Ago(span)) => {
             format!("--by-duration PT{}S", span.as_secs())

@@ -135,7 +135,7 @@ fn parse_quota(text: &str) -> Result<KeyValueArg, String> {
     let setting: KeyValueArg = text.parse()?;
     match setting.value.parse::<f64>() {
         Ok(value) if value.is_finite() && value > 0.0 => Ok(setting),
-        _ => Err(format!("{}: the value must be a number above 0", setting.key)),
+        _ => Err(format!("{} needs a number above 0, without a unit", setting.key)),
     }
 }
 

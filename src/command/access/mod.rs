@@ -57,10 +57,11 @@ impl FromStr for AclResource {
             }
             AclResourceFilter { kind: Some(kind), name: None } => {
                 let kind = resource_type_name(kind);
-                Err(format!("which {kind}? `{kind} NAME`, or '*' for every one"))
+                Err(format!("the name is missing: write {kind} NAME, or {kind} '*' for all"))
             }
             AclResourceFilter { kind: None, .. } => {
-                Err("on which resource? topic orders, group billing or cluster".to_owned())
+                Err("the resource is missing: write topic orders, group billing or cluster"
+                    .to_owned())
             }
         }
     }
@@ -94,10 +95,10 @@ impl FromStr for AclResourceFilter {
         let kind: ResourceType = kind.parse()?;
         match (kind, name) {
             (ResourceType::Cluster, Some(name)) if name != CLUSTER_NAME => {
-                Err(format!("`cluster {name}`: the cluster has no other name here"))
+                Err(format!("the resource cluster takes no name: leave out `{name}`"))
             }
             (ResourceType::Cluster, _) => Ok(AclResourceFilter { kind: Some(kind), name: None }),
-            (_, Some("")) => Err(format!("which {}?", resource_type_name(kind))),
+            (_, Some("")) => Err(format!("the name of the {} is empty", resource_type_name(kind))),
             (_, name) => Ok(AclResourceFilter { kind: Some(kind), name: name.map(str::to_owned) }),
         }
     }

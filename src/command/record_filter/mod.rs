@@ -5,6 +5,8 @@
 //! test      = place operator operand  operator = "=" "!=" "<" "<=" ">" ">=" "~" (contains) "!~"
 //! place     = "key" | "value" | "header" "." NAME | "partition" | "offset" | "time", the first two with a JSON path: value.items[0].sku
 //! ```
+//! A text may be in single or double quotes. `==` is `=`, and `<>` is `!=`.
+//!
 //! Invariants: a condition is pure, because a relative time such as `time > -10m` becomes a fixed
 //! one when the condition is parsed. A test of a field that the record does not have is false, and
 //! its negation is true: `not value.x = 1` matches records without `x`. Numbers are compared as
@@ -30,6 +32,45 @@ pub struct RecordFilter {
     /// The filter matches if all clauses of one alternative match. Without alternatives it matches
     /// every record.
     alternatives: Vec<Vec<RecordFilterClause>>,
+    warnings: Vec<String>,
+}
+
+/// The fields and headers of a filter that no record has had so far. They may be misspelt.
+#[derive(Debug, Clone)]
+pub struct UnseenFields(Vec<RecordFilterField>);
+
+impl UnseenFields {
+    /// Forgets those that a record has.
+    pub fn observe(&mut self, record: &DisplayRecord) {
+        let lacks = |text: &Option<String>, path: &[JsonPathStep]| {
+            matches!(value_at_path(text.as_deref(), path), FilterFieldValue::Missing)
+        };
+        self.0.retain(|field| match field {
+            RecordFilterField::Key(path) => lacks(&record.key, path),
+            RecordFilterField::Value(path) => lacks(&record.value, path),
+            RecordFilterField::Header(name) => record.headers.iter().all(|(key, _)| key != name),
+            _ => false,
+        });
+    }
+
+    /// The sentence that names the first of them, after at least one record.
+    pub fn warning(&self) -> Option<String> {
+        let step = |step: &JsonPathStep| match step {
+            JsonPathStep::Field(name) => format!(".{name}"),
+            JsonPathStep::Index(index) => format!("[{index}]"),
+        };
+        let name = match self.0.first()? {
+            RecordFilterField::Key(path) => {
+                format!("key{}", String::from_iter(path.iter().map(step)))
+            }
+            RecordFilterField::Value(path) => {
+                format!("value{}", String::from_iter(path.iter().map(step)))
+            }
+            RecordFilterField::Header(name) => format!("header.{name}"),
+            _ => return None,
+        };
+        Some(format!("the condition tests {name}, which none of the records has"))
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -94,6 +135,16 @@ impl RecordFilter {
     /// Whether every record matches the filter.
     pub fn is_match_all(&self) -> bool {
         self.alternatives.is_empty()
+    }
+
+    /// Where the condition probably does not mean what its author thinks.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// All of its fields, before the first record.
+    pub fn unseen_fields(&self) -> UnseenFields {
+        UnseenFields(self.alternatives.iter().flatten().map(|clause| clause.part.clone()).collect())
     }
 
     /// Its times, as they were typed.
@@ -362,6 +413,24 @@ mod tests {
             "value.id = 7 or partition = 9 and partition = 10",
         ] {
             assert!(holds(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn single_quotes_count_only_around_a_whole_value() {
+        for (text, key) in [
+            ("key == 'a b' and key<>'c'", "a b"),
+            ("key = '' or key = 'c'", ""),
+            ("key = O'Brien", "O'Brien"),
+            ("key = 'O'Brien'", "O'Brien"),
+            ("key = 'O'' Brien'", "O' Brien"),
+            ("key = '90s", "'90s"),
+            ("key = \"'a'\"", "'a'"),
+            ("key = 'null'", "null"),
+            ("key != '7' and key = 7", "07"),
+        ] {
+            let filter = parse_record_filter(text, 0, &LocalTimeZone::UTC).expect(text);
+            assert!(filter.matches(&DisplayRecord { key: Some(key.into()), ..record() }), "{text}");
         }
     }
 

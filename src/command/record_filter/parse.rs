@@ -9,9 +9,12 @@ use super::{
     RecordFilterField,
 };
 use crate::decimal::Decimal;
+use crate::positions::NumericTime;
 use crate::time::{LocalTimeZone, TimeArg, parse_time};
 
-const OPERATORS: [(&str, FilterOperator); 8] = [
+const OPERATORS: [(&str, FilterOperator); 10] = [
+    ("==", FilterOperator::Equal),
+    ("<>", FilterOperator::NotEqual),
     ("!=", FilterOperator::NotEqual),
     ("!~", FilterOperator::ContainsNot),
     ("<=", FilterOperator::LessOrEqual),
@@ -52,9 +55,12 @@ fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
             (FilterToken::Operator(word, *operator), word.len())
         } else if first == '"' {
             let Some(end) = rest[1..].find('"') else {
-                return Err("a quote is not closed".to_owned());
+                return Err(format!("a quote is not closed in the condition, at `{rest}`"));
             };
             (FilterToken::Quoted(rest[1..=end].to_owned()), end + 2)
+        } else if let Some(inner) = single_quoted(rest) {
+            // As in SQL, two quotes stand for one.
+            (FilterToken::Quoted(inner.replace("''", "'")), inner.len() + 2)
         } else {
             let end = rest
                 .char_indices()
@@ -73,6 +79,69 @@ fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
     Ok(found)
 }
 
+/// The text in single quotes at the start of `text`. They count only around a whole value, so that
+/// `O'Brien` and `'90s` need no quotes.
+fn single_quoted(text: &str) -> Option<&str> {
+    let inner = text.strip_prefix('\'')?;
+    let mut characters = inner.char_indices().peekable();
+    while let Some((at, character)) = characters.next() {
+        if character != '\'' || characters.next_if(|(_, next)| *next == '\'').is_some() {
+            continue;
+        }
+        if characters.peek().is_none_or(|(_, next)| next.is_whitespace()) {
+            return Some(&inner[..at]);
+        }
+    }
+    None
+}
+
+/// The error for a token where `and` or `or` has to follow.
+fn unexpected_token_error(previous: &FilterToken, token: &FilterToken) -> String {
+    let advice = match token.text().to_lowercase().as_str() {
+        _ if matches!(token, FilterToken::Operator(..)) => {
+            "write the field without quotes, and put a value that contains an operator in quotes"
+        }
+        "&&" | "&" => "write `and`",
+        "||" | "|" => "write `or`",
+        "like" | "contains" => "write ~ for a part of a text, as in key ~ eu-",
+        "is" => "write = or !=, as in value = null",
+        "in" | "between" => "join single comparisons with `or` or `and`",
+        _ => "put a text with spaces in quotes, and join comparisons with `and` or `or`",
+    };
+    format!("the condition cannot have `{}` after `{}`: {advice}", token.text(), previous.text())
+}
+
+/// The warning for a valid clause that probably means something else to its author. `last` is its
+/// last token.
+fn clause_warning(clause: &RecordFilterClause, last: &FilterToken) -> Option<String> {
+    if let FilterOperand::Time(number, Some(TimeArg::Timestamp(_))) = clause.operand
+        && NumericTime::plausible(number).is_some_and(|time| time.epoch_ms != number)
+    {
+        return Some(format!(
+            "the time {number} is read as milliseconds, and so is in 1970: write {number}000"
+        ));
+    }
+
+    let FilterToken::Word(word) = last else { return None };
+    let is_search = clause.part == RecordFilterField::Anywhere;
+    let reason = if is_search && word.contains('.') && parse_field(word).is_ok() {
+        "to test a field, compare it, as in value.paid = true"
+    } else if word.contains('*') || word.starts_with(['^', '%']) {
+        "a condition has no wildcards, and ~ finds a part of a text"
+    } else if word.starts_with(['\'', '`', '‘', '“', '„']) {
+        "quotes count only as a pair of ' or \" around a whole value"
+    } else if word.contains('(') != word.contains(')') {
+        "a condition has no parentheses"
+    } else if !is_search
+        && ["NULL", "None", "True", "False", "TRUE", "FALSE"].contains(&word.as_str())
+    {
+        "the values of JSON are null, true and false"
+    } else {
+        return None;
+    };
+    Some(format!("the condition reads `{word}` as plain text: {reason}"))
+}
+
 /// Reads a condition. Relative times are counted back from `now_ms`, and times without a zone are
 /// in `zone`. Empty text is true of every record.
 ///
@@ -86,10 +155,13 @@ pub fn parse_record_filter(
     let tokens = tokenize(text)?;
     let mut alternatives = Vec::new();
     let mut all = Vec::new();
+    let mut warnings = Vec::new();
     let mut rest = &tokens[..];
 
     while !rest.is_empty() {
         let (test, after) = parse_clause(rest, now_ms, zone)?;
+        let last = &rest[rest.len() - after.len() - 1];
+        warnings.extend(clause_warning(&test, last));
         all.push(test);
         rest = after;
 
@@ -97,7 +169,7 @@ pub fn parse_record_filter(
         if word.is_word("or") {
             alternatives.push(std::mem::take(&mut all));
         } else if !word.is_word("and") {
-            return Err(format!("`{}`: write and, or", word.text()));
+            return Err(unexpected_token_error(last, word));
         }
         rest = &rest[1..];
         if rest.is_empty() {
@@ -108,7 +180,7 @@ pub fn parse_record_filter(
     if !all.is_empty() {
         alternatives.push(all);
     }
-    Ok(RecordFilter { alternatives })
+    Ok(RecordFilter { alternatives, warnings })
 }
 
 fn parse_clause<'t>(
@@ -124,10 +196,12 @@ fn parse_clause<'t>(
         [FilterToken::Word(name), FilterToken::Operator(word, operator), rest @ ..] => {
             let part = parse_field(name)?;
             let Some(operand) = rest.first() else {
-                return Err(format!("`{word}` needs a value after it"));
+                return Err(format!("`{name} {word}` needs a value after it"));
             };
             if let FilterToken::Operator(operand, _) = operand {
-                return Err(format!("`{operand}` after `{word}`"));
+                return Err(format!(
+                    "`{word}{operand}` is not an operator: write =, !=, <, <=, >, >=, ~ or !~"
+                ));
             }
 
             let (operand, rest) = match part {
@@ -149,7 +223,7 @@ fn parse_clause<'t>(
             ))
         }
         [other, ..] => Err(format!("`{}` needs a field before it", other.text())),
-        [] => Err("nothing to test".to_owned()),
+        [] => Err("the condition is empty".to_owned()),
     }
 }
 
@@ -162,13 +236,21 @@ fn parse_field(name: &str) -> Result<RecordFilterField, String> {
         ("header" | "headers", path) => {
             match path.strip_prefix('.').filter(|name| !name.is_empty()) {
                 Some(name) => Ok(RecordFilterField::Header(name.to_owned())),
-                None => Err("which header? header.NAME".to_owned()),
+                None => Err("the header's name is missing: write header.NAME".to_owned()),
             }
         }
         ("partition", "") => Ok(RecordFilterField::Partition),
         ("offset", "") => Ok(RecordFilterField::Offset),
         ("time", "") => Ok(RecordFilterField::Time),
-        _ => Err(format!("{name}: write key, value.PATH, header.NAME, partition, offset or time")),
+        ("timestamp", "") => Err("the timestamp is called `time` in a condition".to_owned()),
+        _ if name.starts_with('(') => {
+            Err("a condition has no parentheses: `and` binds more tightly than `or`".to_owned())
+        }
+        _ => Err(format!(
+            "a record has no part `{name}`: write value.{} for a field of its JSON, or key, value, \
+             header.NAME, partition, offset or time",
+            name.trim_start_matches(['$', '.'])
+        )),
     }
 }
 
@@ -181,20 +263,22 @@ fn parse_json_path(path: &str) -> Result<Vec<JsonPathStep>, String> {
             let end = after.find(['.', '[']).unwrap_or(after.len());
             if end == 0 {
                 return Err(format!(
-                    "a name is missing after `{}`",
+                    "the name of a field is missing after `{}` in the condition",
                     &path[..path.len() - after.len()]
                 ));
             }
             steps.push(JsonPathStep::Field(after[..end].to_owned()));
             rest = &after[end..];
         } else {
-            let end = rest.find(']').ok_or_else(|| format!("`{rest}` is not closed"))?;
-            let index =
-                rest[1..end].parse().map_err(|_| format!("{} is not an index", &rest[..=end]))?;
+            let end =
+                rest.find(']').ok_or_else(|| format!("the bracket in `{rest}` is not closed"))?;
+            let index = rest[1..end].parse().map_err(|_| {
+                format!("`{}` is not an index: write [0], or .NAME for a field", &rest[..=end])
+            })?;
             steps.push(JsonPathStep::Index(index));
             rest = &rest[end + 1..];
             if !rest.is_empty() && !rest.starts_with(['.', '[']) {
-                return Err(format!("`{rest}` after an index"));
+                return Err(format!("a dot is missing between the index and `{rest}`"));
             }
         }
     }
@@ -225,7 +309,7 @@ fn parse_operand(part: &RecordFilterField, token: &FilterToken) -> Result<Filter
             let number = text
                 .replace(',', "")
                 .parse::<i64>()
-                .map_err(|_| format!("`{text}` is not a number"))?;
+                .map_err(|_| format!("`{text}` is not a number, as a partition or offset is"))?;
             Ok(FilterOperand::Number(number.into()))
         }
         (_, FilterToken::Quoted(text)) => Ok(FilterOperand::Text(text.clone())),

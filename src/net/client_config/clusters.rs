@@ -102,7 +102,7 @@ impl ClustersFile {
                     "{} has none: `kafkarium clusters add {name}` adds one",
                     self.path.display()
                 ),
-                known => format!("there are {}", known.join(", ")),
+                known => format!("the names are {}", known.join(", ")),
             };
             return Err(format!("no cluster is named {name}: {known}"));
         };

@@ -303,7 +303,7 @@ impl ClientProperties {
         {
             return Err(self.config_error(
                 key,
-                "it is about security and not known here: ignoring it could be unsafe",
+                "this security setting is unknown here, and ignoring it could be unsafe",
             ));
         }
 
@@ -384,7 +384,7 @@ impl ClientProperties {
             return match named {
                 Some(named) if named != configured => Err(self.config_error(
                     "security.protocol",
-                    format!("it is {text}, and {servers} says something else"),
+                    format!("it is {text}, but {servers} names another protocol"),
                 )),
                 _ => Ok(configured),
             };

@@ -564,11 +564,10 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             return !attached.may_change;
         };
         let topic = match command {
-            Command::Topic(TopicCommand::Delete { name } | TopicCommand::Empty { name }) => {
-                name.clone()
-            }
-            Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => {
-                partition.topic.clone()
+            Command::Topic(TopicCommand::Empty { name }) => name.clone(),
+            Command::Topic(TopicCommand::Delete { names, .. }) => names[0].clone(),
+            Command::Topic(TopicCommand::DeleteRecords { target, .. }) => {
+                target.partition.topic.clone()
             }
             _ => String::new(),
         };

@@ -15,6 +15,7 @@ use crate::screens::{cluster, partition};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
 use kafkarium_command::placement::format_kafka_reassign_flags;
+use kafkarium_command::positions::NumericTime;
 use kafkarium_command::values::{ConsumeStartPosition, RateTimeUnit, RecordRate};
 use kafkarium_command::{
     Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, ReassignCommand,
@@ -223,7 +224,7 @@ pub(crate) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
 }
 
 pub(crate) fn delete_topic_command(name: &str) -> String {
-    Command::Topic(TopicCommand::Delete { name: name.to_owned() }).to_string()
+    Command::Topic(TopicCommand::delete(name)).to_string()
 }
 
 /// Runs a command on the selected broker. The effect of a kill is always shown first, that of a
@@ -423,7 +424,8 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
 /// `consume TOPIC` without a group, a limit or a condition opens its records.
 fn open_records_cmd(command: &Command, now_ms: i64) -> Option<Cmd> {
     let Command::Consume(ConsumeCommand::Records(consume)) = command else { return None };
-    if consume.max.is_some() || consume.membership.group.is_some() || consume.condition.is_some() {
+    let has_limit = consume.max.is_some() || consume.until.is_some() || consume.within.is_some();
+    if has_limit || consume.membership.group.is_some() || consume.condition.is_some() {
         return None;
     }
 
@@ -431,6 +433,10 @@ fn open_records_cmd(command: &Command, now_ms: i64) -> Option<Cmd> {
         ConsumeStartPosition::Earliest => TailStart::Start,
         ConsumeStartPosition::Latest => TailStart::End,
         ConsumeStartPosition::Last(records) => TailStart::Last(records),
+        // Only the job that reads can tell such a number from an offset.
+        ConsumeStartPosition::Offset(number) if NumericTime::plausible(number).is_some() => {
+            return None;
+        }
         ConsumeStartPosition::Offset(offset) => TailStart::Offset(offset),
         ConsumeStartPosition::Time(time) => TailStart::Time(time.to_epoch_ms_in_utc(now_ms)),
     };
@@ -495,12 +501,14 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
         && (command.is_destructive() || command.may_expire_records());
     let server = model.view.host.kafka_tool_options();
     let (title, kafka_command, verb) = match command {
-        Command::Topic(TopicCommand::Delete { name }) => {
+        Command::Topic(TopicCommand::Delete { names, .. }) if names.len() == 1 => {
+            let name = &names[0];
             let same =
                 format!("kafka-topics.sh --bootstrap-server {server} --delete --topic {name}");
             (format!("Delete topic {name}?"), same, "delete")
         }
-        Command::Group(GroupCommand::Delete { name }) => {
+        Command::Group(GroupCommand::Delete { names, .. }) if names.len() == 1 => {
+            let name = &names[0];
             let same = format!(
                 "kafka-consumer-groups.sh --bootstrap-server {server} --delete --group {}",
                 quote_word(name)

@@ -7,6 +7,8 @@
 //!
 //! Not here: fetching and the group protocols (`client`).
 
+use super::read_bounds::{EndOffsetLookup, ReadEnd};
+use super::read_warnings::ReadWarnings;
 use super::stall::StallTimer;
 use super::topic_lookup::TopicLookup;
 use super::{CHECK_INTERVAL_MS, JobFailure, JobOutcome, RecordSink};
@@ -15,12 +17,15 @@ use crate::any_consumer::AnyConsumer;
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, FetchedBatch, StartOffset};
 use kafkarium_client::member::GroupMemberClientEvent;
-use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
+use kafkarium_client::metadata::{INTERACTIVE_MAX_AGE_MS, TopicPartition};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
-use kafkarium_command::record_filter::RecordFilter;
+use kafkarium_command::positions::{ConsumeEndPosition, NumericTime};
+use kafkarium_command::record_filter::{RecordFilter, UnseenFields};
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{AutoOffsetReset, ConsumeOptions, Entrance, GroupMembershipArgs};
+use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::records::{self, Record};
+use std::collections::BTreeSet;
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
 
@@ -28,6 +33,8 @@ use std::time::Duration;
 const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// [`ReadUntil::Count`] has this long to reach the end once, also with a shorter timeout.
 const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// A job that follows until a time waits this much longer for the records of that time.
+const LATE_RECORDS_WAIT: Duration = Duration::from_secs(1);
 /// `fetch.max.bytes`. A job holds one response of each broker.
 const FETCH_BYTES_MAX: u32 = 4 << 20;
 /// The same for a member of a group, which decodes a whole response at once.
@@ -58,6 +65,12 @@ pub struct ConsumeJobOptions {
     /// The most records for the sink.
     pub max_records: u64,
     pub until: ReadUntil,
+    /// Where each partition ends, if before the end of its log. A member of a group has none.
+    pub end: Option<ReadEnd>,
+    /// The time for the whole job.
+    pub within: Option<Duration>,
+    /// The wall time at its start, in milliseconds since 1970. Only an `end` needs it.
+    pub wall_ms: i64,
     /// The job is incomplete after this long without progress in its unfinished partitions.
     pub stall_timeout: Duration,
     /// Whether a rebalance of its group may take longer than that.
@@ -74,6 +87,9 @@ impl ConsumeJobOptions {
             filter: RecordFilter::default(),
             max_records: u64::MAX,
             until: ReadUntil::End,
+            end: None,
+            within: None,
+            wall_ms: 0,
             stall_timeout: COMMAND_TIMEOUT,
             waits_for_rebalance: false,
         }
@@ -83,7 +99,7 @@ impl ConsumeJobOptions {
     /// `wall_ms`, in milliseconds since 1970.
     ///
     /// # Errors
-    /// If its condition is invalid.
+    /// If its condition is invalid, or its end lies before its start.
     pub fn from_command(
         consume: &ConsumeOptions,
         entrance: Entrance,
@@ -97,10 +113,27 @@ impl ConsumeJobOptions {
             ..ConsumerOptions::default()
         };
 
+        let end = match consume.until {
+            Some(ConsumeEndPosition::Offset(offset)) => Some(ReadEnd::Offset(offset)),
+            Some(ConsumeEndPosition::Time(time)) => {
+                Some(ReadEnd::Timestamp(time.to_epoch_ms_in_utc(wall_ms)))
+            }
+            Some(ConsumeEndPosition::Latest) | None => None,
+        };
+        if end.is_some_and(|end| is_reversed(consumer.start, end)) {
+            return Err("--until lies before --from, so there is nothing to read".to_owned());
+        }
+
         let can_wait = entrance.defaults().waits_until_interrupted;
         let starts_at_end = consume.from == ConsumeStartPosition::Latest
             || consume.membership.reset == AutoOffsetReset::Latest;
-        let until = if can_wait && (consume.follow || starts_at_end) {
+        let waits = match consume.within {
+            Some(_) => consume.follow || starts_at_end || consume.max.is_some(),
+            None => can_wait && (consume.follow || starts_at_end),
+        };
+        let until = if consume.until == Some(ConsumeEndPosition::Latest) {
+            ReadUntil::End
+        } else if waits {
             ReadUntil::Interrupted
         } else if consume.follow {
             ReadUntil::Idle
@@ -113,9 +146,51 @@ impl ConsumeJobOptions {
             filter: consume.parse_filter(wall_ms)?,
             max_records: consume.max.unwrap_or(u64::MAX),
             until,
+            end,
+            within: consume.within,
+            wall_ms,
             waits_for_rebalance: can_wait,
             ..ConsumeJobOptions::new(&consume.topic, consumer)
         })
+    }
+
+    /// The options that the job's consumer gets.
+    fn for_consumer(&self) -> ConsumerOptions {
+        let has_group = self.membership.group.is_some();
+        ConsumerOptions {
+            raw_batches: !has_group,
+            follows: matches!(self.until, ReadUntil::Idle | ReadUntil::Interrupted),
+            max_bytes: if has_group { GROUP_FETCH_BYTES_MAX } else { FETCH_BYTES_MAX },
+            metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
+            ..self.consumer.clone()
+        }
+    }
+
+    /// Whether its start or its end is a number that may be a time.
+    fn has_ambiguous_number(&self) -> bool {
+        let may_be_time = |number| NumericTime::plausible(number).is_some();
+        matches!(self.consumer.start, StartOffset::Offset(number) if may_be_time(number))
+            || matches!(self.end, Some(ReadEnd::Offset(number)) if may_be_time(number))
+    }
+
+    /// Whether it fails unless it gets its largest number of records in time.
+    fn needs_max_records(&self) -> bool {
+        self.within.is_some() && self.max_records < u64::MAX
+    }
+}
+
+/// Whether an end lies before a start of the same kind.
+fn is_reversed(start: StartOffset, end: ReadEnd) -> bool {
+    match (start, end) {
+        (StartOffset::Timestamp(start_ms), ReadEnd::Timestamp(end_ms)) => end_ms < start_ms,
+        (StartOffset::Offset(start), ReadEnd::Offset(end)) => {
+            match [start, end].map(NumericTime::plausible) {
+                [Some(start), Some(end)] => end.epoch_ms < start.epoch_ms,
+                [None, None] => end < start,
+                _ => false,
+            }
+        }
+        _ => false,
     }
 }
 
@@ -142,6 +217,12 @@ pub struct ConsumeJob<K> {
     options: ConsumeJobOptions,
     consumer: AnyConsumer,
     lookup: TopicLookup,
+    /// It runs instead of the consumer until the meaning of a number is known.
+    end_lookup: Option<Box<EndOffsetLookup>>,
+    /// The partitions that have reached [`ConsumeJobOptions::end`].
+    ended: BTreeSet<TopicPartition>,
+    warnings: ReadWarnings,
+    unseen_fields: UnseenFields,
     stall: StallTimer,
     scanned: u64,
     selected: u64,
@@ -164,19 +245,19 @@ impl<K: RecordSink> ConsumeJob<K> {
         member_id: impl FnOnce() -> String,
         now: Instant,
     ) -> ConsumeJob<K> {
-        let has_group = options.membership.group.is_some();
-        let consumer = ConsumerOptions {
-            raw_batches: !has_group,
-            follows: matches!(options.until, ReadUntil::Idle | ReadUntil::Interrupted),
-            max_bytes: if has_group { GROUP_FETCH_BYTES_MAX } else { FETCH_BYTES_MAX },
-            metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
-            ..options.consumer.clone()
-        };
+        let consumer = options.for_consumer();
+        let end_lookup = options
+            .has_ambiguous_number()
+            .then(|| Box::new(EndOffsetLookup::new(&options.topic, consumer.clone())));
 
         ConsumeJob {
             sink,
             consumer: AnyConsumer::new(&options.topic, &options.membership, consumer, member_id),
             lookup: TopicLookup::new(&options.topic),
+            end_lookup,
+            ended: BTreeSet::new(),
+            warnings: ReadWarnings::default(),
+            unseen_fields: options.filter.unseen_fields(),
             options,
             stall: StallTimer::default(),
             scanned: 0,
@@ -202,6 +283,28 @@ impl<K: RecordSink> ConsumeJob<K> {
     /// How many records it has given to its sink.
     pub fn selected_count(&self) -> u64 {
         self.selected
+    }
+
+    /// Where the read may differ from what its user meant, as far as that is known yet.
+    pub fn warnings(&self) -> Vec<String> {
+        let ConsumeJobOptions { topic, consumer, filter, membership, .. } = &self.options;
+        let mut warnings = filter.warnings().to_vec();
+        warnings.extend(self.warnings.of_positions(topic, consumer.start));
+
+        if self.scanned > 0 && self.outcome == Some(JobOutcome::Complete) {
+            warnings.extend(self.unseen_fields.warning());
+        }
+        if let Some(group) = &membership.group
+            && self.selected < self.scanned
+        {
+            warnings.push(format!("{group} also moves past the records that --where leaves out"));
+        }
+        warnings
+    }
+
+    /// Whether it has fetched records of aborted or open transactions, and does not leave them out.
+    pub fn has_uncommitted_records(&self) -> bool {
+        self.warnings.has_uncommitted
     }
 
     /// How it has ended; `None` while it reads.
@@ -234,9 +337,12 @@ impl<K: RecordSink> ConsumeJob<K> {
         self.consumer.all_offsets_committed()
     }
 
-    /// Stops reading. That is a success only if the job waits for new records.
+    /// Stops reading. That is a success only if the job waits for new records without an end.
     pub fn interrupt(&mut self, now: Instant) {
         let outcome = match self.options.until {
+            _ if self.options.needs_max_records() || self.options.end.is_some() => {
+                self.incomplete(JobFailure::Interrupted)
+            }
             ReadUntil::Idle | ReadUntil::Interrupted => JobOutcome::AtLimit,
             ReadUntil::End | ReadUntil::Count { .. } => self.incomplete(JobFailure::Interrupted),
         };
@@ -276,11 +382,13 @@ impl<K: RecordSink> ConsumeJob<K> {
     }
 
     fn advance(&mut self, now: Instant) -> ControlFlow<JobOutcome> {
+        self.resolve_numbers();
         let scanned_before = self.scanned;
         let written = self.write_fetched();
         self.sink.flush()?;
         written?;
         self.consumer.mark_processed();
+        self.revoke_ended();
 
         // New records in finished partitions must not hide that another one is stalled. A share
         // group has no positions, so there each record counts.
@@ -293,6 +401,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         self.has_reached_end |= self.is_at_end();
 
         self.check_errors_and_limits()?;
+        self.check_bounds(now)?;
         match self.options.until {
             ReadUntil::End => {
                 self.check_end(now)?;
@@ -301,6 +410,71 @@ impl<K: RecordSink> ConsumeJob<K> {
             ReadUntil::Idle => self.check_stall(now, has_progress),
             ReadUntil::Interrupted => Continue(()),
             ReadUntil::Count { count, timeout } => self.check_count(now, count, timeout),
+        }
+    }
+
+    /// Decides between offsets and times once the end offsets are known, and starts the consumer.
+    fn resolve_numbers(&mut self) {
+        let Some(lookup) = &mut self.end_lookup else { return };
+        let Some(ends) = lookup.ends(&self.lookup.leaderless) else { return };
+        self.end_lookup = None;
+
+        let options = &mut self.options;
+        if let StartOffset::Offset(number) = options.consumer.start
+            && let Some(time) = NumericTime::beyond(number, ends.iter().copied())
+        {
+            options.consumer.start = StartOffset::Timestamp(time.epoch_ms);
+            self.warnings.times.push(time);
+        }
+        if let Some(ReadEnd::Offset(number)) = options.end
+            && let Some(time) = NumericTime::beyond(number, ends.iter().copied())
+        {
+            options.end = Some(ReadEnd::Timestamp(time.epoch_ms));
+            self.warnings.times.push(time);
+        }
+        // A job with a start or an end has no group, and so needs no member id.
+        self.consumer = AnyConsumer::new(
+            &options.topic,
+            &options.membership,
+            options.for_consumer(),
+            String::new,
+        );
+    }
+
+    /// Ends the job at `--until` or `--within`.
+    fn check_bounds(&self, now: Instant) -> ControlFlow<JobOutcome> {
+        if let AnyConsumer::Standalone(consumer) = &self.consumer
+            && !self.ended.is_empty()
+            && consumer.positions().next().is_none()
+        {
+            return Break(JobOutcome::Complete);
+        }
+
+        let elapsed = now.duration_since(self.started_at);
+        if let Some(ReadEnd::Timestamp(end_ms)) = self.options.end {
+            let left_ms = u64::try_from(end_ms.saturating_sub(self.options.wall_ms)).unwrap_or(0);
+            if self.is_at_end() && elapsed >= Duration::from_millis(left_ms) + LATE_RECORDS_WAIT {
+                return Break(JobOutcome::Complete);
+            }
+        }
+
+        match self.options.within {
+            Some(within) if elapsed >= within => {
+                let has_caught_up = self.has_reached_end || self.consumer.has_empty_assignment();
+                if has_caught_up && !self.options.needs_max_records() {
+                    Break(JobOutcome::AtLimit)
+                } else {
+                    Break(self.incomplete(JobFailure::TimedOut(within)))
+                }
+            }
+            _ => Continue(()),
+        }
+    }
+
+    /// Stops fetching the partitions that have ended. New metadata assigns them again.
+    fn revoke_ended(&mut self) {
+        if let AnyConsumer::Standalone(consumer) = &mut self.consumer {
+            self.ended.iter().for_each(|partition| consumer.revoke(partition));
         }
     }
 
@@ -330,7 +504,7 @@ impl<K: RecordSink> ConsumeJob<K> {
 
     fn write_batch(&mut self, fetched: FetchedBatch) -> ControlFlow<JobOutcome> {
         let FetchedBatch { partition, batch, from } = fetched;
-        if self.wanted_count() == 0 {
+        if self.wanted_count() == 0 || self.ended.contains(&partition) {
             return Continue(());
         }
 
@@ -354,8 +528,19 @@ impl<K: RecordSink> ConsumeJob<K> {
                 Ok(record) => record,
                 Err(error) => return corrupt(error),
             };
-            if read.record.offset >= from && self.wanted_count() > 0 {
+            if read.record.offset < from || self.wanted_count() == 0 {
+                continue;
+            }
+
+            let is_excluded = self.options.end.is_some_and(|end| end.excludes(&read.record));
+            if !is_excluded {
                 self.write_record(&read)?;
+            }
+            if is_excluded
+                || self.options.end == Some(ReadEnd::Offset(read.record.offset.saturating_add(1)))
+            {
+                self.ended.insert(read.partition);
+                break;
             }
         }
         Continue(())
@@ -364,10 +549,16 @@ impl<K: RecordSink> ConsumeJob<K> {
     fn write_record(&mut self, record: &ConsumerRecord) -> ControlFlow<JobOutcome> {
         self.scanned += 1;
         let filter = &self.options.filter;
-        if filter.is_match_all() || filter.matches(&self.sink.decode(record)) {
-            self.sink.write(record)?;
-            self.selected += 1;
+        if !filter.is_match_all() {
+            let text = self.sink.decode(record);
+            self.unseen_fields.observe(&text);
+            if !filter.matches(&text) {
+                return Continue(());
+            }
         }
+
+        self.sink.write(record)?;
+        self.selected += 1;
         Continue(())
     }
 
@@ -469,6 +660,8 @@ impl<K: RecordSink> Client for ConsumeJob<K> {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let output = if self.is_looking_for_topic() {
             self.lookup.poll(now_ms)
+        } else if let Some(lookup) = &mut self.end_lookup {
+            lookup.poll(now_ms)
         } else {
             self.consumer.poll(now_ms)
         };
@@ -481,7 +674,17 @@ impl<K: RecordSink> Client for ConsumeJob<K> {
         if let ClientRequestResult::Response(response) = &result {
             self.lookup.on_response(now_ms, response);
         }
-        if !self.lookup.on_request_ended(now_ms, call) {
+
+        if EndOffsetLookup::REQUEST_IDS.contains(&call) {
+            if let Some(lookup) = &mut self.end_lookup {
+                lookup.on_result(now_ms, call, result);
+            }
+        } else if !self.lookup.on_request_ended(now_ms, call) {
+            if let ClientRequestResult::Response(response) = &result
+                && let Response::Fetch(fetched) = &**response
+            {
+                self.warnings.on_fetch(fetched, &self.options.consumer);
+            }
             self.consumer.on_result(now_ms, call, result);
         }
     }

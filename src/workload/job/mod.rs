@@ -11,6 +11,8 @@
 mod consume;
 mod open_transaction;
 mod produce;
+mod read_bounds;
+mod read_warnings;
 mod replies;
 mod send_window;
 mod sink;
@@ -22,6 +24,7 @@ mod topic_lookup;
 
 pub use consume::{ConsumeJob, ConsumeJobOptions, ReadUntil};
 pub use produce::{ProduceJob, ProduceJobOptions, ProduceProgress};
+pub use read_bounds::ReadEnd;
 pub use sink::{CollectorLimit, RecordCollector, RecordSink};
 pub use source::{GeneratedRecords, NextRecord, RecordSource, RecordTemplate};
 

@@ -17,6 +17,7 @@ use kafkarium_client::producer::{
 };
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::{Entrance, ProduceRecordsCommandArgs};
+use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -125,6 +126,10 @@ enum JobProducer {
 #[derive(Debug, Clone)]
 pub struct ProduceJob<S> {
     pub source: S,
+    /// Whether its host knows that the topic did not exist before. The reply reports that.
+    pub is_new_topic: bool,
+    /// The last error code with a broker's message, up to the first failure.
+    broker_message: Option<(i16, String)>,
     options: ProduceJobOptions,
     producer: JobProducer,
     window: SendWindow,
@@ -159,6 +164,8 @@ impl<S: RecordSource> ProduceJob<S> {
             progress: ProduceProgress::default(),
             started_at: now,
             next_record_at: now,
+            is_new_topic: false,
+            broker_message: None,
             first_failure: None,
             failed_partitions: BTreeSet::new(),
             ending: None,
@@ -279,6 +286,12 @@ impl<S: RecordSource> ProduceJob<S> {
         };
         self.ending.get_or_insert(ending);
         self.drain_until.get_or_insert(now.plus_millis(DRAIN_TIMEOUT_MS));
+    }
+
+    /// What a broker has added to the error of the first record that failed.
+    pub fn broker_message(&self) -> Option<&str> {
+        let (code, message) = self.broker_message.as_ref()?;
+        (self.first_failure.as_ref()?.error.code()?.code() == *code).then_some(message)
     }
 
     /// Ends it at once as incomplete, unless it has ended.
@@ -408,6 +421,20 @@ impl<S: RecordSource> Client for ProduceJob<S> {
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
+        if let ClientRequestResult::Response(response) = &result
+            && let Response::Produce(response) = &**response
+            && self.first_failure.is_none()
+        {
+            for part in response.responses.iter().flat_map(|topic| &topic.partition_responses) {
+                let of_record = part
+                    .record_errors
+                    .iter()
+                    .find_map(|error| error.batch_index_error_message.as_ref());
+                if let Some(message) = of_record.or(part.error_message.as_ref()) {
+                    self.broker_message = Some((part.error_code, message.to_string()));
+                }
+            }
+        }
         self.client().on_result(now_ms, call, result);
     }
 }

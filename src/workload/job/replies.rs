@@ -4,6 +4,7 @@ use super::produce::WrittenPartition;
 use super::{
     ConsumeJob, JobFailure, JobOutcome, ProduceJob, ProduceProgress, RecordSink, RecordSource,
 };
+use crate::commands::format_auto_created;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::producer::DeliveryError;
 use kafkarium_command::limits::REPLY_BYTES;
@@ -100,7 +101,13 @@ impl<S: RecordSource> ProduceJob<S> {
         let progress = self.progress();
         let (partitions, failure) = match self.outcome() {
             Some(JobOutcome::Complete | JobOutcome::AtLimit) => {
-                return Reply::success_with_data(progress.to_text(topic), progress.to_json(topic));
+                let sent = progress.to_text(topic);
+                let text = if self.is_new_topic {
+                    format!("{sent}. {}", format_auto_created(topic))
+                } else {
+                    sent
+                };
+                return Reply::success_with_data(text, progress.to_json(topic));
             }
             Some(JobOutcome::Incomplete { partitions, cause }) => (partitions.as_slice(), cause),
             None => (&[][..], &JobFailure::Interrupted),
@@ -154,7 +161,8 @@ impl<K: RecordSink> ConsumeJob<K> {
                 return Reply::success_with_data(
                     text,
                     records.iter().map(record_to_json).collect(),
-                );
+                )
+                .with_warnings(self.warnings());
             }
             Some(JobOutcome::Incomplete { partitions, cause }) => (partitions.as_slice(), cause),
             None => (&[][..], &JobFailure::Interrupted),
@@ -168,7 +176,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         };
         let (has_progress, detail) = match failure {
             JobFailure::NoLeader => (true, last_error),
-            JobFailure::Interrupted => (true, None),
+            JobFailure::Interrupted | JobFailure::TimedOut(_) => (true, None),
             JobFailure::SinkFull => (false, None),
             _ => (self.selected_count() > 0, None),
         };

@@ -367,3 +367,28 @@ fn a_member_waits_for_its_assignment_however_long_joining_took() {
     assert_eq!(run(Entrance::Language, late_join), (Some(rebalancing.into()), 30));
     assert_eq!(run(Entrance::Shell, late_join), (Some(JobOutcome::AtLimit), 50));
 }
+
+#[test]
+fn a_read_ends_at_its_bound_or_its_time() {
+    let late = |partitions| JobOutcome::Incomplete {
+        partitions,
+        cause: JobFailure::TimedOut(Duration::from_secs(5)),
+    };
+    for (leaders, options, outcome, count) in [
+        ([1, 1], "--until 2", JobOutcome::Complete, 4),
+        ([1, 1], "--until 9", JobOutcome::Complete, 6),
+        ([1, 1], "--until 3 --follow", JobOutcome::Complete, 6),
+        ([1, 1], "--until 1970-01-01T00:00:00.007Z", JobOutcome::Complete, 0),
+        ([1, 1], "--until 1970-01-01T00:00:09Z --follow", JobOutcome::Complete, 6),
+        ([1, 1], "--within 5s", JobOutcome::Complete, 6),
+        ([1, 1], "--within 5s --follow", JobOutcome::AtLimit, 6),
+        ([1, 1], "--within 5s --max 6", JobOutcome::AtLimit, 6),
+        ([1, 1], "--within 5s --max 7", late(vec![]), 6),
+        ([1, -1], "--within 5s --follow", late(vec![1]), 3),
+        ([1, -1], "--within 5s --until 2", late(vec![1]), 2),
+    ] {
+        let mut job = consume(&format!("--from 0 {options}"), Entrance::Shell);
+        let ended = Broker::new(&leaders).read(&mut job, 20);
+        assert_eq!((ended, job.selected_count()), (Some(outcome), count), "{options}");
+    }
+}

@@ -28,6 +28,7 @@ use kafkarium_admin::topic_copy;
 use kafkarium_client::copying::{CopyCheckpoint, PartitionCopySpec, TopicCopier};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
+use kafkarium_command::positions::NumericTime;
 use kafkarium_command::record_filter::{self, RecordFilter};
 use kafkarium_command::time::LocalTimeZone;
 use kafkarium_command::values::ConsumeStartPosition;
@@ -131,10 +132,16 @@ pub(crate) struct CopyArgs {
 
 /// Parses a time; offsets are rejected.
 fn parse_time(text: &str) -> Result<ConsumeStartPosition, String> {
-    match text.parse()? {
-        from @ ConsumeStartPosition::Time(_) => Ok(from),
-        _ => Err(format!("`{text}` is not a time: write 1h (an hour ago) or 2026-01-31T12:00:00Z")),
-    }
+    let time = match text.parse() {
+        Ok(time @ ConsumeStartPosition::Time(_)) => Some(time),
+        Ok(ConsumeStartPosition::Offset(number)) => {
+            NumericTime::plausible(number).map(NumericTime::position)
+        }
+        _ => None,
+    };
+    time.ok_or_else(|| {
+        format!("`{text}` is not a time: write 1h (an hour ago) or 2026-01-31T12:00:00Z")
+    })
 }
 
 /// Both clusters.
@@ -166,6 +173,7 @@ impl CopyArgs {
         output::print_assumed_zone(
             positions.filter_map(ConsumeStartPosition::time).chain(filter.times()),
         );
+        output::print_warnings(filter.warnings());
 
         let clusters = SourceAndTargetClusters {
             from: ConnectionArgs::from_name_or_address(
@@ -191,6 +199,7 @@ impl CopyArgs {
         }
         let Some(lock) = lock else { return self.print_dry_run(&plan, &progress, &groups) };
         create_missing_topics(&plan, &clusters.to)?;
+        plan.warn_of_target_settings(&clusters.from, &clusters.to)?;
         store_start_offsets(&plan, &progress, &lock, &clusters.to)?;
         let (copies, end) = self.copy_with_offset_sync(&plan, &filter, &groups, &clusters, lock)?;
         self.print_summary(&plan, &copies)?;
@@ -254,7 +263,7 @@ impl CopyArgs {
                 groups.keys().cloned().collect::<Vec<_>>().join(", ")
             ));
         }
-        output::print_notice("Nothing has changed: without --dry-run it is copied.");
+        output::print_notice("Nothing has changed: leave out --dry-run to copy this.");
         Ok(())
     }
 
@@ -467,7 +476,7 @@ impl CopyArgs {
             };
             if committed.iter().any(is_early) {
                 output::print_notice(&format!(
-                    "{name} has moved since the copy began: some of its records come again there."
+                    "{name} has moved on since the copy began, so it reads some records again."
                 ));
             }
 

@@ -7,12 +7,14 @@ use super::CopyArgs;
 use super::patterns::WildcardNamePattern;
 use crate::cli::common::output;
 use crate::cli::exit::CliError;
+use crate::cli::records::produce_warnings::format_retention;
 use crate::cli::remote::connection::ConnectionArgs;
 use crate::cli::remote::name_hints::unknown_name;
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicConfigs, TopicCopyClusterInfo};
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::copying::CopyCheckpoint;
 use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::positions::{ClampedOffsets, NumericTime};
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_net::wall_ms;
 use std::collections::{BTreeMap, BTreeSet};
@@ -142,6 +144,63 @@ impl CrossClusterCopyPlan {
         Ok(CrossClusterCopyPlan { topics, offset_ranges, group_id, transactional_id })
     }
 
+    /// Warns of target topics that will not keep what their originals keep.
+    pub(crate) fn warn_of_target_settings(
+        &self,
+        from: &ConnectionArgs,
+        to: &ConnectionArgs,
+    ) -> Result<(), CliError> {
+        let names = Vec::from_iter(self.topics.iter().map(|topic| topic.to.clone()));
+        let targets =
+            topic_copy::fetch_readable_configs(&names, &mut to.open_retrying_transport()?)
+                .unwrap_or_default();
+
+        for topic in &self.topics {
+            let Some(target) = targets.get(&topic.to) else { continue };
+            let name = &topic.to;
+            if target.is_compacted && !topic.settings.is_compacted {
+                output::print_warning(&format!(
+                    "the target {name} is compacted, so it keeps only the last record of each key"
+                ));
+            }
+            if target.uses_append_time {
+                output::print_warning(&format!(
+                    "the target {name} has LogAppendTime, so the records get new timestamps"
+                ));
+            } else if let Some(retention_ms) = target.retention_ms
+                && topic.settings.retention_ms.is_none_or(|original_ms| original_ms > retention_ms)
+                && self.has_records_before(topic, wall_ms().saturating_sub(retention_ms), from)?
+            {
+                output::print_warning(&format!(
+                    "the target {name} keeps records for {}, so it soon deletes the older ones",
+                    format_retention(retention_ms)
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the copy of a topic has records from before a time, in milliseconds since 1970.
+    fn has_records_before(
+        &self,
+        topic: &TopicCopyPlan,
+        at_ms: i64,
+        from: &ConnectionArgs,
+    ) -> Result<bool, CliError> {
+        let names = std::slice::from_ref(&topic.from);
+        let later = topic_copy::list_offsets(
+            names,
+            OffsetSpec::Timestamp(at_ms.max(0)),
+            &mut from.open_transport()?,
+        );
+        Ok(later.unwrap_or_default().iter().any(|(at, first_later)| {
+            match self.offset_ranges.get(at) {
+                Some((start, end)) => start < end && (*first_later < 0 || first_later > start),
+                None => false,
+            }
+        }))
+    }
+
     /// The copy's partitions.
     pub(crate) fn target_partitions(&self) -> Vec<TopicPartition> {
         self.partition_pairs().map(|(_, to, _)| to).collect()
@@ -245,7 +304,10 @@ fn select_topics(copy: &CopyArgs, source: &TopicCopyClusterInfo) -> Result<Vec<S
         source.topics.iter().filter(|(name, topic)| !topic.is_internal && is_selected(name));
     let found: Vec<String> = found.map(|(name, _)| name.clone()).collect();
     if found.is_empty() {
-        return Err(CliError::failed("there are no topics except internal ones"));
+        let which = if copy.topics.is_empty() { "" } else { " that match --topics," };
+        return Err(CliError::failed(format!(
+            "the source has no topics{which} except internal ones"
+        )));
     }
     Ok(found)
 }
@@ -256,6 +318,14 @@ fn resolve_target_names(
     names: &[String],
     is_same_cluster: bool,
 ) -> Result<Vec<(String, String)>, CliError> {
+    for (rule, number) in copy.rename.iter().zip(1..) {
+        if !names.iter().any(|name| rule.apply(name).is_some()) {
+            output::print_warning(&format!(
+                "rule {number} of --rename matches none of the copied topics"
+            ));
+        }
+    }
+
     let mut taken: BTreeMap<String, &String> = BTreeMap::new();
     let mut pairs = Vec::new();
     for name in names {
@@ -345,7 +415,14 @@ fn fetch_offset_ranges(
         }
         _ => moment(position).map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms))).transpose(),
     };
-    let since = at(copy.since)?;
+    let mut start_position = copy.since;
+    if let ConsumeStartPosition::Offset(number) = copy.since
+        && let Some(time) = NumericTime::beyond(number, last_ends.values().copied())
+    {
+        output::print_warning(&time.warning());
+        start_position = time.position();
+    }
+    let since = at(start_position)?;
     let until = copy.until.map(at).transpose()?.flatten();
 
     // If no record is as late as a time, the end offset stands for it.
@@ -353,16 +430,19 @@ fn fetch_offset_ranges(
         Some(offset @ 0..) => *offset,
         _ => end,
     };
+    let mut clamped = ClampedOffsets::default();
     let span = |(at, first): (&TopicPartition, &i64)| {
         let end = ends[at];
         let start = match (copy.since, &since) {
             (_, Some(since)) => found(since, at, end),
             (ConsumeStartPosition::Latest, _) => end,
-            (ConsumeStartPosition::Offset(offset), _) => offset,
+            (ConsumeStartPosition::Offset(offset), _) => clamped.clamp(at, offset, *first..end),
             _ => *first,
         };
         let end = until.as_ref().map_or(end, |until| found(until, at, end).min(end));
         (at.clone(), (start.clamp(*first, ends[at].max(*first)), end))
     };
-    Ok(firsts.iter().map(span).collect())
+    let ranges = firsts.iter().map(span).collect();
+    output::print_warnings(clamped.warning());
+    Ok(ranges)
 }

@@ -51,7 +51,7 @@ impl RowSink for ChartPrinter<'_> {
         };
         if self.points.len() == ROWS_MAX {
             return wrong(format!(
-                "a chart of more than {ROWS_MAX} rows: group them, or take fewer"
+                "a chart has at most {ROWS_MAX} rows: group them, or add a limit"
             ));
         }
 

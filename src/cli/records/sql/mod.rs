@@ -228,7 +228,9 @@ impl SqlArgs {
             _ => input::read_stdin_text(FileSizeLimit::SQL)?,
         };
         match sql.trim() {
-            "" => Err(CliError::usage("no query: kafkarium sql \"select * from orders limit 10\"")),
+            "" => Err(CliError::usage(
+                "the query is missing: try kafkarium sql \"select * from orders limit 10\"",
+            )),
             _ => Ok(sql),
         }
     }

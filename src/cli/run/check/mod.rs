@@ -163,7 +163,9 @@ fn parse_wait(text: &str) -> Result<Duration, String> {
     let is_valid = |duration: &Duration| {
         (Duration::from_secs(1)..=Duration::from_secs(3_600)).contains(duration)
     };
-    Some(parse_duration(text)?).filter(is_valid).ok_or_else(|| "use 1s to 1h".to_owned())
+    Some(parse_duration(text)?)
+        .filter(is_valid)
+        .ok_or_else(|| "write a time from 1s to 1h".to_owned())
 }
 
 impl From<CheckError> for CliError {
@@ -225,7 +227,7 @@ impl CheckArgs {
         }
         if self.skipped.contains(&Scenario::NoFaults) {
             return Err(CliError::usage(
-                "--skip no-faults: that run shows which outputs the others have to have",
+                "no-faults cannot be skipped: it shows which outputs the service has",
             ));
         }
         if self.watch && !(io::stdout().is_terminal() && io::stdin().is_terminal()) {

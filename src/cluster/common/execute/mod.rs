@@ -393,11 +393,15 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
 
 /// Executes a command that consists of requests to the brokers.
 fn execute_admin_command(host: &mut impl ClusterCommandHost, command: &Command) -> CommandResult {
-    if let Command::Topic(TopicCommand::Delete { name }) = command
-        && host.metadata_image().is_some_and(|image| image.topic_by_name(name).is_some())
-    {
-        // Before the deletion, so that none of our loads creates it again.
-        host.workload_clients().on_topic_deleted(name);
+    if let Command::Topic(TopicCommand::Delete { names, if_exists }) = command {
+        let exists = |name: &&String| {
+            host.metadata_image().is_some_and(|image| image.topic_by_name(name).is_some())
+        };
+        let existing: Vec<&String> = names.iter().filter(exists).collect();
+        if *if_exists || existing.len() == names.len() {
+            // Before the deletion, so that none of our loads creates them again.
+            existing.into_iter().for_each(|name| host.workload_clients().on_topic_deleted(name));
+        }
     }
     if command.cancels_all_reassignments() {
         host.workload_clients().stop_reassigners();
@@ -434,8 +438,7 @@ fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceOrStopCo
         }
         ProduceOrStopCommand::Stop { .. } | ProduceOrStopCommand::Control { .. } => false,
     };
-    let reply = commands::execute_produce(&mut *host.workload_clients(), command);
-    if is_missing { commands::append_new_topic_note(reply, command) } else { reply }
+    commands::execute_produce(&mut *host.workload_clients(), command, is_missing)
 }
 
 /// Refuses a consumer that would join a share group. The coordinator would refuse it too, but a

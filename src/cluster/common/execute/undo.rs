@@ -153,7 +153,9 @@ fn undone_reply(host: &mut impl ClusterCommandHost, command: &Command) -> Reply 
 /// Puts a command before its reply.
 fn label_reply(command: &Command, reply: Reply) -> Reply {
     match reply {
-        Reply::Done { text, data } => Reply::Done { text: format!("`{command}`: {text}"), data },
+        Reply::Done { text, data, warnings } => {
+            Reply::Done { text: format!("`{command}`: {text}"), data, warnings }
+        }
         Reply::Failed { reason, exit_code, .. } => {
             Reply::failed_with_exit_code(exit_code, format!("`{command}`: {reason}"))
         }

@@ -198,7 +198,7 @@ impl SimAdminClient {
                 let partition = PartitionArg { topic: topic.clone(), partition };
                 self.starts.entry(partition.clone()).or_default().1 = i64::MAX;
                 commands.push_back(Command::Topic(TopicCommand::DeleteRecords {
-                    partition,
+                    target: partition.into(),
                     before: None,
                 }));
             }
@@ -208,11 +208,11 @@ impl SimAdminClient {
 
     fn record_reply(&mut self, command: &Command, reply: &Reply) {
         if let (
-            Command::Topic(TopicCommand::DeleteRecords { partition, .. }),
+            Command::Topic(TopicCommand::DeleteRecords { target, .. }),
             Reply::Done { data, .. },
         ) = (command, reply)
         {
-            let (known_start, _) = self.starts.entry(partition.clone()).or_default();
+            let (known_start, _) = self.starts.entry(target.partition.clone()).or_default();
             *known_start = data["log_start_offset"].as_i64().unwrap_or(0).max(*known_start);
         }
     }
@@ -295,7 +295,7 @@ impl SimAdminClient {
         let before = *start + more;
         *requested = if is_all { i64::MAX } else { before.max(*requested) };
         Some(Command::Topic(TopicCommand::DeleteRecords {
-            partition,
+            target: partition.into(),
             before: (!is_all).then_some(before),
         }))
     }
@@ -323,7 +323,7 @@ impl SimAdminClient {
     fn random_topic_delete_or_create(&mut self) -> Option<Command> {
         let (name, partitions) = self.config.recreated.clone()?;
         if self.rng.chance(1, 3) {
-            return Some(Command::Topic(TopicCommand::Delete { name }));
+            return Some(Command::Topic(TopicCommand::delete(name)));
         }
         let replicas = i16::try_from(self.config.replication_factor).ok();
         let assignment = None;

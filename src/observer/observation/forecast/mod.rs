@@ -51,6 +51,27 @@ fn rejection_effect(reason: &str) -> Option<PredictedCommandEffect> {
     predicted_effect(CommandEffectSeverity::Refused, format!("{text}."))
 }
 
+/// The effect of a deletion, from the effect on each of the names that it does not skip.
+fn deletion_effect(
+    names: &[String],
+    is_skipped: impl Fn(&str) -> bool,
+    predict: impl Fn(&str) -> Option<PredictedCommandEffect>,
+) -> Option<PredictedCommandEffect> {
+    let mut sentences = Vec::new();
+    for name in names.iter().filter(|name| !is_skipped(name)) {
+        let effect = predict(name)?;
+        if names.len() == 1 || effect.severity == CommandEffectSeverity::Refused {
+            return Some(effect);
+        }
+        sentences.push(format!("{name}: {}", effect.text));
+    }
+
+    if sentences.is_empty() {
+        return predicted_effect(CommandEffectSeverity::Harmless, "There is nothing to delete.");
+    }
+    predicted_effect(CommandEffectSeverity::Severe, sentences.join(" "))
+}
+
 fn format_partition_count(count: usize) -> String {
     format!("{count} partition{}", if count == 1 { "" } else { "s" })
 }
@@ -239,11 +260,30 @@ impl<'a> Forecaster<'a> {
     }
 
     fn predict_group_command(&self, command: &GroupCommand) -> Option<PredictedCommandEffect> {
-        let (name, topic) = match command {
-            GroupCommand::Reset { name, topic, .. } => (name, topic.as_deref()),
-            GroupCommand::Delete { name } => (name, None),
-            GroupCommand::List { .. } | GroupCommand::Describe { .. } => return None,
-        };
+        match command {
+            GroupCommand::Reset { name, topic, .. } => {
+                self.predict_group_change(command, name, topic.as_deref())
+            }
+            GroupCommand::Delete { names, if_exists } => deletion_effect(
+                names,
+                |name| *if_exists && self.coordinated.group(self.liveness, name).is_none(),
+                |name| self.predict_group_change(command, name, None),
+            ),
+            GroupCommand::DeleteOffsets { name, topic } => predicted_effect(
+                CommandEffectSeverity::Severe,
+                format!("This removes what {name} has committed for {topic}."),
+            ),
+            GroupCommand::List { .. } | GroupCommand::Describe { .. } => None,
+        }
+    }
+
+    /// The effect of a reset or a deletion on one group.
+    fn predict_group_change(
+        &self,
+        command: &GroupCommand,
+        name: &str,
+        topic: Option<&str>,
+    ) -> Option<PredictedCommandEffect> {
         if !command.is_mutating() {
             return predicted_effect(
                 CommandEffectSeverity::Harmless,

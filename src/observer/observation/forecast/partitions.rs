@@ -42,22 +42,11 @@ impl Forecaster<'_> {
                     )
                 })?
             }
-            TopicCommand::Delete { name } => {
-                let Some(topic) = find(name) else { return missing(name) };
-                let known =
-                    self.partitions.iter().filter(|partition| partition.id.topic == topic.id);
-                let size = known.map(known_log_bytes).sum::<Option<u64>>();
-                let records = size.map_or("all their records".to_owned(), |size| {
-                    format!("{} of records", format_bytes(size))
-                });
-                predicted_effect(
-                    CommandEffectSeverity::Severe,
-                    format!(
-                        "This removes {} and {records}.",
-                        format_partition_count(topic.partitions.len())
-                    ),
-                )
-            }
+            TopicCommand::Delete { names, if_exists } => super::deletion_effect(
+                names,
+                |name| *if_exists && find(name).is_none(),
+                |name| self.predict_topic_deletion(name),
+            ),
             TopicCommand::Alter { name, partitions: Some(requested), .. } => {
                 let Some(topic) = find(name) else { return missing(name) };
                 let have = topic.partitions.len();
@@ -80,7 +69,15 @@ impl Forecaster<'_> {
                     format!("This removes all records in {partitions}. The topic stays."),
                 )
             }
-            TopicCommand::DeleteRecords { partition, before } => {
+            TopicCommand::DeleteRecords { target, before } => {
+                let partition = &target.partition;
+                if !target.is_explicit && find(&partition.to_string()).is_some() {
+                    return predicted_effect(
+                        CommandEffectSeverity::Refused,
+                        target.ambiguity_error(),
+                    );
+                }
+
                 let Some(known) = self.partitions.find(partition) else {
                     return predicted_effect(
                         CommandEffectSeverity::Refused,
@@ -99,6 +96,25 @@ impl Forecaster<'_> {
             }
             _ => None,
         }
+    }
+
+    fn predict_topic_deletion(&self, name: &str) -> Option<PredictedCommandEffect> {
+        let Some(topic) = self.image.topic_by_name(name) else {
+            return super::rejection_effect(&format!("there is no topic {name}"));
+        };
+
+        let known = self.partitions.iter().filter(|partition| partition.id.topic == topic.id);
+        let size = known.map(known_log_bytes).sum::<Option<u64>>();
+        let records = size.map_or("all their records".to_owned(), |size| {
+            format!("{} of records", format_bytes(size))
+        });
+        predicted_effect(
+            CommandEffectSeverity::Severe,
+            format!(
+                "This removes {} and {records}.",
+                format_partition_count(topic.partitions.len())
+            ),
+        )
     }
 
     pub(super) fn predict_unclean_election(

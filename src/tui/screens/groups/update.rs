@@ -209,7 +209,7 @@ pub(super) fn open_group_topics(model: &mut Model) -> Vec<Cmd> {
 }
 
 pub(crate) fn delete_command(group: &str) -> String {
-    Command::Group(GroupCommand::Delete { name: group.to_owned() }).to_string()
+    Command::Group(GroupCommand::delete(group)).to_string()
 }
 
 fn describe_command(group: &str) -> String {

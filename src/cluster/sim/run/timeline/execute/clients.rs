@@ -124,10 +124,11 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         true
     }
 
-    fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {
+    fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs, is_new_topic: bool) -> Reply {
         let options = ProduceJobOptions::from_command(produce, Entrance::Language);
         let records = GeneratedRecords::new(produce, Entrance::Language);
-        let job = ProduceJob::new(options, records, self.0.now());
+        let mut job = ProduceJob::new(options, records, self.0.now());
+        job.is_new_topic = is_new_topic;
 
         let role = SimClientRole::Command(SimWorkloadClient::Writer(Box::new(job)));
         let id = add_client(&mut self.0.run_mut().world, role);

@@ -1,0 +1,180 @@
+//! The result of a command that moves partitions or cancels moves, and its text and JSON.
+
+use super::ReassignmentStateMachine;
+use crate::partitions::{RequestedMoves, rejection_summary};
+use kafkarium_base::format::format_counted_noun;
+use kafkarium_command::Reply;
+use kafkarium_command::placement::{ReassignmentGoal, ReassignmentPlan};
+use kafkarium_command::values::join_ids;
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// What a command has done by the time of its reply.
+pub(super) enum Moves<'a> {
+    /// Nothing, because of `--dry-run`.
+    Planned(ReassignmentPlan),
+    Requested(RequestedMoves),
+    /// The moves of a plan have begun.
+    Started(&'a ReassignmentGoal<'a>, ReassignmentPlan),
+    Drained(DrainProgress),
+}
+
+/// How far a `drain` has got, in partitions.
+pub(super) struct DrainProgress {
+    pub(super) brokers: Vec<BrokerId>,
+    pub(super) only_leaders: bool,
+    /// Those that the brokers still lead.
+    pub(super) leads: usize,
+    /// Those that leave the brokers, and those of them that are still being copied.
+    pub(super) moved: usize,
+    pub(super) copies: usize,
+    /// Those that keep a replica on the brokers.
+    pub(super) kept: usize,
+}
+
+impl Moves<'_> {
+    /// The reply, with the sentence about earlier throttles and with what the reassigner has found.
+    pub(super) fn to_reply(
+        &self,
+        earlier_throttles: Option<String>,
+        reassigner: Option<&ReassignmentStateMachine>,
+    ) -> Reply {
+        let (text, data) = match self {
+            Moves::Planned(plan) => (plan.to_text(), plan.to_json()),
+            Moves::Requested(moves) => render_requested(moves),
+            Moves::Started(goal, plan) => render_started(goal, plan),
+            Moves::Drained(progress) => render_drained(progress),
+        };
+        if let Moves::Requested(moves) = self
+            && let Some(rejections) = rejection_summary(&moves.rejected)
+        {
+            return Reply::failed(format!("{text} {rejections}"));
+        }
+
+        let mut sentences = vec![text];
+        sentences.extend(earlier_throttles);
+        if let Some(reassigner) = reassigner {
+            sentences.extend_from_slice(reassigner.obstacles());
+            let throttled = reassigner.permanently_throttled_topics().join(", ");
+            if !throttled.is_empty() {
+                sentences.push(format!(
+                    "The brokers' throttle for {throttled} also applies to this move."
+                ));
+            }
+            if let Some(rejections) = reassigner.rejection_summary() {
+                sentences.push(rejections);
+                return Reply::failed(sentences.join(" "));
+            }
+        }
+        Reply::success_with_data(sentences.join(" "), data)
+    }
+}
+
+fn render_requested(RequestedMoves { accepted, to, .. }: &RequestedMoves) -> (String, Value) {
+    let names = Vec::from_iter(accepted.iter().map(ToString::to_string));
+    let text = match to {
+        Some(to) => format!("{}: moving to {}.", names.join(", "), join_ids(to)),
+        None if names.is_empty() => "no reassignment in progress".to_owned(),
+        None => format!("{}: called off.", names.join(", ")),
+    };
+    (text, json!({"partitions": names, "to": to}))
+}
+
+fn render_started(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> (String, Value) {
+    let moving = plan.moves.len();
+    if let ReassignmentGoal::Spread { topics, over: Some(to) } = goal {
+        let to: BTreeSet<BrokerId> = to.iter().copied().collect();
+        let what = topics.join(", ");
+        let to = to.into_iter().collect::<Vec<_>>();
+        let message = match moving {
+            0 => format!("{what}: spread evenly over {} already.", join_ids(&to)),
+            moving => format!(
+                "{what}: {} moving, spread over {}.",
+                format_partitions_are(moving),
+                join_ids(&to)
+            ),
+        };
+        let to: Vec<i32> = to.iter().map(|id| id.0).collect();
+        return (message, json!({"topics": topics, "to": to, "moving": moving}));
+    }
+
+    let sentence = match (moving, goal) {
+        (0, ReassignmentGoal::Spread { .. }) => {
+            "Spread evenly already: nothing has to move.".to_owned()
+        }
+        (0, ReassignmentGoal::ReplicationFactor { topic, count }) => {
+            format!("{topic} has {} of each partition already.", format_replica_count(*count))
+        }
+        (0, _) => "Nothing has to move.".to_owned(),
+        _ => format!("{} `reassign list` shows how far they are.", plan.summary()[0]),
+    };
+    (sentence, json!({"moving": moving, "bytes": plan.bytes_to_copy()}))
+}
+
+fn format_replica_count(number: usize) -> String {
+    format_counted_noun(number, "replica")
+}
+
+fn render_drained(progress: &DrainProgress) -> (String, Value) {
+    let &DrainProgress { only_leaders, leads, moved, copies, kept, .. } = progress;
+    let drained = &progress.brokers;
+    let subject = if drained.len() == 1 { "Broker" } else { "Brokers" };
+    let verb = |one: &'static str, many: &'static str| if drained.len() == 1 { one } else { many };
+    let subject = format!("{subject} {}", join_ids(drained));
+    let mut text = match leads {
+        0 => format!("{subject} {} no partition.", verb("leads", "lead")),
+        leads => format!(
+            "{subject} still {} {}.",
+            verb("leads", "lead"),
+            format_counted_noun(leads, "partition")
+        ),
+    };
+    if copies > 0 {
+        text.push_str(&format!(
+            " {} still being copied to others: `reassign list` shows them.",
+            format_partitions_are(copies)
+        ));
+    } else if moved > 0 {
+        text.push_str(&format!(" {} copied to others.", format_partitions_were(moved)));
+    }
+    if kept > 0 && !only_leaders {
+        text.push_str(&format!(
+            " {} here: there are no more brokers than replicas.",
+            format_partitions_keep(kept)
+        ));
+    }
+
+    let data = json!({
+        "brokers": drained,
+        "leads": leads,
+        "copying": copies,
+        "moved": moved - copies.min(moved),
+        "kept": kept,
+    });
+    (text, data)
+}
+
+fn format_partitions_are(number: usize) -> String {
+    format!(
+        "{} {}",
+        format_counted_noun(number, "partition"),
+        if number == 1 { "is" } else { "are" }
+    )
+}
+
+fn format_partitions_were(number: usize) -> String {
+    format!(
+        "{} {}",
+        format_counted_noun(number, "partition"),
+        if number == 1 { "was" } else { "were" }
+    )
+}
+
+fn format_partitions_keep(number: usize) -> String {
+    format!(
+        "{} {}",
+        format_counted_noun(number, "partition"),
+        if number == 1 { "keeps its replica" } else { "keep their replicas" }
+    )
+}

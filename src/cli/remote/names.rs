@@ -1,0 +1,150 @@
+//! The names that a cluster has, for hints and for completion.
+//!
+//! Invariant: a lookup prints nothing, and its failure is no error of the command.
+
+use super::choice::{ChosenCluster, DefaultCluster};
+use super::connection::ConnectionArgs;
+use super::own_clusters;
+use kafkarium_admin::{queries, topic_copy};
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::tcp_transport::TcpTransport;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc;
+use std::time::Duration;
+
+/// Where the names come from.
+#[derive(Clone)]
+pub(crate) enum NameSource {
+    /// The control socket of a kafkarium cluster.
+    Host(PathBuf),
+    Brokers(Box<ConnectionConfig>),
+}
+
+/// A topic, with the fields that the control socket sends.
+#[derive(Deserialize)]
+pub(crate) struct KnownTopic {
+    pub(crate) name: String,
+    pub(crate) partitions: usize,
+}
+
+/// The same for a group.
+#[derive(Deserialize)]
+pub(crate) struct KnownGroup {
+    #[serde(rename = "group")]
+    pub(crate) name: String,
+    #[serde(rename = "type")]
+    pub(crate) group_type: String,
+}
+
+#[derive(Deserialize)]
+struct KnownBroker {
+    broker: i32,
+}
+
+#[derive(Deserialize)]
+struct KnownTransaction {
+    transactional_id: String,
+}
+
+impl ConnectionArgs {
+    /// The brokers of the chosen cluster as a source of names.
+    pub(crate) fn names_from_brokers(&self) -> Option<NameSource> {
+        let config = ConnectionConfig { on_stall: None, ..self.connection_config().ok()? };
+        Some(NameSource::Brokers(Box::new(config)))
+    }
+
+    /// Chooses the cluster, as for a fault if `prefers_host`. Only its host knows the dead brokers.
+    pub(crate) fn choose_name_source(&self, prefers_host: bool) -> Option<NameSource> {
+        let default =
+            if prefers_host { DefaultCluster::OwnFirst } else { DefaultCluster::PortFirst };
+        let host = match self.choose(default, false).ok()? {
+            chosen if prefers_host => self.host_of(chosen),
+            ChosenCluster::Named(own) | ChosenCluster::Found(own) if own.is_simulated() => {
+                Some(own.clone())
+            }
+            _ => None,
+        };
+        host.map(|own| NameSource::Host(own.socket)).or_else(|| self.names_from_brokers())
+    }
+}
+
+impl NameSource {
+    pub(crate) fn topics(&self) -> Option<Vec<KnownTopic>> {
+        match self {
+            NameSource::Host(socket) => query(socket, "topic list --internal"),
+            NameSource::Brokers(config) => {
+                let topics = queries::topics(&mut connect(config)?).ok()?.into_iter();
+                Some(
+                    topics
+                        .map(|one| KnownTopic { name: one.name, partitions: one.partition_count })
+                        .collect(),
+                )
+            }
+        }
+    }
+
+    pub(crate) fn groups(&self) -> Option<Vec<KnownGroup>> {
+        match self {
+            NameSource::Host(socket) => query(socket, "group list"),
+            NameSource::Brokers(config) => {
+                let groups = queries::groups(&mut connect(config)?).ok()?.into_iter();
+                Some(
+                    groups
+                        .map(|one| KnownGroup { name: one.name, group_type: one.group_type })
+                        .collect(),
+                )
+            }
+        }
+    }
+
+    pub(crate) fn topic_names(&self) -> Option<Vec<String>> {
+        Some(self.topics()?.into_iter().map(|topic| topic.name).collect())
+    }
+
+    pub(crate) fn group_names(&self) -> Option<Vec<String>> {
+        Some(self.groups()?.into_iter().map(|group| group.name).collect())
+    }
+
+    pub(crate) fn broker_ids(&self) -> Option<Vec<String>> {
+        match self {
+            NameSource::Host(socket) => {
+                let brokers: Vec<KnownBroker> = query(socket, "broker list")?;
+                Some(brokers.iter().map(|one| one.broker.to_string()).collect())
+            }
+            NameSource::Brokers(config) => {
+                let ids = topic_copy::fetch_broker_ids(&mut connect(config)?).ok()?;
+                Some(ids.iter().map(ToString::to_string).collect())
+            }
+        }
+    }
+
+    pub(crate) fn transactional_ids(&self) -> Option<Vec<String>> {
+        match self {
+            NameSource::Host(socket) => {
+                let known: Vec<KnownTransaction> = query(socket, "transaction list")?;
+                Some(known.into_iter().map(|one| one.transactional_id).collect())
+            }
+            NameSource::Brokers(config) => queries::transactional_ids(&mut connect(config)?).ok(),
+        }
+    }
+}
+
+fn connect(config: &ConnectionConfig) -> Option<TcpTransport> {
+    TcpTransport::from_config(config.clone()).ok()
+}
+
+fn query<T: DeserializeOwned>(socket: &Path, line: &str) -> Option<T> {
+    serde_json::from_value(own_clusters::query(socket, line)?).ok()
+}
+
+/// The result of a lookup, if it comes in time. A late one continues on its own thread.
+pub(crate) fn look_up_within<T: Send + 'static>(
+    timeout: Duration,
+    lookup: impl FnOnce() -> Option<T> + Send + 'static,
+) -> Option<T> {
+    let (sender, receiver) = mpsc::channel();
+    std::thread::Builder::new().spawn(move || sender.send(lookup()).is_ok()).ok()?;
+    receiver.recv_timeout(timeout).ok()?
+}
