@@ -82,7 +82,6 @@ topics --describe
 topics --list --zookeeper HOST:PORT
 groups --describe --all-groups
 groups --describe --group billing --members
-groups --reset-offsets --group billing --topic orders --shift-by 1
 logs orders
 version
 hael

@@ -1,9 +1,11 @@
 //! The command line with many spellings, encodings and scripts, and commands that wait.
 
+mod completion;
 #[cfg(target_os = "linux")]
 mod export_line;
 mod files;
 mod habits;
+mod mistakes;
 mod node_command;
 mod node_command_exits;
 mod records;

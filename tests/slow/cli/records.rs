@@ -10,10 +10,10 @@ use std::process::{Command, Output, Stdio};
 
 /// The exit code, output and messages of a command.
 #[derive(Debug)]
-struct Ended {
-    code: Option<i32>,
-    output: String,
-    messages: String,
+pub(super) struct Ended {
+    pub(super) code: Option<i32>,
+    pub(super) output: String,
+    pub(super) messages: String,
 }
 
 impl From<Output> for Ended {
@@ -24,10 +24,10 @@ impl From<Output> for Ended {
 }
 
 /// A shell in the folder of a cluster that has the topic `t`. The control socket is `control`.
-struct Shell(ServerProcess);
+pub(super) struct Shell(pub(super) ServerProcess);
 
 impl Shell {
-    fn new() -> Shell {
+    pub(super) fn new() -> Shell {
         let server = ServerProcess::start(&["--durability=memory"]);
         server.ctl("topic create t --partitions 1");
         let numbers: String = (0..60_000).map(|number| number.to_string() + "\n").collect();
@@ -35,7 +35,7 @@ impl Shell {
         Shell(server)
     }
 
-    fn command(&self, line: &str) -> Command {
+    pub(super) fn command(&self, line: &str) -> Command {
         let mut command = kafkarium_command(self.0.folder());
         command.current_dir(self.0.folder()).env("KAFKARIUM_SOCKET", "control");
         command.args(shlex::split(line).expect("words"));
@@ -44,7 +44,7 @@ impl Shell {
     }
 
     /// Runs a command that has to succeed, with input in a pipe.
-    fn run(&self, line: &str, input: &str) -> Ended {
+    pub(super) fn run(&self, line: &str, input: &str) -> Ended {
         let ended = Ended::from(run_with_input(&mut self.command(line), input));
         assert_eq!(ended.code, Some(0), "{line}: {ended:?}");
         ended
@@ -135,6 +135,24 @@ fn ctrl_c_in_the_middle_of_a_file_is_a_failure() {
     assert_eq!(ended.code, Some(1), "{ended:?}");
     assert_contains(&ended.messages, " of the first ");
     assert_contains(&ended.messages, "the rest of the input is not sent");
+}
+
+#[test]
+fn after_sigterm_both_jobs_report_how_far_they_got() {
+    let shell = Shell::new();
+    let producer = ChildProcess::spawn(&mut shell.command("produce t --file numbers --rate 20/s"));
+    let path = shell.0.folder().join("read");
+    let file = File::create(&path).expect("a file");
+    let consumer =
+        ChildProcess::spawn(shell.command("consume t -n 60000 --within 1h").stdout(file));
+    eventually("a record", || (path.metadata().ok()?.len() > 0).then_some(()));
+
+    for (child, progress) in [(consumer, "interrupted; read "), (producer, " of the first ")] {
+        child.signal(Signal::TERM);
+        let ended = Ended::from(child.wait_output());
+        assert_eq!(ended.code, Some(1), "{ended:?}");
+        assert_contains(&ended.messages, progress);
+    }
 }
 
 #[test]
