@@ -9,7 +9,12 @@ use kafkarium_tui::msg::Msg;
 const LONG_NAME: &str = "scoring-KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog";
 
 fn console_of(brokers: u8) -> SimulatedConsole {
-    SimulatedConsole::on(InteractiveSim::new(SimRun::interactive(7, brokers), 7), dark(), 80, 24)
+    SimulatedConsole::on(
+        InteractiveSim::new(SimRun::interactive(7, i32::from(brokers)), 7),
+        dark(),
+        80,
+        24,
+    )
 }
 
 /// The last letters of the names that start with `prefix`, in the order of their first rows.
