@@ -94,7 +94,10 @@ pub const CONDITIONS: &[(&str, &str)] = &[
         "min-isr orders-0 >= 2",
         "the smallest ISR that accepts a write with `acks=all`; unknown on an attached cluster",
     ),
-    ("lag billing < 10", "the lag of a consumer group, over all partitions"),
+    (
+        "lag billing < 10",
+        "the lag of a consumer group; a lower bound while an assigned partition has records and no commit",
+    ),
     (
         "expired billing = 0",
         "the records that retention has deleted before the group committed them",

@@ -96,7 +96,8 @@ impl ProduceRecordsCommandArgs {
         // Escapes are needed for bytes that the options would interpret, or cannot hold.
         let is_literal =
             |bytes: &Vec<u8>| std::str::from_utf8(bytes).is_ok_and(|text| !text.contains("%n"));
-        let escapes = !key.iter().chain(value).all(is_literal)
+        let escapes = draft.has_schema
+            || !key.iter().chain(value).all(is_literal)
             || headers
                 .iter()
                 .any(|(name, value)| name.contains('=') || !value.as_ref().is_some_and(is_literal));

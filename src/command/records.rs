@@ -42,11 +42,9 @@ pub struct ProduceFormInput {
     /// The partition. Without one it is chosen by the key, or else round-robin.
     pub partition: Option<i32>,
     pub record: RawRecordFields,
-    /// Whether the key is typed text, which a schema file encodes, and not the bytes of a record
-    /// that is sent again.
-    pub is_key_typed: bool,
-    /// The same for the value.
-    pub is_value_typed: bool,
+    /// Whether the topic has a schema. The form has applied it, so no schema file may encode the
+    /// record again.
+    pub has_schema: bool,
     /// How many acknowledgements to wait for.
     pub acks: Acks,
     /// How many times to send it.

@@ -1,6 +1,6 @@
 //! Counts what a broker's clients write and read, where the broker responds to them.
 //!
-//! Invariants: a request costs an addition for each partition with records. A report costs only
+//! Invariants: a request costs an addition or a lookup for each partition. A report costs only
 //! what has changed since the last one. Memory is bounded by the open connections, the topics that
 //! exist, and `CLOSED_MAX` connections that closed before a report, even if no report is ever
 //! taken.
@@ -9,7 +9,8 @@
 
 use crate::client_errors::{ResponseError, response_errors};
 use kafka_protocol::messages::{
-    ApiVersionsRequest, ProduceRequest, ProduceResponse, PushTelemetryRequest, ShareFetchResponse,
+    ApiVersionsRequest, FetchRequest, ProduceRequest, ProduceResponse, PushTelemetryRequest,
+    ShareFetchResponse,
 };
 use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -90,6 +91,15 @@ pub struct ReadReplicaChange {
     pub follower: Option<BrokerId>,
 }
 
+/// The offset at which a connection has begun to fetch a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FirstFetch {
+    pub partition: PartitionId,
+    pub offset: i64,
+    /// In the broker's time.
+    pub at: Instant,
+}
+
 /// The changes of a connection since the last report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConnectionTrafficReport {
@@ -106,6 +116,8 @@ pub struct ConnectionTrafficReport {
     pub measured: Option<ClientMetrics>,
     /// Partitions that it now reads from another replica.
     pub read_replicas: Vec<ReadReplicaChange>,
+    /// Partitions that it has begun to fetch.
+    pub first_fetches: Vec<FirstFetch>,
 }
 
 /// A batch that was sent and has no response yet.
@@ -135,6 +147,10 @@ struct ConnectionTrafficCounters {
     followers: BTreeMap<PartitionId, BrokerId>,
     /// Changes of these that were not reported yet.
     read_replicas: Vec<ReadReplicaChange>,
+    /// The lowest offset that it has fetched in each partition.
+    start_offsets: BTreeMap<PartitionId, i64>,
+    /// Changes of these that were not reported yet.
+    first_fetches: BTreeMap<PartitionId, FirstFetch>,
     reported_at: Instant,
     is_changed: bool,
 }
@@ -166,13 +182,11 @@ impl ClientTrafficCounters {
         let has_changed = match request {
             Request::Produce(produce) => counters.on_produce(token, produce, image),
             Request::Fetch(fetch) => {
-                let topics = fetch.topics.iter();
-                counters.on_fetch(
-                    topics.filter_map(|topic| {
-                        resolve_topic_id(image, &topic.topic, TopicId(topic.topic_id))
-                    }),
-                    now,
-                )
+                let has_new_start = counters.update_start_offsets(fetch, image, now);
+                let topics = fetch.topics.iter().filter_map(|topic| {
+                    resolve_topic_id(image, &topic.topic, TopicId(topic.topic_id))
+                });
+                counters.on_fetch(topics, now) || has_new_start
             }
             Request::ShareFetch(fetch) => {
                 counters.on_fetch(fetch.topics.iter().map(|topic| TopicId(topic.topic_id)), now)
@@ -287,6 +301,7 @@ impl ConnectionTrafficCounters {
             throttle_ms: std::mem::take(&mut self.throttle_ms),
             measured: self.measured.take(),
             read_replicas: std::mem::take(&mut self.read_replicas),
+            first_fetches: std::mem::take(&mut self.first_fetches).into_values().collect(),
         }
     }
 
@@ -298,8 +313,35 @@ impl ConnectionTrafficCounters {
             self.reads.retain(exists);
             self.flows.retain(|(topic, _), _| exists(topic));
             self.followers.retain(|partition, _| exists(&partition.topic));
+            self.start_offsets.retain(|partition, _| exists(&partition.topic));
+            self.first_fetches.retain(|partition, _| exists(&partition.topic));
             self.read_replicas.retain(|change| exists(&change.partition.topic));
         }
+    }
+
+    /// Notes the partitions that it fetches for the first time, or from a lower offset than ever.
+    /// Returns whether any are not reported yet.
+    fn update_start_offsets(
+        &mut self,
+        fetch: &FetchRequest,
+        image: &MetadataImage,
+        at: Instant,
+    ) -> bool {
+        for topic in &fetch.topics {
+            let Some(id) = resolve_topic_id(image, &topic.topic, TopicId(topic.topic_id)) else {
+                continue;
+            };
+            for requested in &topic.partitions {
+                let partition = PartitionId::new(id, requested.partition);
+                let offset = requested.fetch_offset;
+                let is_new = self.start_offsets.get(&partition).is_none_or(|start| offset < *start);
+                if is_new && image.partition(partition).is_some() {
+                    self.start_offsets.insert(partition, offset);
+                    self.first_fetches.insert(partition, FirstFetch { partition, offset, at });
+                }
+            }
+        }
+        !self.first_fetches.is_empty()
     }
 
     /// Records that it fetches topics. Returns whether that is new, or was last reported long ago.
@@ -560,7 +602,7 @@ mod tests {
     use kafka_protocol::messages::produce_response::{
         PartitionProduceResponse, TopicProduceResponse,
     };
-    use kafka_protocol::messages::{FetchRequest, HeartbeatRequest, TopicName};
+    use kafka_protocol::messages::{HeartbeatRequest, TopicName};
     use kafka_protocol::protocol::StrBytes;
     use kafkarium_engine::controller::image::TopicImage;
     use kafkarium_engine::controller::record::PartitionState;

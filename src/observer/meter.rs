@@ -1,76 +1,136 @@
-//! Rates as averages over about a second, and the ring buffers of samples for sparklines.
+//! The rates of counters, and the ring buffers of samples for sparklines.
 //!
 //! Invariants: a counter that falls (after a restart or a truncation) starts a new measurement
 //! instead of a huge rate. Ring buffers have a fixed length. A pause adds no sample.
 //!
 //! Not here: what is measured. Times are milliseconds of the cluster's clock.
 
+use kafkarium_view::Rate;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// After this long an anchor moves on: a rate is the mean over half a second to a second and a
-/// half.
-const ANCHOR_MS: u64 = 500;
+/// Of the increases of a counter in one slot of this length, only the last is kept.
+pub(crate) const SLOT_MS: u64 = 500;
+/// The shortest window of a mean.
+const WINDOW_MIN_MS: u64 = 2_000;
+/// The same in polls. The time of a polled increase is only known to one poll.
+const WINDOW_MIN_POLLS: u64 = 6;
+/// A window grows until the counter has risen by this much in it, or up to [`WINDOW_SLOW_MS`].
+const WINDOW_COUNT: u64 = 12;
+const WINDOW_SLOW_MS: u64 = 20_000;
+/// Increases that are further apart are separate bursts.
+const GAP_MAX_MS: u64 = 12_000;
+/// A single burst counts as the traffic of this time.
+const BURST_MS: u64 = 1_000;
 
-/// The rate of a counter.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The value of a counter at a time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Reading {
+    at_ms: u64,
+    value: u64,
+}
+
+/// The rate of a counter: its mean from one increase to a later one. So a steady rate reads the
+/// same between its increases, however rare they are. It is zero once the next one is overdue.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RateMeter {
-    /// The reading at the start of the present mean: its time and the counter's value. Recordings
-    /// store the pair.
-    from: Option<(u64, u64)>,
-    /// The reading at the start of the next mean.
-    next: (u64, u64),
-    per_second: u64,
+    #[serde(skip)]
+    last: Option<Reading>,
+    /// The reading before the first increase, until the increases alone are enough for a mean.
+    #[serde(skip)]
+    before_burst: Option<Reading>,
+    /// The increases in the window, the oldest first.
+    #[serde(skip)]
+    increases: Vec<Reading>,
+    #[serde(rename = "per_second")]
+    rate: Rate,
 }
 
 impl RateMeter {
     /// Takes a reading of the counter.
     pub(crate) fn record(&mut self, at_ms: u64, value: u64) {
-        // A counter or a time that has fallen starts a new measurement.
-        let Some((from_ms, from)) =
-            self.from.filter(|(from_ms, from)| *from <= value && *from_ms <= at_ms)
-        else {
-            *self = RateMeter { from: Some((at_ms, value)), next: (at_ms, value), per_second: 0 };
+        self.record_polled(at_ms, value, 0);
+    }
+
+    /// Takes a reading of a counter that only changes when it is polled, every `period_ms`.
+    pub(crate) fn record_polled(&mut self, at_ms: u64, value: u64, period_ms: u64) {
+        let reading = Reading { at_ms, value };
+        let Some(last) = self.last.filter(|last| last.value <= value && last.at_ms <= at_ms) else {
+            *self = RateMeter { last: Some(reading), ..RateMeter::default() };
             return;
         };
+        self.last = Some(reading);
 
-        let passed_ms = at_ms - from_ms;
-        if passed_ms > 0 {
-            let scaled = u128::from(value - from) * 1_000 / u128::from(passed_ms);
-            // A burst in the first milliseconds of a measurement is no rate yet.
-            let has_run = passed_ms >= ANCHOR_MS / 2;
-            self.per_second =
-                if has_run { u64::try_from(scaled).unwrap_or(u64::MAX) } else { self.per_second };
+        let gap_max_ms = GAP_MAX_MS + 2 * period_ms;
+        if self.increases.last().is_some_and(|newest| at_ms - newest.at_ms > gap_max_ms) {
+            self.increases = Vec::new();
         }
 
-        if at_ms - self.next.0 >= ANCHOR_MS {
-            self.from = Some(self.next);
-            self.next = (at_ms, value);
+        if value > last.value {
+            if self.increases.is_empty() {
+                self.before_burst = Some(last);
+            }
+            self.increases.pop_if(|newest| newest.at_ms / SLOT_MS == at_ms / SLOT_MS);
+            self.increases.push(reading);
+            self.shorten_window(reading, period_ms);
+        }
+        self.rate = self.mean(at_ms, period_ms);
+    }
+
+    /// Drops the readings that the mean up to `newest` does not need.
+    fn shorten_window(&mut self, newest: Reading, period_ms: u64) {
+        let is_long_enough = |start: &Reading| {
+            let window_ms = newest.at_ms - start.at_ms;
+            window_ms >= WINDOW_MIN_MS.max(WINDOW_MIN_POLLS * period_ms)
+                && (newest.value - start.value >= WINDOW_COUNT || window_ms >= WINDOW_SLOW_MS)
+        };
+        let start = self.increases.iter().rposition(is_long_enough).unwrap_or(0);
+        self.increases.drain(..start);
+
+        if newest.at_ms - self.increases[0].at_ms >= SLOT_MS.max(period_ms * 3 / 4) {
+            self.before_burst = None;
         }
     }
 
-    /// Takes a reading of a counter that is polled every `period_ms`. Until the next poll, the same
-    /// value is no new reading.
-    pub(crate) fn record_polled(&mut self, at_ms: u64, value: u64, period_ms: u64) {
-        let (last_ms, last_value) = self.next;
-        // Half a period more allows for a poll that is late.
-        let is_between_polls = (last_ms..last_ms + period_ms * 3 / 2).contains(&at_ms);
-        if !(self.from.is_some() && value == last_value && is_between_polls) {
-            self.record(at_ms, value);
+    fn mean(&self, at_ms: u64, period_ms: u64) -> Rate {
+        let (Some(oldest), Some(newest)) = (self.increases.first(), self.increases.last()) else {
+            return Rate::ZERO;
+        };
+
+        // An increase can be half a gap late, and is only seen at the next poll.
+        let gaps_ms = self.increases.windows(2).map(|pair| pair[1].at_ms - pair[0].at_ms);
+        let usual_gap_ms = gaps_ms.max().unwrap_or(0).max(period_ms);
+        if at_ms - newest.at_ms > BURST_MS.max(usual_gap_ms * 3 / 2 + SLOT_MS.max(period_ms)) {
+            return Rate::ZERO;
+        }
+
+        match self.before_burst {
+            Some(before) => {
+                let window_ms = (newest.at_ms - before.at_ms).max(BURST_MS).max(period_ms);
+                Rate::mean(newest.value - before.value, window_ms)
+            }
+            None => Rate::mean(newest.value - oldest.value, newest.at_ms - oldest.at_ms),
         }
     }
 
-    /// The mean rate per second.
-    pub(crate) fn per_second(&self) -> u64 {
-        self.per_second
+    pub(crate) fn rate(&self) -> Rate {
+        self.rate
     }
 
-    /// Whether another reading of the same value would change nothing.
+    /// The first slot whose increase counts for the rate; `None` without recent increases.
+    pub(crate) fn first_counted_slot(&self) -> Option<u64> {
+        Some(self.increases.first()?.at_ms / SLOT_MS + u64::from(self.before_burst.is_none()))
+    }
+
+    /// Whether another reading of the same value would not change the rate.
     pub(crate) fn is_redundant_sample(&self, value: u64) -> bool {
-        self.per_second == 0
-            && self.from.is_some_and(|(_, from)| from == value)
-            && self.next.1 == value
+        self.rate.is_zero() && self.last.is_some_and(|last| last.value == value)
+    }
+
+    /// The size of its window in a copy.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        size_of_val(self.increases.as_slice())
     }
 }
 
@@ -198,17 +258,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rate_is_the_mean_of_the_last_second_and_falls_to_zero() {
+    fn a_rate_is_the_mean_of_the_last_seconds_and_falls_to_zero() {
         let mut rate = RateMeter::default();
         for tick in 0..40_u64 {
             rate.record(tick * 100, 5_000 + tick * 20);
         }
-        assert_eq!(rate.per_second(), 200);
+        assert_eq!(rate.rate().rounded(), 200);
         let still = 5_000 + 39 * 20;
         for tick in 40..60_u64 {
             rate.record(tick * 100, still);
         }
-        assert_eq!(rate.per_second(), 0);
+        assert_eq!(rate.rate().rounded(), 0);
         assert!(rate.is_redundant_sample(still) && !rate.is_redundant_sample(still + 1));
     }
 
@@ -217,10 +277,10 @@ mod tests {
         let mut meter = RateMeter::default();
         for second in 0..20 {
             meter.record_polled(second * 1_000, second / 4 * 400, 4_000);
-            assert_eq!(meter.per_second(), if second < 4 { 0 } else { 100 }, "{second}");
+            assert_eq!(meter.rate().rounded(), if second < 4 { 0 } else { 100 }, "{second}");
         }
         (20..40).for_each(|second| meter.record_polled(second * 1_000, 1_600, 4_000));
-        assert_eq!(meter.per_second(), 0);
+        assert_eq!(meter.rate().rounded(), 0);
     }
 
     #[test]
@@ -228,9 +288,9 @@ mod tests {
         let mut rate = RateMeter::default();
         (0..20_u64).for_each(|tick| rate.record(tick * 100, 1_000_000 + tick));
         rate.record(2_000, 3);
-        assert_eq!(rate.per_second(), 0);
+        assert_eq!(rate.rate().rounded(), 0);
         (21..40_u64).for_each(|tick| rate.record(tick * 100, 3 + (tick - 20) * 10));
-        assert_eq!(rate.per_second(), 100);
+        assert_eq!(rate.rate().rounded(), 100);
     }
 
     #[test]

@@ -9,13 +9,14 @@
 
 use super::local::SchemaFiles;
 use super::wire::SchemaId;
-use super::{Json, ParsedSchema, RawSchema, SchemaReference, SchemaSerializer, wire};
+use super::{Json, ParsedSchema, RawSchema, SchemaReference, SchemaSerializer, SchemaType, wire};
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::http;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use ureq::http::StatusCode;
 
 /// The timeout of requests to the registry.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -52,6 +53,15 @@ impl RecentSchemas {
             self.by_id.remove(&oldest);
         }
     }
+}
+
+/// A schema of the registry, for a producer.
+#[derive(Debug)]
+pub struct RegisteredSerializer {
+    pub kind: SchemaType,
+    /// `orders-value, version 3`, or `schema 7`.
+    pub origin: String,
+    pub serializer: SchemaSerializer,
 }
 
 /// Fetches schemas from a schema registry, caches them by id, and decodes records with them.
@@ -92,6 +102,20 @@ impl SchemaCache {
 
     /// Sends a GET, or a POST if there is a body.
     fn send_request(&self, path: &str, body: Option<&Json>) -> Result<Json, String> {
+        let (status, text) = self.exchange(path, body)?;
+        self.parse_response(status, &text)
+    }
+
+    /// Sends a GET. `None`: the registry has nothing at this path.
+    fn fetch_if_exists(&self, path: &str) -> Result<Option<Json>, String> {
+        match self.exchange(path, None)? {
+            (StatusCode::NOT_FOUND, _) => Ok(None),
+            (status, text) => self.parse_response(status, &text).map(Some),
+        }
+    }
+
+    /// The status and the body of the response to a request.
+    fn exchange(&self, path: &str, body: Option<&Json>) -> Result<(StatusCode, String), String> {
         let url = &self.config.url;
         let mut request = ureq::http::Request::builder()
             .uri(format!("{url}{path}"))
@@ -110,15 +134,20 @@ impl SchemaCache {
         };
         let mut response = response.map_err(|error| failed(error.into()))?.map_err(failed)?;
         let text = response.body_mut().read_to_string().map_err(failed)?;
-        let json = Json::parse(&text);
-        if response.status().is_success() {
+        Ok((response.status(), text))
+    }
+
+    fn parse_response(&self, status: StatusCode, text: &str) -> Result<Json, String> {
+        let url = &self.config.url;
+        let json = Json::parse(text);
+        if status.is_success() {
             return json.map_err(|_| format!("{url} answers no JSON: it is not a schema registry"));
         }
         let message = json
             .ok()
             .and_then(|json| json.get_str("message").map(str::to_owned))
             .unwrap_or_default();
-        Err(format!("the schema registry refuses ({}): {message}", response.status().as_u16()))
+        Err(format!("the schema registry refuses ({}): {message}", status.as_u16()))
     }
 
     fn parse_schema(&self, json: &Json) -> Result<ParsedSchema, String> {
@@ -240,10 +269,49 @@ impl SchemaCache {
     /// If there is none, or the registry does not respond.
     pub fn fetch_serializer(&self, subject: &str) -> Result<SchemaSerializer, String> {
         let json = self.fetch_version(subject, None)?;
-        let id = json.get("id").and_then(Json::as_i64).and_then(|id| i32::try_from(id).ok());
-        let id = id.ok_or_else(|| format!("the schema registry reports no id for {subject}"))?;
-        Ok(SchemaSerializer::for_registry(id, self.parse_schema(&json)?))
+        Ok(SchemaSerializer::for_registry(schema_id(&json, subject)?, self.parse_schema(&json)?))
     }
+
+    /// The latest schema of a subject; `None` if there is no such subject.
+    ///
+    /// # Errors
+    /// If the registry refuses or does not respond, or the schema is invalid.
+    pub fn find_latest(&self, subject: &str) -> Result<Option<RegisteredSerializer>, String> {
+        let path = format!("/subjects/{}/versions/latest", percent_encode(subject));
+        let Some(json) = self.fetch_if_exists(&path)? else { return Ok(None) };
+
+        let origin = match json.get("version").and_then(Json::as_i64) {
+            Some(version) => format!("{subject}, version {version}"),
+            None => subject.to_owned(),
+        };
+        self.to_serializer(schema_id(&json, subject)?, &json, origin).map(Some)
+    }
+
+    /// The schema with an id; `None` if there is none.
+    ///
+    /// # Errors
+    /// As for [`SchemaCache::find_latest`].
+    pub fn find_by_id(&self, id: i32) -> Result<Option<RegisteredSerializer>, String> {
+        let json = self.fetch_if_exists(&format!("/schemas/ids/{id}"))?;
+        json.map(|json| self.to_serializer(id, &json, format!("schema {id}"))).transpose()
+    }
+
+    fn to_serializer(
+        &self,
+        id: i32,
+        json: &Json,
+        origin: String,
+    ) -> Result<RegisteredSerializer, String> {
+        let kind = RawSchema::from_json(json).map_err(|error| error.message)?.kind;
+        let serializer = SchemaSerializer::for_registry(id, self.parse_schema(json)?);
+        Ok(RegisteredSerializer { kind, origin, serializer })
+    }
+}
+
+/// The id in a version of a subject.
+fn schema_id(version: &Json, subject: &str) -> Result<i32, String> {
+    let id = version.get("id").and_then(Json::as_i64).and_then(|id| i32::try_from(id).ok());
+    id.ok_or_else(|| format!("the schema registry reports no id for {subject}"))
 }
 
 /// A name, escaped for a path.

@@ -91,6 +91,11 @@ impl TopicSchemas {
         self.find_file(topic, part).map(|file| &file.serializer)
     }
 
+    /// The name of that file, without its folder.
+    pub fn file_name(&self, topic: &str, part: KeyOrValue) -> Option<&str> {
+        self.find_file(topic, part).map(|file| file.schema.name())
+    }
+
     /// Replaces a key or value by its encoding, if its topic has a schema file for it.
     ///
     /// # Errors

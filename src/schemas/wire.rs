@@ -40,11 +40,16 @@ impl fmt::Display for SchemaId {
 
 /// The header that names the schema of a record's key or value.
 pub fn id_header(headers: &[(String, Option<Bytes>)], part: KeyOrValue) -> Option<&Bytes> {
-    let name = match part {
+    let name = id_header_name(part);
+    headers.iter().rev().find(|(other, _)| other == name)?.1.as_ref()
+}
+
+/// The name of that header.
+pub fn id_header_name(part: KeyOrValue) -> &'static str {
+    match part {
         KeyOrValue::Key => "__key_schema_id",
         KeyOrValue::Value => "__value_schema_id",
-    };
-    headers.iter().rev().find(|(other, _)| other == name)?.1.as_ref()
+    }
 }
 
 /// The schema in a header, and the bytes that follow it in a prefix: Protobuf's message indexes.

@@ -12,7 +12,6 @@ use kafkarium_command::{
     Reply,
 };
 use kafkarium_net::wall_ms;
-use kafkarium_schemas::KeyOrValue;
 use kafkarium_view::OwnClient;
 use kafkarium_view::inventory::WorkloadInventory;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
@@ -95,17 +94,10 @@ impl WorkloadLauncher for &WorkloadTasks {
 
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs, is_new_topic: bool) -> Reply {
         // With escapes the user gives the bytes.
-        let parts =
-            if produce.escapes { Vec::new() } else { vec![KeyOrValue::Key, KeyOrValue::Value] };
+        let schemas = if produce.escapes { None } else { self.schemas() };
         let config = self.connection_config(jobs::CLIENT_ID);
-        self.run_job(jobs::produce_generated(
-            config,
-            produce.clone(),
-            self.schemas(),
-            parts,
-            is_new_topic,
-        ))
-        .unwrap_or_else(|| Reply::failed("the producer ended without a result"))
+        self.run_job(jobs::produce_generated(config, produce.clone(), schemas, is_new_topic))
+            .unwrap_or_else(|| Reply::failed("the producer ended without a result"))
     }
 
     fn start_consumer(&mut self, join: &BackgroundConsumerSpec) -> bool {

@@ -7,6 +7,7 @@
 //! Not here: commands (each host's `execute`), and the view (`observation`).
 
 use crate::WorkloadTasks;
+use crate::encodings::EncodingsLookup;
 use crate::save_records::RecordSaver;
 use kafkarium_command::{Command, ConsoleCommandOutcome, ProduceFormInput, Reply, execute_line};
 use kafkarium_view::{
@@ -69,6 +70,7 @@ pub struct ConsoleClientTasks {
     tails: Vec<TailId>,
     /// Replies to lines that the console runs by itself.
     background_replies: ReplyChannel<(String, Reply)>,
+    pub encodings: EncodingsLookup,
     /// `None`: the console has no SQL.
     pub start_sql: Option<StartSqlQuery>,
     sql_query: Option<Box<dyn RunningSqlQuery>>,

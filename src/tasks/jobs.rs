@@ -80,25 +80,19 @@ pub async fn step_consume<K: RecordSink>(driver: &mut ConsumeDriver<K>) -> Insta
     now
 }
 
-/// Generated records, of which the schema files of their topic encode some parts.
+/// Generated records, which the schema files of their topic encode.
 struct EncodedRecords {
     records: GeneratedRecords,
     topic: String,
     schemas: Option<Arc<TopicSchemas>>,
-    parts: Vec<KeyOrValue>,
 }
 
 impl RecordSource for EncodedRecords {
     fn next_record(&mut self, wall_ms: i64) -> Result<NextRecord, String> {
         let mut next = self.records.next_record(wall_ms)?;
         if let (NextRecord::Ready(record), Some(schemas)) = (&mut next, &self.schemas) {
-            for &part in &self.parts {
-                let bytes = match part {
-                    KeyOrValue::Key => &mut record.key,
-                    KeyOrValue::Value => &mut record.value,
-                };
-                schemas.encode_in_place(&self.topic, part, bytes)?;
-            }
+            schemas.encode_in_place(&self.topic, KeyOrValue::Key, &mut record.key)?;
+            schemas.encode_in_place(&self.topic, KeyOrValue::Value, &mut record.value)?;
         }
         Ok(next)
     }
@@ -108,17 +102,16 @@ impl RecordSource for EncodedRecords {
     }
 }
 
-/// Writes the records of a command. The schema files of `schemas` encode their `parts`.
+/// Writes the records of a command. The schema files of `schemas` encode them.
 pub(super) async fn produce_generated(
     config: ConnectionConfig,
     produce: ProduceRecordsCommandArgs,
     schemas: Option<Arc<TopicSchemas>>,
-    parts: Vec<KeyOrValue>,
     is_new_topic: bool,
 ) -> Reply {
     let options = ProduceJobOptions::from_command(&produce, Entrance::Language);
     let records = GeneratedRecords::new(&produce, Entrance::Language);
-    let source = EncodedRecords { records, topic: produce.topic, schemas, parts };
+    let source = EncodedRecords { records, topic: produce.topic, schemas };
 
     let mut driver =
         TcpClientDriver::from_config(ProduceJob::new(options, source, Instant::ZERO), config);

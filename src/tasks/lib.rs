@@ -9,6 +9,7 @@
 mod clients;
 pub mod console;
 mod consumer;
+pub mod encodings;
 pub mod jobs;
 mod ledger_consumer;
 mod load;
@@ -27,7 +28,7 @@ use kafkarium_net::address::BrokerAddress;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::wall_ms;
 use kafkarium_schemas::cache::SchemaCache;
-use kafkarium_schemas::{KeyOrValue, TopicSchemaFile, TopicSchemas};
+use kafkarium_schemas::{TopicSchemaFile, TopicSchemas};
 use kafkarium_view::ledger::{Ledger, LedgerReport, WorkloadId};
 use kafkarium_view::{TailId, TailUpdate, TopicTailRequest};
 use kafkarium_workload::job::{CollectorLimit, ConsumeJobOptions};
@@ -322,13 +323,11 @@ impl WorkloadTasks {
         draft: &ProduceFormInput,
         done: impl FnOnce(Result<String, String>) + Send + 'static,
     ) -> WorkloadTaskAbortHandle {
-        let typed =
-            [(KeyOrValue::Key, draft.is_key_typed), (KeyOrValue::Value, draft.is_value_typed)];
+        // The form has encoded them.
         let written = jobs::produce_generated(
             self.shared.connection_config(jobs::CLIENT_ID),
             ProduceRecordsCommandArgs::from_form(draft),
-            self.shared.schemas(),
-            typed.into_iter().filter_map(|(part, is_typed)| is_typed.then_some(part)).collect(),
+            None,
             false,
         );
 

@@ -14,7 +14,7 @@ use crate::model::Model;
 use crate::msg::{Cmd, CommandEffectPreview, Msg, TOPICS_MAX};
 use crate::theme::Theme;
 use crate::update::side_effects::with_side_effect;
-use crate::update::update;
+use crate::update::{encodings, update};
 use kafkarium_view::{
     ConsoleBackend, LessonReaderAction, SqlQueryState, TailDirection, TailId, TailUpdate,
     ViewChangeLevel, ViewRequest, ViewTimeMode,
@@ -179,6 +179,13 @@ impl ConsoleModelDriver {
         if let Some((line, reply)) = backend.poll_read_only_reply() {
             self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             self.dispatch_message(backend, Msg::QueryReply(line, reply));
+        }
+
+        if let Some(request) = encodings::pending_request(&self.model)
+            && let Some(msg) = self.execute_command(backend, Cmd::RequestEncodings(request))
+        {
+            self.pending_change = ViewChangeLevel::State;
+            self.dispatch_message(backend, msg);
         }
 
         let change = backend.poll_change();
@@ -348,6 +355,9 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
                 Some(_) => Ok(request.progress_text()),
                 None => Err("no client can connect to this cluster".to_owned()),
             }))
+        }
+        Cmd::RequestEncodings(request) => {
+            backend.poll_encodings(&request).map(|found| Msg::Encodings(request, found))
         }
         Cmd::RequestTopics(containing) => {
             Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX)))

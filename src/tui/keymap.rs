@@ -201,6 +201,12 @@ pub(crate) const NEW_TOPIC: KeyBinding =
         .with_requirement(KeyBindingRequirement::Change)
         .with_commands(&["topic create"])
         .live_only();
+/// Deletes all records in the topic of the selected partition.
+pub(crate) const EMPTY_TOPIC: KeyBinding =
+    key_binding("E", "empty the topic", changes::empty_topic)
+        .with_requirement(KeyBindingRequirement::Change)
+        .with_commands(&["topic empty"])
+        .live_only();
 /// Deletes the topic of the selected partition.
 pub(crate) const DELETE_TOPIC: KeyBinding =
     key_binding("D", "delete the topic", changes::delete_topic)

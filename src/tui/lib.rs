@@ -47,6 +47,7 @@ mod selection;
 pub mod terminal;
 pub mod text_input;
 pub mod theme;
+mod typed_values;
 pub mod update;
 pub mod widgets;
 

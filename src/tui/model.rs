@@ -117,18 +117,9 @@ pub struct Model {
     /// The time axis when the mouse was pressed on it: a drag refers to it although the timeline
     /// moves.
     pub drag_axis: Option<TimeAxis>,
-    pub schema_file_topics: SchemaFileTopics,
     /// The user's zone. A simulated cluster is shown in UTC, so that it looks the same on every
     /// machine.
     pub time_zone: LocalTimeZone,
-}
-
-/// The topics for which the host encodes typed keys and values with a schema file: each a name, or
-/// a prefix and `*`.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct SchemaFileTopics {
-    pub keys: Vec<String>,
-    pub values: Vec<String>,
 }
 
 /// A time in the recording of a live cluster.

@@ -6,7 +6,7 @@ use kafkarium_command::{CommandDoc, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_view::{
     ClusterView, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction, NewScramCredential,
     PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, TailDirection, TailUpdate,
-    TopicSummary, TopicTailRequest,
+    TopicEncodings, TopicEncodingsRequest, TopicSummary, TopicTailRequest,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -45,6 +45,8 @@ pub enum Msg {
     ClusterSwitched(Arc<[CommandDoc]>),
     /// The response to [`Cmd::RequestTopics`].
     Topics(Vec<TopicSummary>),
+    /// The response to [`Cmd::RequestEncodings`].
+    Encodings(TopicEncodingsRequest, TopicEncodings),
     /// Records of an open tail.
     Tail(TailUpdate),
     /// The state of [`Cmd::RunSql`].
@@ -111,6 +113,8 @@ pub enum Cmd {
     Complete(String),
     /// Topics whose name contains this.
     RequestTopics(String),
+    /// Request the schemas of a topic. The loop repeats it until there is a response.
+    RequestEncodings(TopicEncodingsRequest),
     /// Open the records of a topic. [`super::update`] resolves it.
     OpenRecords(TopicTailRequest),
     /// Open a tail, in place of the one with its direction.

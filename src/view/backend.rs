@@ -8,7 +8,7 @@
 
 use super::{
     ClusterView, LessonReaderAction, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState,
-    TailId, TailUpdate, TopicTailRequest, ViewRequest,
+    TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicTailRequest, ViewRequest,
 };
 use crate::command_history::ClusterCommandHistory;
 use kafkarium_client::sasl::NewScramCredential;
@@ -83,6 +83,12 @@ pub trait ConsoleBackend {
 
     /// At most `limit` topics whose name contains `containing`, by name, internal ones last.
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary>;
+
+    /// The schemas of a topic; `None` while a registry has yet to respond. Cheap: called every few
+    /// milliseconds until then.
+    fn poll_encodings(&mut self, _request: &TopicEncodingsRequest) -> Option<TopicEncodings> {
+        Some(TopicEncodings::default())
+    }
 
     /// Sends records by hand. The result arrives through [`ConsoleBackend::take_replies`].
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId;

@@ -5,7 +5,7 @@
 //!
 //! Not here: the display.
 
-use super::BrokerId;
+use super::{BrokerId, Rate};
 use crate::ClusterView;
 use kafkarium_faults::FaultGlyphKind;
 use serde::{Deserialize, Serialize};
@@ -40,7 +40,7 @@ pub struct BrokerCard {
     /// Bytes a second out to consumers.
     pub bytes_out_per_s: Option<u64>,
     /// Records a second appended by the partitions it leads.
-    pub records_in_per_s: u64,
+    pub records_in_per_s: Rate,
     /// Past values of `bytes_in_per_s`, or of `records_in_per_s` where bytes are not known, oldest
     /// first.
     pub in_history: Vec<u64>,

@@ -276,7 +276,8 @@ pub struct GroupMember {
     pub client: Arc<str>,
     /// Its `group.instance.id`.
     pub instance: Option<Arc<str>>,
-    /// The time of its last request; `None` while it waits for the coordinator's response.
+    /// The time of its last request; `None` while it waits for the coordinator's response, and
+    /// without [`GroupMember::has_session`].
     pub last_request_ms: Option<u64>,
     /// Its session timeout, in milliseconds.
     pub session_timeout_ms: u64,
@@ -303,6 +304,11 @@ pub struct GroupMember {
 }
 
 impl GroupMember {
+    /// Whether its requests and timeouts are known. Kafka does not report them to clients.
+    pub fn has_session(&self) -> bool {
+        self.session_timeout_ms > 0
+    }
+
     /// Its name for people: its instance id, or its client id with the start of the unique part of
     /// its member id.
     pub fn label(&self) -> String {
@@ -369,6 +375,12 @@ pub const STUCK_AFTER_MS: u64 = 8_000;
 pub const FIRST_COMMIT_TIMEOUT_MS: u64 = 90_000;
 
 impl GroupDetail {
+    /// How many members have joined the present rebalance; `None` if that is not reported.
+    pub fn joined_members(&self) -> Option<usize> {
+        let joined = self.members.iter().filter(|member| member.last_request_ms.is_none());
+        self.members.iter().all(GroupMember::has_session).then(|| joined.count())
+    }
+
     /// Whether its members share records.
     pub fn is_share_group(&self) -> bool {
         self.other_kind.as_deref() == Some(SHARE_GROUP_TYPE)

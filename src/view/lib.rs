@@ -24,6 +24,7 @@ pub mod cluster_api;
 pub mod command_history;
 mod conceal;
 mod diagnosis;
+mod encodings;
 pub mod event_buffer;
 mod faults;
 mod forecast;
@@ -41,6 +42,7 @@ mod partition_detail;
 mod partition_name;
 mod pipelines;
 mod quorum;
+mod rate;
 pub mod record_access;
 pub mod record_pairs;
 mod recorded;
@@ -63,6 +65,7 @@ pub use client_errors::{
 };
 pub use clock::{ClusterTime, SimulationInfo, ViewTimeMode, format_time_range};
 pub use diagnosis::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
+pub use encodings::{FieldEncoding, TopicEncodings, TopicEncodingsRequest};
 pub use faults::{LinkTraffic, NetworkLinkView};
 pub use forecast::{
     CommandEffectSeverity, PredictedCommandEffect, PredictedOutcome, format_partition_names,
@@ -106,6 +109,7 @@ pub use quorum::{
     QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry,
     VoterAnswer,
 };
+pub use rate::Rate;
 pub use recorded::RecordedTimeRange;
 pub use recorded::write_recording_file;
 pub use rules::{InvariantVerdict, ObservedInvariantViolation, RULE_NAMES};
@@ -406,7 +410,7 @@ pub struct PartitionHealthCounts {
     /// Bytes a second to consumers.
     pub bytes_out_per_s: Option<u64>,
     /// Records a second appended by leaders.
-    pub records_in_per_s: u64,
+    pub records_in_per_s: Rate,
     /// Partitions that are being reassigned to other brokers.
     pub moving: u32,
     /// Bytes that their new replicas have copied.
@@ -479,7 +483,7 @@ pub struct PartitionRow {
     /// The high watermark; `None` if it is not known now.
     pub high_watermark: Option<i64>,
     /// Records a second by which the high watermark grows.
-    pub records_per_s: Option<u64>,
+    pub records_per_s: Option<Rate>,
     /// Since when the high watermark does not move although it should.
     pub stalled_since_ms: Option<u64>,
     /// Why it stalls or has no leader, in a few words: `waits for 5`.

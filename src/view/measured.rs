@@ -47,6 +47,14 @@ impl Measured {
         if let Measured::Current(value) = self { Some(value) } else { None }
     }
 
+    /// The number if it is current, or its lower bound.
+    pub fn lower_bound(self) -> Option<u64> {
+        match self {
+            Measured::Current(value) | Measured::AtLeast(value) => Some(value),
+            _ => None,
+        }
+    }
+
     /// Whether a current number needs a further response.
     pub fn is_pending(self) -> bool {
         matches!(self, Measured::Awaited | Measured::Old { .. })

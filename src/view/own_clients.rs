@@ -1,5 +1,6 @@
 //! The producers and consumers that commands have started on the console's side.
 
+use crate::Rate;
 use kafkarium_command::values::RecordRate;
 use std::sync::Arc;
 
@@ -17,7 +18,7 @@ pub struct OwnClient {
     /// The acknowledged records of a load.
     pub acked: u64,
     /// Their rate, which the observer measures.
-    pub acked_per_s: u64,
+    pub acked_per_s: Rate,
     /// Whether a load is paused. The pause of a consumer is a fault.
     pub is_paused: bool,
 }

@@ -6,7 +6,7 @@
 //!
 //! Not here: the display, and records.
 
-use super::{BrokerId, InSyncCount, PartitionName, ReplicaSyncStatus};
+use super::{BrokerId, InSyncCount, PartitionName, Rate, ReplicaSyncStatus};
 use kafkarium_base::log_summary::{BatchSummary, ProducerStateDetail};
 use std::sync::Arc;
 
@@ -42,7 +42,7 @@ pub struct PartitionDetailView {
     pub min_isr: u32,
     pub high_watermark: Option<i64>,
     /// Records a second by which it grows.
-    pub records_per_s: Option<u64>,
+    pub records_per_s: Option<Rate>,
     /// Since when it does not move although it should.
     pub stalled_since_ms: Option<u64>,
     pub writes: PartitionWriteState,

@@ -6,8 +6,8 @@
 //!
 //! Not here: how applications are found (`pipelines`), and the display.
 
-use super::Measured;
 use super::PartitionSeverity;
+use super::{Measured, Rate};
 use kafkarium_base::format::format_duration;
 use kafkarium_command::predicate::PipelinePredicateDirection;
 use kafkarium_protocol::telemetry::ClientMetrics;
@@ -142,9 +142,11 @@ pub struct LocalProcess {
 pub struct PipelineEdge {
     pub topic: Arc<str>,
     /// Records a second; `None` if they are not counted.
-    pub records_per_s: Option<u64>,
+    #[schema(value_type = Option<u64>)]
+    pub records_per_s: Option<Rate>,
     /// Records a second that the group commits, averaged over a quarter of a minute.
-    pub commits_per_s: Option<u64>,
+    #[schema(value_type = Option<u64>)]
+    pub commits_per_s: Option<Rate>,
     /// Bytes a second, as they are on the wire.
     pub bytes_per_s: Option<u64>,
     /// The lag of the group's committed offsets, in records.
@@ -166,7 +168,8 @@ pub struct PipelineTopic {
     pub name: Arc<str>,
     pub partitions: usize,
     /// Records a second that all producers write to it.
-    pub records_per_s: u64,
+    #[schema(value_type = u64)]
+    pub records_per_s: Rate,
     /// The severity of its worst partition.
     #[serde(skip)]
     pub severity: PartitionSeverity,
@@ -187,9 +190,11 @@ pub struct PipelineBottleneck {
     /// The age of the oldest record that waits, in milliseconds.
     pub behind_ms: u64,
     /// Records a second that it reads.
-    pub takes_per_s: u64,
+    #[schema(value_type = u64)]
+    pub takes_per_s: Rate,
     /// Records a second that are written.
-    pub offered_per_s: u64,
+    #[schema(value_type = u64)]
+    pub offered_per_s: Rate,
 }
 
 impl fmt::Display for PipelineBottleneck {
@@ -252,5 +257,5 @@ fn serialize_if_current<S: serde::Serializer>(
     lag: &Measured,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    lag.current().serialize(serializer)
+    lag.lower_bound().serialize(serializer)
 }

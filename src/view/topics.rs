@@ -5,7 +5,7 @@
 //!
 //! Not here: the display, and the valid values of settings (`base::config_table`).
 
-use super::{BrokerId, Measured, PartitionRow, PartitionSeverity};
+use super::{BrokerId, Measured, PartitionRow, PartitionSeverity, Rate};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -100,7 +100,7 @@ pub struct TopicRow {
     /// Partitions that move to other brokers.
     pub moving: u32,
     /// Records a second appended by the leaders.
-    pub records_per_s: u64,
+    pub records_per_s: Rate,
     /// Past values of `records_per_s`, one a second, oldest first.
     pub rate_history: Vec<u64>,
     /// Bytes in the leaders' logs, if they are known.

@@ -552,8 +552,6 @@ fn examples_for_any_cluster(takes_all: bool) -> Vec<String> {
     for line in &mut lines {
         // No record may expire while the test runs.
         *line = line.replace("retention.ms=60000", "retention.ms=60000000");
-        // An application has running members, which would prevent the resets of `billing`.
-        *line = line.replace("pipelines billing", "pipelines shipping");
     }
 
     lines.sort_by_cached_key(|line| {
@@ -615,7 +613,7 @@ fn every_entrance_runs_the_examples_alike_on_a_healthy_cluster() {
     }
 
     let exit_codes = compare_ways(&[], &lines);
-    assert_eq!(exit_codes["pipelines shipping"], 0);
+    assert_eq!(exit_codes["pipelines billing"], 0);
     assert_eq!(exit_codes["consume orders --from earliest --max 10"], 0);
     assert_eq!(exit_codes["group reset billing --all-topics --to latest"], 0);
 }

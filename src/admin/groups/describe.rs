@@ -218,7 +218,7 @@ fn from_classic_group(found: classic::DescribedGroup) -> GroupDescription {
     }
 }
 
-fn from_classic_member(
+pub(super) fn from_classic_member(
     member: classic::DescribedGroupMember,
     is_consumers: bool,
 ) -> MemberDescription {
@@ -247,7 +247,7 @@ fn from_consumer_group(found: newer::DescribedGroup) -> GroupDescription {
     }
 }
 
-fn from_consumer_member(member: newer::Member) -> MemberDescription {
+pub(super) fn from_consumer_member(member: newer::Member) -> MemberDescription {
     let mut assigned = Vec::new();
     for topic in &member.assignment.topic_partitions {
         assigned.extend(

@@ -4,6 +4,7 @@
 //! value that cannot be found is unknown, and never 0.
 
 use super::super::{Transport, fetch_metadata, send_request, topics};
+use super::description::{CONSUMER, MemberDescription};
 use super::list::ListedGroup;
 use super::{
     OffsetsByPartition, PLACEHOLDER, describe, fetch_committed, share_groups, to_group_id,
@@ -32,7 +33,8 @@ const CONSUMER_GROUP_TYPE: &str = "consumer";
 pub(super) struct TotalLag {
     /// `None` if no partition has a known lag.
     pub(super) records: Option<u64>,
-    /// The committed offsets, or the end of a partition, are unknown.
+    /// The committed offsets, or the end of a partition, are unknown. Or an assigned partition
+    /// has had records, and has no commit.
     pub(super) is_incomplete: bool,
 }
 
@@ -67,7 +69,7 @@ pub(super) struct GroupActivity {
 /// What was found of the groups, by their names.
 #[derive(Default)]
 struct Measurements {
-    members: BTreeMap<String, usize>,
+    members: BTreeMap<String, Vec<MemberDescription>>,
     offsets: BTreeMap<String, OffsetsByPartition>,
     lags: BTreeMap<String, TotalLag>,
 }
@@ -91,24 +93,33 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
     for ((coordinator, is_consumer_protocol), names) in batches {
         for names in names.chunks(GROUPS_PER_REQUEST) {
             found.members.extend(
-                count_members(names, is_consumer_protocol, coordinator, transport)
+                fetch_members(names, is_consumer_protocol, coordinator, transport)
                     .unwrap_or_default(),
             );
             found.offsets.extend(fetch_offsets(names, coordinator, transport));
         }
     }
 
-    let read: BTreeSet<&(String, i32)> = found.offsets.values().flat_map(BTreeMap::keys).collect();
+    let assigned = found.members.values().flatten().flat_map(|member| &member.assigned);
+    let read: BTreeSet<&(String, i32)> =
+        found.offsets.values().flat_map(BTreeMap::keys).chain(assigned).collect();
     let ends = fetch_ends(&read, transport);
     for (name, offsets) in &found.offsets {
         let lags =
             offsets.iter().map(|(partition, offset)| Some(lag(*offset, *ends.get(partition)?)));
-        found.lags.insert(name.clone(), TotalLag::of(lags));
+        let mut total = TotalLag::of(lags);
+
+        let members = found.members.get(name).into_iter().flatten();
+        let lacks_commit = members
+            .flat_map(|member| &member.assigned)
+            .any(|partition| !offsets.contains_key(partition) && ends.get(partition) != Some(&0));
+        total.is_incomplete |= lacks_commit && total.records.is_some();
+        found.lags.insert(name.clone(), total);
     }
 
     for group in groups {
         group.activity = Some(GroupActivity {
-            members: found.members.get(&group.name).copied(),
+            members: found.members.get(&group.name).map(Vec::len),
             lag: found.lags.get(&group.name).copied().unwrap_or(TotalLag::UNKNOWN),
         });
     }
@@ -123,7 +134,7 @@ impl Measurements {
             // The cluster only lists this kind of group.
             _ => return,
         };
-        self.members.insert(name.clone(), description.members.len());
+        self.members.insert(name.clone(), description.members);
 
         if description.protocol_type != SHARE_GROUP_TYPE {
             self.offsets.extend(fetch_offsets(&[name], *coordinator, transport));
@@ -136,22 +147,24 @@ impl Measurements {
     }
 }
 
-fn count_members(
+fn fetch_members(
     names: &[&str],
     is_consumer_protocol: bool,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
-) -> Result<Vec<(String, usize)>, AdminError> {
+) -> Result<Vec<(String, Vec<MemberDescription>)>, AdminError> {
     let to = DestinationBroker::Broker(coordinator);
     let ids = names.iter().map(|name| to_group_id(name)).collect();
+    let mut found = Vec::new();
 
     if is_consumer_protocol {
         let request = ConsumerGroupDescribeRequest::default().with_group_ids(ids);
         let groups = send_request!(transport, to, ConsumerGroupDescribe, request)?.groups;
-        let described = groups.iter().filter(|group| group.error_code == 0);
-        return Ok(described
-            .map(|group| (group.group_id.to_string(), group.members.len()))
-            .collect());
+        for group in groups.into_iter().filter(|group| group.error_code == 0) {
+            let members = group.members.into_iter().map(describe::from_consumer_member);
+            found.push((group.group_id.to_string(), members.collect()));
+        }
+        return Ok(found);
     }
 
     let groups = send_request!(
@@ -161,8 +174,15 @@ fn count_members(
         DescribeGroupsRequest::default().with_groups(ids)
     )?
     .groups;
-    let described = groups.iter().filter(|group| group.error_code == 0);
-    Ok(described.map(|group| (group.group_id.to_string(), group.members.len())).collect())
+    for group in groups.into_iter().filter(|group| group.error_code == 0) {
+        let is_consumers = &*group.protocol_type == CONSUMER;
+        let members = group
+            .members
+            .into_iter()
+            .map(|member| describe::from_classic_member(member, is_consumers));
+        found.push((group.group_id.to_string(), members.collect()));
+    }
+    Ok(found)
 }
 
 /// The committed offsets of those groups for which the coordinator returns them.

@@ -6,7 +6,6 @@ use crate::cli::exit::{CliError, ExitStatus};
 use clap::Args;
 use kafkarium_schemas::local::{LocalSchema, SchemaFileError};
 use kafkarium_schemas::{KeyOrValue, TopicSchemaFile};
-use kafkarium_tui::model::SchemaFileTopics;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
@@ -108,12 +107,6 @@ pub(crate) fn to_cli_error(error: &SchemaFileError) -> CliError {
 }
 
 impl SchemaFileArgs {
-    /// The topics that have files, for the hints of the console.
-    pub(crate) fn topics(&self) -> SchemaFileTopics {
-        let topics = |args: &[SchemaFileArg]| args.iter().map(|arg| arg.topics.clone()).collect();
-        SchemaFileTopics { keys: topics(&self.key_schema_file), values: topics(&self.schema_file) }
-    }
-
     /// Reads the files.
     ///
     /// # Errors

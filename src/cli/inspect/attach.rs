@@ -157,10 +157,7 @@ impl AttachArgs {
             LessonBackend::new(AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start));
         backend.cluster_lesson = Some(Box::new(ClassIncident::for_student(&cluster)?));
         if !is_line_output {
-            let options = ConsoleOptions {
-                schema_file_topics: self.schema_files.topics(),
-                ..self.console.options()
-            };
+            let options = ConsoleOptions { ..self.console.options() };
             let exit =
                 node_faults::catch_panic(|| Ok(run::run_console(backend, options).map(drop)?));
             signal.set_ending(true);

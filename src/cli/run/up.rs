@@ -110,10 +110,7 @@ fn announce_when_ready(
 impl UpArgs {
     /// Shows the cluster until the user quits.
     pub(crate) fn run(&self) -> CliResult {
-        let console = ConsoleOptions {
-            schema_file_topics: self.schema_files.topics(),
-            ..self.console.options()
-        };
+        let console = ConsoleOptions { ..self.console.options() };
 
         if self.sim {
             return self.run_simulated();

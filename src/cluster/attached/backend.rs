@@ -20,7 +20,8 @@ use kafkarium_view::cluster_api::ClusterApi;
 use kafkarium_view::{
     ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, NewScramCredential,
     PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId,
-    TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
+    TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicSummary, TopicTailRequest,
+    ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -215,6 +216,10 @@ impl ConsoleBackend for AttachedBackend {
 
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
         self.cluster.inner.lock_state().observer.topic_summaries(containing, limit)
+    }
+
+    fn poll_encodings(&mut self, request: &TopicEncodingsRequest) -> Option<TopicEncodings> {
+        self.requests.encodings.poll(&self.cluster.inner.workload, request)
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {

@@ -22,7 +22,7 @@ impl AttachedCluster {
             watch.coverage.attached.is_loading = true;
         }
         self.wait_for_responses();
-        let observed = self.inner.lock_state().observer.pipeline_graph(0);
+        let observed = self.inner.lock_state().observer.pipeline_graph_with(name);
         let read = &mut |request: &TopicTailRequest, max| {
             self.inner.workload.read_existing_records(request, max)
         };

@@ -372,10 +372,10 @@ fn rates_come_from_offsets() {
     let view = harness.view(None);
     // Ten records every 50 ms in each of three partitions, measured by polls that are a second
     // apart.
-    let rate = view.totals.records_in_per_s;
+    let rate = view.totals.records_in_per_s.rounded();
     assert!((550..=650).contains(&rate), "{rate} of 600");
     let card = &view.brokers[0];
-    assert!((180..=220).contains(&card.records_in_per_s), "{}", card.records_in_per_s);
+    assert!((180..=220).contains(&card.records_in_per_s.rounded()), "{}", card.records_in_per_s);
 }
 
 #[test]

@@ -17,8 +17,8 @@ use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
     ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, LessonView,
     NewScramCredential, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState,
-    SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
-    ViewRequest, ViewTimeMode,
+    SubmittedCommandId, TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicSummary,
+    TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -252,6 +252,10 @@ impl ConsoleBackend for LiveBackend {
 
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
         self.cluster.inner.host.lock_observer().observer.topic_summaries(containing, limit)
+    }
+
+    fn poll_encodings(&mut self, request: &TopicEncodingsRequest) -> Option<TopicEncodings> {
+        self.requests.encodings.poll(&self.cluster.inner.workload, request)
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {

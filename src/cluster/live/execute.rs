@@ -298,11 +298,14 @@ impl ClusterCommandHost for LiveCluster {
         stores.filter(|(_, store)| store.disk_shortage().is_some()).map(|(id, _)| id).collect()
     }
 
-    fn pipeline_graph(&mut self) -> PipelineGraph {
+    fn pipeline_graph(&mut self, group: Option<&str>) -> PipelineGraph {
         self.poll_until(RATES_TIMEOUT, |cluster| {
             cluster.inner.refresh_group_snapshots(None);
             let observer = &cluster.inner.host.lock_observer().observer;
-            Polled { is_done: observer.has_client_rates(), value: observer.pipeline_graph(0) }
+            Polled {
+                is_done: observer.has_client_rates(),
+                value: observer.pipeline_graph_with(group),
+            }
         })
     }
 

@@ -19,8 +19,8 @@ use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{
     ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview,
     LessonReaderAction, LessonView, NewScramCredential, PredictedCommandEffect, SaveRecordsRequest,
-    SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
-    ViewChangeLevel, ViewRequest,
+    SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest,
+    TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest,
 };
 use serde_json::Value;
 use std::hash::{BuildHasher, RandomState};
@@ -341,6 +341,10 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
 
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
         self.active_backend().topics(containing, limit)
+    }
+
+    fn poll_encodings(&mut self, request: &TopicEncodingsRequest) -> Option<TopicEncodings> {
+        self.active_backend_mut().poll_encodings(request)
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {

@@ -13,6 +13,7 @@ use super::values::{PartitionArg, join_ids};
 use crate::broker_selector::ReplicaSelector;
 use crate::{Acks, BrokerSelector};
 use kafkarium_base::config::TopicConfig;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names::is_internal;
@@ -46,6 +47,15 @@ impl ComparisonOp {
         ("<", ComparisonOp::Less),
         (">", ComparisonOp::Greater),
     ];
+
+    /// Whether it holds for `least` and for every higher number.
+    fn holds_from(self, least: i64, right: i64) -> bool {
+        match self {
+            ComparisonOp::Greater | ComparisonOp::NotEqual => least > right,
+            ComparisonOp::AtLeast => least >= right,
+            ComparisonOp::Equal | ComparisonOp::Less | ComparisonOp::AtMost => false,
+        }
+    }
 
     fn holds<T: PartialOrd>(self, left: &T, right: &T) -> bool {
         match self {
@@ -236,6 +246,10 @@ pub struct GroupPredicateValues {
     pub generation: Option<i32>,
     /// See [`GroupMetric::Lag`]; `None` if it has committed nothing.
     pub lag: Option<i64>,
+    /// The assigned partitions with records and no committed offset, which the lag leaves out.
+    pub uncommitted: Vec<PartitionArg>,
+    /// Whether a condition has to hold for every higher lag too, because of those partitions.
+    pub is_lag_lower_bound: bool,
     pub committed: Vec<(PartitionArg, i64)>,
     pub is_share_group: bool,
     /// How many records are in which state, if it is a share group that has read some.
@@ -243,6 +257,30 @@ pub struct GroupPredicateValues {
 }
 
 impl GroupPredicateValues {
+    /// Compares a lag that leaves out partitions, and names these.
+    fn compare_partial_lag(
+        &self,
+        group: &str,
+        comparison: ComparisonOp,
+        value: i64,
+    ) -> PredicateResult {
+        let (holds, lag) = match self.lag {
+            None => (false, "unknown".to_owned()),
+            Some(lag) if self.is_lag_lower_bound => {
+                (comparison.holds_from(lag, value), format!("at least {lag}"))
+            }
+            Some(lag) => (comparison.holds(&lag, &value), lag.to_string()),
+        };
+
+        let count = format_counted_noun(self.uncommitted.len(), "partition");
+        let names = self.uncommitted.iter().map(|name| (name.topic.as_str(), name.partition));
+        let names = describe_counted_partitions(names.collect());
+        let observed = format!(
+            "lag {group} is {lag}, and the group has no committed offset in {count} with records{names}"
+        );
+        PredicateResult { holds, observed }
+    }
+
     /// Adds the counts of a share group, whose lag is the number of unacknowledged records.
     #[must_use]
     pub fn with_share_stats(self, share_stats: Option<ShareRecordCounts>) -> GroupPredicateValues {
@@ -644,7 +682,15 @@ impl ClusterPredicate {
                 )
             }
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
-                let observed = metric.value_in(group, source);
+                let observed = match metric {
+                    GroupMetric::Lag => match source.group_metrics(group) {
+                        Some(values) if !values.uncommitted.is_empty() => {
+                            return values.compare_partial_lag(group, *comparison, *value);
+                        }
+                        values => values.and_then(|values| values.lag),
+                    },
+                    _ => metric.value_in(group, source),
+                };
                 let subject_text = format!("{} {group}", metric.name());
                 build_result(
                     subject_text,

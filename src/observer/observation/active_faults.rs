@@ -110,8 +110,8 @@ impl ObservedFaults {
     pub(crate) fn counted_traffic(&self, link: Link) -> Option<LinkTraffic> {
         let link = self.links.get(&link).filter(|link| link.report.passed.is_some())?;
         Some(LinkTraffic {
-            messages: Some(link.messages.per_second()),
-            bytes: link.bytes.per_second(),
+            messages: Some(link.messages.rate().rounded()),
+            bytes: link.bytes.rate().rounded(),
             over_ms: 1_000,
         })
     }

@@ -234,7 +234,12 @@ impl ClusterPredicateValueSource for Observer {
         let stats =
             self.coordinators.groups().predicate_stats(group, &clients.group_lookups(), end)?;
         let is_awaited = self.host.is_attached() && self.group_lag(group).is_pending();
-        let stats = GroupPredicateValues { lag: stats.lag.filter(|_| !is_awaited), ..stats };
+        let mut stats = GroupPredicateValues { lag: stats.lag.filter(|_| !is_awaited), ..stats };
+
+        self.coordinators
+            .groups()
+            .find_uncommitted(group, &self.partitions, self.clients.traffic())
+            .apply_to(&mut stats, !self.host.is_attached());
         Some(stats.with_share_stats(clients.share_group_stats(group)))
     }
 }

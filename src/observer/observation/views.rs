@@ -151,6 +151,11 @@ impl Observer {
         ClientReader::new(self).pipeline_graph(samples)
     }
 
+    /// The same without histories, and with a group even if that has no members.
+    pub fn pipeline_graph_with(&self, group: Option<&str>) -> PipelineGraph {
+        ClientReader::new(self).pipeline_graph_with(group, 0)
+    }
+
     /// The present findings. They need no partition rows and no timeline.
     pub fn findings(&self) -> Vec<Finding> {
         HealthReader::new(self).findings()

@@ -7,16 +7,17 @@
 //!
 //! Not here: how clients become applications (`graph`).
 
+use super::first_fetches::FirstFetches;
 use crate::client_counters::{
     ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
 };
 use crate::meter::{RateMeter, TimeSeriesRing};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::group::snapshot::GroupMemberSnapshot;
+use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::telemetry::ClientMetrics;
-use kafkarium_view::ClusterTime;
 pub use kafkarium_view::LocalProcess;
+use kafkarium_view::{ClusterTime, Rate};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -100,13 +101,13 @@ impl Default for ClientTopicTraffic {
 
 impl ClientTopicTraffic {
     /// Records a second.
-    pub fn records_per_s(&self) -> u64 {
-        self.records_rate.per_second()
+    pub fn records_per_s(&self) -> Rate {
+        self.records_rate.rate()
     }
 
     /// Bytes a second.
     pub fn bytes_per_s(&self) -> u64 {
-        self.bytes_rate.per_second()
+        self.bytes_rate.rate().rounded()
     }
 
     /// Records that have passed since the first report.
@@ -142,6 +143,11 @@ impl ClientTopicTraffic {
         }
     }
 
+    fn memory_bytes(&self) -> usize {
+        let meters = self.records_rate.memory_bytes() + self.bytes_rate.memory_bytes();
+        size_of::<ClientTopicTraffic>() + meters + self.rate_history.memory_bytes()
+    }
+
     fn is_idle(&self) -> bool {
         self.records_rate.is_redundant_sample(self.records)
             && self.bytes_rate.is_redundant_sample(self.bytes)
@@ -151,7 +157,7 @@ impl ClientTopicTraffic {
     fn sample_rates(&mut self, at_ms: u64) {
         self.records_rate.record(at_ms, self.records);
         self.bytes_rate.record(at_ms, self.bytes);
-        self.rate_history.push(at_ms, self.records_rate.per_second());
+        self.rate_history.push(at_ms, self.records_rate.rate().to_sample());
     }
 }
 
@@ -232,7 +238,7 @@ fn has_client_data(counts: &ConnectionTrafficReport) -> bool {
         !counts.identity.group.is_empty() || !counts.identity.transactional_id.is_empty();
     let has_measurements =
         counts.measured.is_some() || !counts.read_replicas.is_empty() || counts.throttle_ms > 0;
-    !counts.flows.is_empty() || has_name || has_measurements
+    !counts.flows.is_empty() || !counts.first_fetches.is_empty() || has_name || has_measurements
 }
 
 /// How long the longest pause of a client is kept, in milliseconds.
@@ -260,6 +266,9 @@ pub struct ObservedClientTraffic {
     clients: BTreeMap<ObservedClientKey, Arc<ObservedClient>>,
     /// Since when clients are counted without a gap, and until when.
     counted: Option<(u64, u64)>,
+    /// They outlive the entries of their clients, which expire while a consumer is paused.
+    #[serde(skip)]
+    first_fetches: Arc<FirstFetches>,
 }
 
 impl ObservedClientTraffic {
@@ -288,6 +297,9 @@ impl ObservedClientTraffic {
                 process: process_of(counts.connection),
                 transactional_id: Arc::clone(transactional_id),
             };
+            for fetch in &counts.first_fetches {
+                Arc::make_mut(&mut self.first_fetches).add(&key, *fetch);
+            }
             Arc::make_mut(self.clients.entry(key).or_default()).apply_counts(counts, at_ms);
         }
 
@@ -370,6 +382,35 @@ impl ObservedClientTraffic {
         client_id: &Arc<str>,
         host: &Arc<str>,
     ) -> impl Iterator<Item = &ObservedClient> {
+        self.entries_by_id_and_host(client_id, host).map(|(_, client)| client)
+    }
+
+    /// The offset at which a member has begun to read a partition, if its fetch was observed.
+    pub(crate) fn start_offset(
+        &self,
+        group: &GroupSnapshot,
+        member: &GroupMemberSnapshot,
+        partition: PartitionId,
+    ) -> Option<i64> {
+        let pids: Vec<u32> = self
+            .entries_by_id_and_host(&member.client_id, &member.host)
+            .filter(|(_, client)| client.groups.contains(&group.group))
+            .filter_map(|(key, _)| Some(key.process.as_ref()?.pid))
+            .collect();
+        let rebalanced_at = group.rebalances.last().map(|rebalance| rebalance.at);
+        self.first_fetches.start_offset(member, partition, &pids, rebalanced_at.unwrap_or_default())
+    }
+
+    /// A copy without the first fetches, whose result the groups keep.
+    pub(crate) fn clone_for_recording(&self) -> ObservedClientTraffic {
+        ObservedClientTraffic { first_fetches: Arc::default(), ..self.clone() }
+    }
+
+    fn entries_by_id_and_host(
+        &self,
+        client_id: &Arc<str>,
+        host: &Arc<str>,
+    ) -> impl Iterator<Item = (&ObservedClientKey, &ObservedClient)> {
         let first = ObservedClientKey {
             client_id: Arc::clone(client_id),
             host: Arc::clone(host),
@@ -379,7 +420,7 @@ impl ObservedClientTraffic {
         self.clients
             .range(first..)
             .take_while(move |(key, _)| is_match(key))
-            .map(|(_, client)| &**client)
+            .map(|(key, client)| (key, &**client))
     }
 
     /// When a client with this id last wrote or read records of a topic.
@@ -435,10 +476,7 @@ impl ObservedClientTraffic {
             !other.clients.get(*key).is_some_and(|other| Arc::ptr_eq(other, client))
         };
         let held = |client: &Arc<ObservedClient>| -> usize {
-            let streams = client
-                .streams
-                .values()
-                .map(|stream| size_of::<ClientTopicTraffic>() + stream.rate_history.memory_bytes());
+            let streams = client.streams.values().map(|stream| stream.memory_bytes());
             let maps = map_bytes(
                 client.streams.len(),
                 size_of::<((TopicId, TopicTrafficDirection), Box<()>)>(),

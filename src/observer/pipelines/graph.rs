@@ -25,7 +25,7 @@ use kafkarium_protocol::telemetry::ClientMetrics;
 use kafkarium_view::Measured;
 use kafkarium_view::{
     ApplicationFramework, ClusterTime, PipelineApplication, PipelineBottleneck, PipelineEdge,
-    PipelineGraph, PipelineTopic, is_internal,
+    PipelineGraph, PipelineTopic, Rate, is_internal,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -44,7 +44,7 @@ pub struct GroupTopicLag {
     /// Records; unknown if it has no committed offset there.
     pub records: Measured,
     /// Records a second by which its committed offsets move, if that is known.
-    pub commits_per_s: Option<u64>,
+    pub commits_per_s: Option<Rate>,
     /// The age of the oldest record that it has not committed, in milliseconds, if that is known.
     pub behind_ms: Option<u64>,
 }
@@ -93,6 +93,22 @@ impl PipelineConsumerGroup {
                 .collect(),
             topics: owned.chain(subscribed).collect(),
             waiting,
+        }
+    }
+
+    /// Notes that its lag in these topics leaves out records.
+    pub fn mark_lower_bounds(&mut self, topics: &BTreeSet<Arc<str>>) {
+        for (_, waiting) in self.waiting.iter_mut().filter(|(topic, _)| topics.contains(*topic)) {
+            waiting.records = Measured::sum([waiting.records, Measured::Unknown]);
+        }
+    }
+
+    /// Lets the group with this name be part of the graph even without members, as a reader of the
+    /// topics that it has committed offsets for.
+    pub fn include_requested(groups: &mut [PipelineConsumerGroup], name: Option<&str>) {
+        let requested = groups.iter_mut().find(|group| Some(&*group.name) == name);
+        if let Some(group) = requested.filter(|group| group.members.is_empty()) {
+            group.topics.extend(group.waiting.keys().cloned());
         }
     }
 
@@ -238,18 +254,20 @@ impl<'a> PipelineGraphBuilder<'a> {
     }
 
     /// Adds a group to its application, with an edge for each topic that it reads. A group that no
-    /// client uses is left out.
+    /// client uses is left out, unless it is requested.
     fn add_group(&mut self, group: &'a PipelineConsumerGroup) {
         let client_ids =
             self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
         let client_ids: Vec<&str> = client_ids.map(|(key, _)| &*key.client_id).collect();
-        if group.members.is_empty() && client_ids.is_empty() {
+        let has_clients = !client_ids.is_empty();
+        if group.members.is_empty() && !has_clients && group.topics.is_empty() {
             return;
         }
 
         let ids = group.members.iter().map(|(client_id, _)| &**client_id).chain(client_ids);
         let mut named = names::application_of_group(&group.name, ids.clone());
         if group.members.is_empty()
+            && has_clients
             && ids.clone().all(|id| names::is_flink_subtask(id, &group.name))
         {
             named.kind = ApplicationFramework::Flink;
@@ -596,7 +614,7 @@ fn collect_topics(
             if let Some(topic) =
                 topics.get_mut(&edge.topic).filter(|topic| topic.history.is_empty())
             {
-                topic.records_per_s += edge.records_per_s.unwrap_or(0);
+                topic.records_per_s += edge.records_per_s.unwrap_or_default();
             }
         }
     }
@@ -676,7 +694,11 @@ impl<'a> PipelineApplicationBuilder<'a> {
         let is_counted = input.flows.counted_since_ms().is_some();
 
         let read = |edge: PipelineEdge| {
-            let rate = edge.records_per_s.or(if is_counted { Some(0) } else { edge.commits_per_s });
+            let rate = edge.records_per_s.or(if is_counted {
+                Some(Rate::ZERO)
+            } else {
+                edge.commits_per_s
+            });
             let of_topic = inputs.iter().filter(|(topic, _)| *topic == edge.topic);
             let last =
                 of_topic.filter_map(|(_, stream)| stream.last_transfer_before(u64::MAX)).max();
@@ -733,7 +755,7 @@ fn add_to_edge(
 ) {
     let new = || PipelineEdge { topic: Arc::clone(topic), ..PipelineEdge::default() };
     let edge = edges.entry(Arc::clone(topic)).or_insert_with(new);
-    *edge.records_per_s.get_or_insert(0) += stream.records_per_s() / share;
+    *edge.records_per_s.get_or_insert_default() += stream.records_per_s().scaled(1, share);
     *edge.bytes_per_s.get_or_insert(0) += stream.bytes_per_s() / share;
 }
 
@@ -768,10 +790,10 @@ fn find_bottleneck(
     let found = candidates.filter_map(|(one, edge)| {
         let offered_per_s = topics.iter().find(|topic| topic.name == edge.topic)?.records_per_s;
         // Clients fetch ahead, so the committed offsets show better what is processed.
-        let waits = edge.waits.current()?;
+        let waits = edge.waits.lower_bound()?;
         let takes_per_s = edge.commits_per_s.or(edge.records_per_s)?;
-        let behind_ms = (waits * 1_000).checked_div(offered_per_s)?;
-        let is_slow = takes_per_s * 100 < offered_per_s * BOTTLENECK_RATE_PERCENT;
+        let behind_ms = offered_per_s.duration_ms(waits)?;
+        let is_slow = takes_per_s < offered_per_s.scaled(BOTTLENECK_RATE_PERCENT, 100);
 
         let candidate = PipelineBottleneck {
             application: Arc::clone(&one.name),

@@ -5,6 +5,7 @@
 //! Not here: counting (`client_counters`), and drawing.
 
 pub mod client_traffic;
+mod first_fetches;
 mod graph;
 mod names;
 #[cfg(test)]

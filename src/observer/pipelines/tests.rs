@@ -104,6 +104,7 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineConsumerGroup]) -> Pipelin
                 pause_ms: 0,
                 throttle_ms: 0,
                 measured: None,
+                first_fetches: Vec::new(),
                 read_replicas: Vec::new(),
             }
         };
@@ -148,8 +149,9 @@ fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineConsum
 /// `billing: orders 300 > big-orders 100`.
 fn describe(pipelines: &PipelineGraph) -> Vec<String> {
     let edges = |edges: &[PipelineEdge]| -> String {
-        let parts =
-            edges.iter().map(|edge| format!("{} {}", edge.topic, edge.records_per_s.unwrap_or(0)));
+        let parts = edges
+            .iter()
+            .map(|edge| format!("{} {}", edge.topic, edge.records_per_s.unwrap_or_default()));
         parts.collect::<Vec<_>>().join(", ")
     };
     let one = |one: &PipelineApplication| {
@@ -178,7 +180,11 @@ fn writers_topics_and_groups_are_put_together() {
     );
     assert_eq!((billing.guessed.as_deref(), found.bottleneck.as_ref()), (None, None));
     assert_eq!(
-        found.topics.iter().map(|topic| (&*topic.name, topic.records_per_s)).collect::<Vec<_>>(),
+        found
+            .topics
+            .iter()
+            .map(|topic| (&*topic.name, topic.records_per_s.rounded()))
+            .collect::<Vec<_>>(),
         [("orders", 600)]
     );
 }

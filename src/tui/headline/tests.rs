@@ -8,8 +8,8 @@ use kafkarium_view::{
     GroupsWithoutCoordinator, HealthSummary, LongTransaction, LostRecords, OpenTransaction,
     OutageSummary, PartitionCount, PartitionHealthCounts, PartitionName, PartitionSeverity,
     QuorumLeaderTerm, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumRoleView,
-    QuorumView, StaleLeader, StuckGroup, ThrottledClient, UnhealthyPartition, UnreadableRecords,
-    VoterShortage,
+    QuorumView, Rate, StaleLeader, StuckGroup, ThrottledClient, UnhealthyPartition,
+    UnreadableRecords, VoterShortage,
 };
 
 fn card(id: i32, state: BrokerState) -> BrokerCard {
@@ -27,7 +27,7 @@ fn card(id: i32, state: BrokerState) -> BrokerCard {
         replicas: 0,
         bytes_in_per_s: Some(0),
         bytes_out_per_s: Some(0),
-        records_in_per_s: 0,
+        records_in_per_s: Rate::per_second(0),
         in_history: Vec::new(),
         out_history: Vec::new(),
         disk_bytes: Some(0),
@@ -42,7 +42,7 @@ fn view(states: [BrokerState; 3]) -> ClusterView {
     let totals = PartitionHealthCounts {
         partitions: 28,
         all_in_sync: 28,
-        records_in_per_s: 3_412,
+        records_in_per_s: Rate::per_second(3_412),
         ..PartitionHealthCounts::default()
     };
     ClusterView { at_ms: 3_600_000, brokers, totals, ..ClusterView::default() }
@@ -375,7 +375,7 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
         no_leader,
         stalled,
         missing_copy,
-        records_in_per_s: 9_999,
+        records_in_per_s: Rate::per_second(9_999),
         ..PartitionHealthCounts::default()
     };
     let none = HealthSummary::default;

@@ -10,7 +10,7 @@
 
 use super::SceneInput;
 use crate::pen::{to_single_line, width};
-use kafkarium_view::{PartitionDetailView, SCENE_VALUES_MAX, SceneLayer, TruncationStage};
+use kafkarium_view::{PartitionDetailView, Rate, SCENE_VALUES_MAX, SceneLayer, TruncationStage};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -51,7 +51,7 @@ fn peak_records_per_s(input: &SceneInput<'_>) -> u64 {
     let past_peak = history.max().map(|rate| rate / input.topic.partition_count as u64);
     input
         .partitions()
-        .filter_map(|(_, partition)| partition.records_per_s)
+        .filter_map(|(_, partition)| partition.records_per_s.map(Rate::rounded))
         .chain(past_peak)
         .max()
         .unwrap_or(0)
@@ -222,7 +222,7 @@ impl OffsetAxis {
         let planned = input.script.map(|script| script.planned_writes());
         let is_stream = match planned {
             Some(planned) => planned.peak_rate > VALUES_RATE_MAX,
-            None => partition.records_per_s.is_some_and(|rate| rate > VALUES_RATE_MAX),
+            None => partition.records_per_s.is_some_and(|rate| rate.rounded() > VALUES_RATE_MAX),
         };
         if is_stream || has_inline_offsets(input) {
             return;

@@ -214,8 +214,9 @@ fn consumer_lag(input: &SceneInput<'_>) -> Option<String> {
         .flat_map(|application| &application.reads);
     let lags =
         reads.filter(|edge| edge.topic == input.options.partition.topic).filter_map(|edge| {
-            edge.waits.current().filter(|lag| {
-                *lag > edge.commits_per_s.or(edge.records_per_s).unwrap_or(0) * USUAL_LAG_SECONDS
+            edge.waits.lower_bound().filter(|lag| {
+                *lag > edge.commits_per_s.or(edge.records_per_s).unwrap_or_default().rounded()
+                    * USUAL_LAG_SECONDS
             })
         });
     Some(format!("lag {}", format_count(lags.max()?)))

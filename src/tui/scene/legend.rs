@@ -11,7 +11,7 @@ use crate::theme::ColorRole;
 use kafkarium_view::Measured;
 use kafkarium_view::PartitionWriteState;
 use kafkarium_view::{
-    ClusterView, LedgerView, RecordTrafficKind, SceneLayer, SceneTopicView, ViewTimeMode,
+    ClusterView, LedgerView, Rate, RecordTrafficKind, SceneLayer, SceneTopicView, ViewTimeMode,
 };
 use ratatui::layout::Rect;
 
@@ -241,7 +241,8 @@ fn message_entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
     let mut entries = Vec::new();
 
     // A single dot is visible for a moment only, and its entry would flicker.
-    let has_writes = input.partitions().any(|(_, partition)| partition.records_per_s > Some(0));
+    let has_writes =
+        input.partitions().any(|(_, partition)| partition.records_per_s > Some(Rate::ZERO));
     let is_flowing =
         has_writes && view.wire.is_some() && matches!(view.clock, ViewTimeMode::Live { .. });
     let has_responses = is_flowing && !input.script.is_some_and(|script| script.is_narrated);

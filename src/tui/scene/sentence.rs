@@ -14,7 +14,7 @@ use crate::theme::ColorRole;
 use kafkarium_faults::CLIENTS;
 use kafkarium_view::assessment::{Finding, FindingLevel, Problem};
 use kafkarium_view::{
-    BrokerId, BrokerState, DiagnosisCause, PartitionDetailView, PartitionWriteState,
+    BrokerId, BrokerState, DiagnosisCause, PartitionDetailView, PartitionWriteState, Rate,
     RecordTrafficKind, TruncationStage, ViewTimeMode,
 };
 use ratatui::layout::Rect;
@@ -333,7 +333,7 @@ fn describe_follower(input: &SceneInput<'_>, partition: &PartitionDetailView) ->
 fn describe_health(input: &SceneInput<'_>) -> String {
     let partitions = || input.partitions().map(|(_, partition)| partition);
     let replicas = || partitions().flat_map(|partition| &partition.replicas);
-    let rate: u64 = partitions().filter_map(|partition| partition.records_per_s).sum();
+    let rate: Rate = partitions().filter_map(|partition| partition.records_per_s).sum();
     let has_followers = partitions().any(|partition| partition.replicas.len() > 1);
     let leaders = if partitions().count() > 1 { "The leaders take" } else { "The leader takes" };
     let is_behind = partitions().any(|partition| partition.log_end() != partition.high_watermark)
@@ -341,9 +341,9 @@ fn describe_health(input: &SceneInput<'_>) -> String {
     // The first few records are no rate yet.
     let written: i64 = partitions().filter_map(PartitionDetailView::log_end).sum();
 
-    if rate > 1 && rate < written.unsigned_abs() {
+    if rate.rounded() > 1 && rate.rounded() < written.unsigned_abs() {
         let followers = if has_followers { ", and the followers fetch them" } else { "" };
-        format!("{leaders} {} records a second{followers}.", format_count(rate))
+        format!("{leaders} {} records a second{followers}.", rate.format(format_count))
     } else if replicas().any(|replica| replica.log_end.is_none()) {
         "Every partition here has a leader.".to_owned()
     } else if replicas().all(|replica| replica.log_end == Some(replica.log_start)) {

@@ -16,7 +16,7 @@ use crate::draw::{downgrade_for_terminal, draw_console};
 use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyModifiers};
-use crate::model::{Model, SchemaFileTopics};
+use crate::model::Model;
 use crate::msg::{Cmd, Msg};
 use crate::pen::Pen;
 use crate::saved_lesson::LessonReplayFn;
@@ -90,8 +90,6 @@ pub struct ConsoleOptions {
     /// The title of the lesson that the caller plays next. The key that continues after the last
     /// page then ends the console.
     pub next_title: Option<String>,
-    /// The topics of `--schema-file` and `--key-schema-file`.
-    pub schema_file_topics: SchemaFileTopics,
     pub start_message: Option<StartMessage>,
 }
 
@@ -134,7 +132,6 @@ impl Default for ConsoleOptions {
             is_presenting: false,
             course: Vec::new(),
             next_title: None,
-            schema_file_topics: SchemaFileTopics::default(),
             start_message: None,
         }
     }
@@ -349,7 +346,6 @@ impl ConsoleApp {
         options.apply_presentation(model);
         model.learn.course.clone_from(&options.course);
         model.learn.next_title.clone_from(&options.next_title);
-        model.schema_file_topics = options.schema_file_topics.clone();
 
         if let Some(StartMessage { title, text, stays }) = options.start_message {
             show_toast(model, HeadlineSeverity::Notice, title, text);

@@ -135,7 +135,7 @@ pub(crate) fn open_form(model: &mut Model, form: Form) -> Vec<Cmd> {
 
 /// Opens the form that produces to the visible topic.
 pub(crate) fn open_produce_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, produce::produce_form(&visible_topic(model), None, &model.schema_file_topics))
+    open_form(model, produce::produce_form(&visible_topic(model), None))
 }
 
 /// Opens the form that consumes the visible topic.

@@ -223,6 +223,28 @@ pub(crate) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
     }
 }
 
+/// Deletes the records in the topic of the selected partition, after a confirmation.
+pub(crate) fn empty_topic(model: &mut Model) -> Vec<Cmd> {
+    match cluster::selected_partition(model) {
+        Some(name) => vec![Cmd::Run(empty_topic_command(&name.topic))],
+        None => show_refusal(model, "Select a topic to empty it."),
+    }
+}
+
+pub(crate) fn empty_topic_command(name: &str) -> String {
+    Command::Topic(TopicCommand::Empty { name: name.to_owned() }).to_string()
+}
+
+/// Elects the preferred leaders of all partitions. On an attached cluster it takes a second press.
+pub(crate) fn elect_preferred_leaders(model: &mut Model) -> Vec<Cmd> {
+    let line = "elect preferred".to_owned();
+    if model.view.host.attached.is_some() {
+        preview_or_run(model, "M", line, true)
+    } else {
+        vec![Cmd::Run(line)]
+    }
+}
+
 pub(crate) fn delete_topic_command(name: &str) -> String {
     Command::Topic(TopicCommand::delete(name)).to_string()
 }
@@ -514,6 +536,9 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
                 quote_word(name)
             );
             (format!("Delete group {name}?"), same, "delete")
+        }
+        Command::Topic(TopicCommand::Empty { name }) => {
+            (format!("Empty topic {name}?"), String::new(), "empty")
         }
         _ => (format!("{line}?"), String::new(), "do it"),
     };

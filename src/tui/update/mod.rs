@@ -10,6 +10,7 @@
 pub(super) mod actions;
 pub(super) mod changes;
 mod cluster_updates;
+pub(crate) mod encodings;
 mod incident;
 pub(super) mod kill_preview;
 mod mouse;
@@ -79,6 +80,10 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         Msg::ClusterSwitched(commands) => {
             model.commands = commands;
             on_cluster_switched(model);
+            Vec::new()
+        }
+        Msg::Encodings(request, found) => {
+            encodings::on_encodings(model, request, found);
             Vec::new()
         }
         Msg::Topics(topics) => {

@@ -123,8 +123,13 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
     };
     // Clients cannot measure bytes, but offsets show the number of records.
     let records = card.records_in_per_s;
-    let in_records =
-        || if wide { format!("{}/s", format_count(records)) } else { format_lag(records) };
+    let in_records = || {
+        if wide {
+            format!("{}/s", records.format(format_count))
+        } else {
+            records.format(format_lag)
+        }
+    };
     let rate_in = card.bytes_in_per_s.map_or_else(in_records, in_bytes);
     let rate_out = card.bytes_out_per_s.map_or_else(|| UNKNOWN.to_owned(), in_bytes);
     let label = if card.bytes_in_per_s.is_some() { "in  " } else { "rec " };
@@ -367,7 +372,7 @@ pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card
     let rate = match card.bytes_in_per_s {
         Some(bytes) if row.width < WIDE_STATUS_CELLS => format_bytes(bytes).replace(' ', ""),
         Some(bytes) => format_bytes(bytes),
-        None => format!("{} rec", format_lag(card.records_in_per_s)),
+        None => format!("{} rec", card.records_in_per_s.format(format_lag)),
     };
     sparkline::draw(
         pen,

@@ -131,7 +131,8 @@ pub(crate) fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, befo
         .chain(cut)
         .min();
     let spread = u64::try_from(end - lowest.unwrap_or(end)).unwrap_or(0);
-    let needed = spread.max(view.records_per_s.unwrap_or(0) * MIN_VISIBLE_MS / 1_000);
+    let needed =
+        spread.max(view.records_per_s.unwrap_or_default().rounded() * MIN_VISIBLE_MS / 1_000);
     let available = u64::from(cells.max(4)) * 2 / 3;
     let serves = |step: u64| available.saturating_mul(step) >= needed;
     let is_far_too_wide = |step: u64| needed.saturating_mul(8) < available.saturating_mul(step);

@@ -26,6 +26,7 @@ mod selection;
 mod simulated;
 mod statements;
 mod topics;
+mod traffic;
 mod traps;
 
 use crate::support::console::FakeConsole;

@@ -97,7 +97,9 @@ fn the_worst_topic_is_on_top_and_counts_are_the_metadatas() {
     assert_eq!((orders.partitions, orders.replicas, orders.min_isr, orders.changed), (6, 3, 2, 2));
     assert_eq!(orders.under_replicated, 6, "every partition has a copy on each of three brokers");
     assert!(
-        orders.bytes > Some(0) && orders.records_per_s > 30 && !orders.rate_history.is_empty(),
+        orders.bytes > Some(0)
+            && orders.records_per_s.rounded() > 30
+            && !orders.rate_history.is_empty(),
         "{orders:?}"
     );
     assert!(topics.rows.is_sorted_by_key(|row| row.severity));

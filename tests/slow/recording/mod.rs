@@ -97,6 +97,7 @@ fn a_recording_reports_the_size_of_short_lived_clients() {
             pause_ms: 0,
             throttle_ms: 0,
             measured: None,
+            first_fetches: Vec::new(),
             read_replicas: Vec::new(),
         };
         feed.observer.apply_client_counts(&[report], |_| None);

@@ -148,8 +148,8 @@ pub trait ClusterCommandHost {
     fn brokers_with_full_disk(&mut self) -> Vec<BrokerId> {
         Vec::new()
     }
-    /// What clients do with topics.
-    fn pipeline_graph(&mut self) -> PipelineGraph;
+    /// What clients do with topics. It includes `group` even if that has no members.
+    fn pipeline_graph(&mut self, group: Option<&str>) -> PipelineGraph;
     /// The replicas of a partition as the Partition screen shows them, without a change of any
     /// console. `None`: there is no such partition.
     ///
@@ -350,7 +350,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         Command::Expect { predicate } => Ok(execute_expect(host, predicate)),
         Command::Status(options) => read_status(host, *options).map(Reply::from),
         Command::Pipelines { name, tapping } => {
-            let graph = host.pipeline_graph();
+            let graph = host.pipeline_graph(name.as_deref());
             let read = &mut |request: &TopicTailRequest, max| host.read_records(request, max);
             pipelines::execute_pipelines(&graph, name.as_deref(), tapping, read)
         }

@@ -3,7 +3,9 @@
 use super::{CommandError, CommandResult, record_sample};
 use kafkarium_base::format::{format_counted_noun, format_duration, format_table};
 use kafkarium_command::{Reply, ShowPipelineRecordsArgs};
-use kafkarium_view::{PipelineApplication, PipelineEdge, PipelineGraph, labeled_client_metrics};
+use kafkarium_view::{
+    Measured, PipelineApplication, PipelineEdge, PipelineGraph, labeled_client_metrics,
+};
 use serde_json::{Value, json};
 
 /// The text for an unknown value.
@@ -90,14 +92,18 @@ fn edge_row(label: String, access: &str, edge: &PipelineEdge) -> Vec<String> {
         number.map_or_else(|| UNKNOWN.to_owned(), |number| number.to_string())
     };
     let age = edge.age_ms.map_or_else(|| UNKNOWN.to_owned(), format_duration);
+    let waits = match edge.waits {
+        Measured::AtLeast(lag) => format!("≥{lag}"),
+        lag => format_number(lag.current()),
+    };
     let topic = edge.topic.to_string();
     vec![
         label,
         access.to_owned(),
         topic,
-        format_number(edge.records_per_s),
+        edge.records_per_s.map_or_else(|| UNKNOWN.to_owned(), |rate| rate.to_string()),
         format_number(edge.bytes_per_s),
-        format_number(edge.waits.current()),
+        waits,
         age,
     ]
 }

@@ -159,7 +159,7 @@ fn record_age_ms(pipelines: &PipelineGraph, application: &PipelineApplication) -
     // The time in which the topic gets as many records as the lag has.
     let lag_ms_of = |edge: &PipelineEdge| {
         let topic = pipelines.topics.iter().find(|topic| topic.name == edge.topic)?;
-        (edge.waits.current()? * 1_000).checked_div(topic.records_per_s)
+        topic.records_per_s.duration_ms(edge.waits.lower_bound()?)
     };
     let lag_ms =
         application.reads.iter().filter(|edge| !edge.own).filter_map(lag_ms_of).max().unwrap_or(0);
@@ -413,7 +413,7 @@ mod tests {
         sink.reads[0].waits = kafkarium_view::Measured::Current(500);
         let orders = PipelineTopic {
             name: Arc::from("orders"),
-            records_per_s: 100,
+            records_per_s: kafkarium_view::Rate::per_second(100),
             ..PipelineTopic::default()
         };
         let observed = PipelineGraph { topics: vec![orders], ..PipelineGraph::default() };

@@ -190,6 +190,12 @@ impl Judge<'_> {
                 self.was_lag(then, name, value)
             }
             // Beside the mark of a missing coordinator, the offsets are the last known ones.
+            Measured::AtLeast(0)
+                if row.state == GroupState::NoCoordinator
+                    && self.lacked_commit(self.ever(), name) =>
+            {
+                true
+            }
             Measured::Current(lag) | Measured::AtLeast(lag)
                 if row.state == GroupState::NoCoordinator =>
             {
@@ -197,11 +203,22 @@ impl Judge<'_> {
             }
             Measured::Current(lag) => self.was_lag(period, name, lag),
             Measured::AtLeast(lag) => {
-                self.lacked_high_watermark(name) && self.has_waiting_records(name, lag)
+                (self.lacked_high_watermark(name) || self.lacked_commit(period, name))
+                    && self.has_waiting_records(name, lag)
             }
             Measured::AtMost(_) | Measured::Awaited | Measured::Unknown => return,
         };
         self.check("lag of a group", name, (row.lag, row.state), is_true);
+    }
+
+    /// Whether a group has had a partition without a committed offset. In a rebalance, its
+    /// partitions are not known.
+    fn lacked_commit(&self, period: Period<'_>, name: &str) -> bool {
+        let lacks_commit = |group: &GroupTruth| {
+            let is_rebalancing = group.members > 0 && !group.is_stable;
+            is_rebalancing || group.assigned.iter().any(|id| !group.positions.contains_key(id))
+        };
+        period.any(|truth| truth.group_is(name, lacks_commit))
     }
 
     fn was_lag(&self, period: Period<'_>, name: &str, lag: u64) -> bool {

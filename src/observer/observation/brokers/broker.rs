@@ -440,7 +440,8 @@ impl ObservedBroker {
             }
             None => self.in_history.memory_bytes() + self.out_history.memory_bytes(),
         };
-        size_of::<ObservedBroker>() + histories + quorum + self.chips.len() * 64
+        let meters = self.bytes_in.memory_bytes() + self.bytes_out.memory_bytes();
+        size_of::<ObservedBroker>() + meters + histories + quorum + self.chips.len() * 64
     }
 
     /// Its traffic, which is none while it does not answer.
@@ -448,7 +449,10 @@ impl ObservedBroker {
         if !self.state.is_responsive() {
             return ByteRates::default();
         }
-        ByteRates { in_per_s: self.bytes_in.per_second(), out_per_s: self.bytes_out.per_second() }
+        ByteRates {
+            in_per_s: self.bytes_in.rate().rounded(),
+            out_per_s: self.bytes_out.rate().rounded(),
+        }
     }
 
     /// Adds a sample to its histories: records a second if bytes are not known.

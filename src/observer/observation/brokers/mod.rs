@@ -276,8 +276,8 @@ impl ObservedBrokers {
         is_attached: bool,
     ) {
         for node in self.nodes.values_mut() {
-            let records_per_s =
-                is_attached.then(|| partitions.broker_partition_counts(node.id).records_per_s);
+            let records_per_s = is_attached
+                .then(|| partitions.broker_partition_counts(node.id).records_per_s.to_sample());
             node.sample_rates(at_ms, records_per_s);
         }
     }

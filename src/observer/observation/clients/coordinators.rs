@@ -10,6 +10,7 @@ use super::super::partition::{BrokerAvailability, LivenessByBroker, liveness_of}
 use super::super::partitions::ObservedPartitions;
 use super::groups::{ObservedGroupLookups, ObservedGroups};
 use super::shares;
+use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId};
 use kafkarium_engine::share::SHARE_TOPIC;
@@ -125,6 +126,7 @@ impl ObservedCoordinators {
         snapshot: &BrokerSnapshot,
         partitions: &ObservedPartitions,
         liveness: &LivenessByBroker,
+        traffic: &ObservedClientTraffic,
     ) {
         let lookups = GroupObservationInputs {
             now_ms: snapshot.at.as_millis(),
@@ -141,6 +143,11 @@ impl ObservedCoordinators {
             requested,
             &lookups,
         );
+
+        for group in &snapshot.groups {
+            let uncommitted = self.groups.find_uncommitted(&group.group, partitions, traffic);
+            self.groups.set_uncommitted(&group.group, &uncommitted);
+        }
     }
 }
 

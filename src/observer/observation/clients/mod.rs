@@ -19,7 +19,7 @@ use kafkarium_view::OwnClient;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The period over which rates are averaged, in milliseconds.
+/// The time until the first rates are known, in milliseconds.
 const RATE_WINDOW_MS: u64 = 1_000;
 
 /// What the brokers have counted of their clients. The groups of these are in
@@ -43,6 +43,14 @@ impl ObservedClients {
         is_without_quotas: bool,
     ) -> ObservedClients {
         ObservedClients { traffic, errors, is_without_quotas, ..ObservedClients::default() }
+    }
+
+    /// A copy without the data that only the next report needs.
+    pub(crate) fn clone_for_recording(&self) -> ObservedClients {
+        let traffic = self.traffic.clone_for_recording();
+        let restored =
+            ObservedClients::restore(traffic, self.errors.clone(), self.is_without_quotas);
+        ObservedClients { own: self.own.clone(), ..restored }
     }
 
     /// The clients that write and read.
@@ -69,10 +77,10 @@ impl ObservedClients {
     pub(crate) fn set_own(&mut self, mut clients: Vec<OwnClient>, now_ms: u64) {
         let mut before = std::mem::take(&mut self.load_rates);
         for load in clients.iter_mut().filter(|client| client.group.is_none()) {
-            let mut rate = before.remove(&load.name).unwrap_or_default();
-            rate.record(now_ms, load.acked);
-            load.acked_per_s = rate.per_second();
-            self.load_rates.insert(Arc::clone(&load.name), rate);
+            let mut meter = before.remove(&load.name).unwrap_or_default();
+            meter.record(now_ms, load.acked);
+            load.acked_per_s = meter.rate();
+            self.load_rates.insert(Arc::clone(&load.name), meter);
         }
         self.own = clients;
     }

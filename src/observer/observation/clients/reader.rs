@@ -13,7 +13,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::{
     ClusterTime, GroupsScreenData, GroupsViewParameters, Measured, PartitionCommittedOffsetsView,
-    PartitionName, TopicSort,
+    PartitionName, Rate, TopicSort,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -60,15 +60,15 @@ impl<'a> ClientReader<'a> {
         }
 
         let partitions = self.partitions.iter().filter(|partition| *partition.name.topic == *topic);
-        let records_per_s: u64 = partitions.map(|partition| partition.counted.records_per_s).sum();
-        if records_per_s > 0 {
+        let records_per_s: Rate = partitions.map(|partition| partition.counted.records_per_s).sum();
+        if !records_per_s.is_zero() {
             lines.push(format!("a producer writes to it: {records_per_s} records a second"));
         }
         lines
     }
 
-    /// The partitions with committed offsets of these groups: their lag depends on the ends of
-    /// these.
+    /// The partitions that these groups have committed offsets for or read: their lag depends on
+    /// the ends of these.
     pub(crate) fn partitions_read_by(&self, groups: &[Arc<str>]) -> Vec<PartitionId> {
         let mut ids = Vec::new();
         for (topic, partitions) in
@@ -77,6 +77,13 @@ impl<'a> ClientReader<'a> {
             let Some(id) = self.image.topic_ids.get(&**topic) else { continue };
             ids.extend(partitions.keys().map(|number| PartitionId::new(*id, *number)));
         }
+        let members = groups.iter().flat_map(|group| self.groups.members(group));
+        let assigned = members.flat_map(|member| &member.owns);
+        ids.extend(
+            assigned
+                .filter_map(|(topic, number)| Some(self.partitions.by_name(topic, *number)?.id)),
+        );
+
         ids.sort();
         ids.dedup();
         ids
@@ -105,6 +112,9 @@ impl<'a> ClientReader<'a> {
             |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
         let stats = self.groups.predicate_stats(group, &self.group_lookups(), end);
         let lag = stats.and_then(|stats| u64::try_from(stats.lag?).ok());
+        if self.groups.has_uncommitted(group) {
+            return Measured::AtLeast(lag.unwrap_or(0));
+        }
         let has_last_known_end = self.groups.has_last_known_lag(group, &self.group_lookups());
         lag.map_or(
             Measured::Unknown,

@@ -66,8 +66,8 @@ impl Explainer<'_> {
                     "Its consumers poll regularly: processing is slower than records arrive.";
                 steps.push(self.present_step(TimelineEventKind::GroupStable, text));
             }
-            let takes = format_number(*takes_per_s);
-            let offered = format_number(*offered_per_s);
+            let takes = takes_per_s.format(format_number);
+            let offered = offered_per_s.format(format_number);
             let text = format!(
                 "It takes {takes} records/s of {offered}, and {} wait.",
                 format_number(*waits)

@@ -33,8 +33,11 @@ impl Observer {
 
         let is_attached = self.host.is_attached();
         let totals = self.partitions.health_counts();
-        let input_rate =
-            if is_attached { totals.records_in_per_s } else { self.brokers.bytes_in_per_s() };
+        let input_rate = if is_attached {
+            totals.records_in_per_s.to_sample()
+        } else {
+            self.brokers.bytes_in_per_s()
+        };
         self.timeline.advance(moment, totals.no_leader + totals.stalled, input_rate);
 
         self.brokers.sample_rates(moment.at_ms, &self.partitions, is_attached);

@@ -73,14 +73,26 @@ impl Observer {
         if applied.is_empty() {
             return;
         }
+
+        let now_ms = self.timeline.now_ms();
+        for (id, rates) in self.partitions.measure_rates(now_ms) {
+            self.update_partition(id, |partition| {
+                partition.set_rates(rates);
+                Some(())
+            });
+        }
         self.refresh_brokers();
 
         // The lag of a group needs the high watermarks from the snapshots of all brokers.
         for snapshot in applied {
-            self.coordinators.update_groups(snapshot, &self.partitions, self.brokers.liveness());
+            self.coordinators.update_groups(
+                snapshot,
+                &self.partitions,
+                self.brokers.liveness(),
+                self.clients.traffic(),
+            );
         }
 
-        let now_ms = self.timeline.now_ms();
         self.brokers.judge_client_links(self.clients.errors(), now_ms);
         for (device, symptom) in Diagnoser::new(self).io_symptoms() {
             self.brokers.io_mut().record_symptom(device, symptom, now_ms);
@@ -131,6 +143,7 @@ impl Observer {
         let at_ms = snapshot.at.as_millis();
         for replica in &snapshot.replicas {
             self.elections.measure_unclean(snapshot.broker, replica);
+            self.partitions.count_records(self.timeline.now_ms(), snapshot.broker, replica);
             if let Some(update) =
                 self.partitions.compute_replica_update(at_ms, snapshot.broker, replica)
             {

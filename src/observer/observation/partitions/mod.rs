@@ -16,6 +16,7 @@ pub(super) mod handovers;
 mod min_isr;
 pub(super) mod partition;
 pub(super) mod ranked_set;
+mod rates;
 pub(super) mod replica;
 mod topic_tree;
 pub(super) mod topics;
@@ -30,11 +31,12 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_view::ledger::RecordsByPartition;
 use kafkarium_view::{
     CollapsedPartitions, InternalTopicCounts, PartitionHealthCounts, PartitionName, PartitionRow,
-    PartitionRowOrder, PartitionSeverity, PipelineTopic, UnhealthyPartition, ViewRequest,
+    PartitionRowOrder, PartitionSeverity, PipelineTopic, Rate, UnhealthyPartition, ViewRequest,
     VisiblePartitionRows,
 };
-use partition::{LivenessByBroker, ObservedPartition, ObservedReplicaUpdate, PartitionRateMeters};
+use partition::{LivenessByBroker, ObservedPartition, ObservedReplicaUpdate};
 use ranked_set::RankedSet;
+use rates::{LeaderOffsets, PartitionRateMeters, PartitionRates};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,7 +59,7 @@ pub(crate) struct BrokerPartitionCounts {
     pub(super) leaders: u32,
     pub(super) replicas: u32,
     /// Records a second that are written to the partitions it leads.
-    pub(super) records_per_s: u64,
+    pub(super) records_per_s: Rate,
     /// Replicas that are out of sync, and the sum of their lags.
     pub(super) lagging: u32,
     pub(super) lagging_records: u64,
@@ -186,7 +188,7 @@ impl SortedPartitionRows {
             // The lag of healthy replicas changes with every fetch.
             PartitionRowOrder::WorstFirst if counted.severity == PartitionSeverity::Healthy => 0,
             PartitionRowOrder::WorstFirst | PartitionRowOrder::RecordsBehind => counted.behind_max,
-            PartitionRowOrder::Rate => counted.watermark_per_s,
+            PartitionRowOrder::Rate => counted.watermark_per_s.thousandths(),
         };
         (
             self.severity_rank(counted.severity),
@@ -233,6 +235,10 @@ fn severity_count(totals: &mut PartitionHealthCounts, severity: PartitionSeverit
     }
 }
 
+fn add_or_remove_rate(total: &mut Rate, rate: Rate, add: bool) {
+    *total = if add { *total + rate } else { *total - rate };
+}
+
 /// All counts and rankings.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct PartitionCountsAndRankings {
@@ -267,12 +273,12 @@ impl PartitionCountsAndRankings {
             sum(&mut self.totals.moving_copied, copied);
             sum(&mut self.totals.moving_bytes, total);
         }
-        sum(&mut self.totals.records_in_per_s, counted.records_per_s);
+        add_or_remove_rate(&mut self.totals.records_in_per_s, counted.records_per_s, add);
 
         if let Some(leader) = counted.leader {
             let load = self.shares.entry(leader).or_default();
             step(&mut load.leaders);
-            sum(&mut load.records_per_s, counted.records_per_s);
+            add_or_remove_rate(&mut load.records_per_s, counted.records_per_s, add);
         }
         for replica in &counted.replicas {
             let load = self.shares.entry(replica.broker).or_default();
@@ -311,7 +317,7 @@ pub(crate) struct ObservedPartitions {
     tally: PartitionCountsAndRankings,
     /// The measurements behind the rates.
     #[serde(skip)]
-    rates: BTreeMap<PartitionId, PartitionRateMeters>,
+    rates: PartitionRateMeters,
     /// How often an attached cluster is asked for offsets; 0 if every report has new ones.
     #[serde(skip)]
     poll_period_ms: u64,
@@ -453,7 +459,7 @@ impl ObservedPartitions {
     }
 
     pub(super) fn remove_partition(&mut self, id: PartitionId) {
-        self.rates.remove(&id);
+        self.rates.remove(id);
         if let Some(partition) = self.map.remove(&id) {
             self.tally.add_or_remove(&partition, false);
             self.tally.topics.remove_if_empty(&partition.name.topic);
@@ -465,19 +471,31 @@ impl ObservedPartitions {
 
     /// The changes that follow from the snapshot of a replica; `None`: there are none.
     pub(super) fn compute_replica_update(
-        &mut self,
+        &self,
         at_ms: u64,
         broker: BrokerId,
         replica: &ReplicaStateReport,
     ) -> Option<ObservedReplicaUpdate> {
         let partition = self.map.get(&replica.partition)?;
-        partition.compute_replica_update(
-            self.rates.entry(replica.partition).or_default(),
-            self.poll_period_ms,
-            at_ms,
-            broker,
-            replica,
-        )
+        partition.compute_replica_update(self.poll_period_ms, at_ms, broker, replica)
+    }
+
+    /// Counts the new records in the report of a replica, if that is the leader.
+    pub(super) fn count_records(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        replica: &ReplicaStateReport,
+    ) {
+        let ReplicaStateReport { partition, high_watermark, log_end, .. } = *replica;
+        if self.get(partition).is_some_and(|known| known.is_leader_report(broker, replica)) {
+            self.rates.add_report(now_ms, partition, LeaderOffsets { high_watermark, log_end });
+        }
+    }
+
+    /// The rates that the counted records have changed.
+    pub(super) fn measure_rates(&mut self, now_ms: u64) -> Vec<(PartitionId, PartitionRates)> {
+        self.rates.measure(now_ms, self.poll_period_ms)
     }
 
     /// A copy without the measurements.

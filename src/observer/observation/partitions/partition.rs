@@ -9,8 +9,8 @@
 use super::super::broker::ObservedBroker;
 use super::super::brokers::ObservedBrokers;
 use super::handovers::{HandoverCause, Handovers};
+use super::rates::PartitionRates;
 use super::replica::ObservedReplica;
-use crate::meter::RateMeter;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::log::StoredLog;
@@ -18,7 +18,7 @@ use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, Re
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
     CollapsedPartitions, LeaderCandidates, PartitionName, PartitionRow, PartitionSeverity,
-    PartitionWriteState, ReplicaSyncStatus, ReplicaView,
+    PartitionWriteState, Rate, ReplicaSyncStatus, ReplicaView,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -53,14 +53,6 @@ fn is_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
     matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. })
 }
 
-/// The measurements behind a partition's rates. They are not part of it, so that measuring alone
-/// changes no recorded data.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct PartitionRateMeters {
-    watermark: RateMeter,
-    end: RateMeter,
-}
-
 /// A broker's report of its replica, if it changes something.
 #[derive(Debug, Clone)]
 pub(crate) struct ObservedReplicaUpdate {
@@ -73,8 +65,6 @@ pub(crate) struct ObservedReplicaUpdate {
 struct LeaderReportedPartitionStats {
     open_transaction_offset: Option<i64>,
     stalled_since_ms: Option<u64>,
-    watermark_per_s: u64,
-    end_per_s: u64,
 }
 
 /// The time and id of an event about a partition, which outlives the event ring.
@@ -117,7 +107,7 @@ pub(crate) struct PartitionTotalsContribution {
     pub(crate) is_under_replicated: bool,
     pub(crate) leader: Option<BrokerId>,
     /// Records a second that its leader appends.
-    pub(crate) records_per_s: u64,
+    pub(crate) records_per_s: Rate,
     pub(crate) replicas: Vec<CountedReplica>,
     /// The members of the ISR whose brokers do not serve them.
     #[serde(default, skip_serializing_if = "is_zero")]
@@ -125,7 +115,7 @@ pub(crate) struct PartitionTotalsContribution {
     /// The largest lag of a replica, in records.
     pub(crate) behind_max: u64,
     /// Records a second by which the high watermark grows.
-    pub(crate) watermark_per_s: u64,
+    pub(crate) watermark_per_s: Rate,
     /// Bytes in the leader's log, or in the largest replica while there is no leader.
     pub(crate) bytes: u64,
     /// During a reassignment: the bytes that its new replicas have, and that they will have.
@@ -173,8 +163,8 @@ pub(crate) struct ObservedPartition {
     pub(crate) open_transaction_offset: Option<i64>,
     pub(crate) stalled_since_ms: Option<u64>,
     pub(crate) severity_since_ms: u64,
-    watermark_per_s: u64,
-    end_per_s: u64,
+    watermark_per_s: Rate,
+    end_per_s: Rate,
     pub(crate) counted: PartitionTotalsContribution,
 }
 
@@ -204,8 +194,8 @@ impl ObservedPartition {
             open_transaction_offset: None,
             stalled_since_ms: None,
             severity_since_ms: at_ms,
-            watermark_per_s: 0,
-            end_per_s: 0,
+            watermark_per_s: Rate::ZERO,
+            end_per_s: Rate::ZERO,
             counted: PartitionTotalsContribution::default(),
             state: Arc::new(state),
         }
@@ -343,7 +333,6 @@ impl ObservedPartition {
     /// The changes that follow from a broker's report of its replica; `None`: there are none.
     pub(crate) fn compute_replica_update(
         &self,
-        rates: &mut PartitionRateMeters,
         poll_period_ms: u64,
         at_ms: u64,
         broker: BrokerId,
@@ -356,39 +345,36 @@ impl ObservedPartition {
         }
         let is_same = before == Some(&report);
 
-        // Only the leader of the newest epoch knows the high watermark and the rates.
-        let leads = self.state.leader == Some(broker)
-            && replica.role == observe::ReplicaRole::Leader
-            && replica.leader_epoch >= self.state.leader_epoch;
-        if !leads {
+        if !self.is_leader_report(broker, replica) {
             return (!is_same).then_some(ObservedReplicaUpdate { report, of_leader: None });
         }
 
-        // The same offsets are still news while a rate falls, or while a stall may become long
-        // enough to count.
-        let unsigned = |offset: i64| u64::try_from(offset).unwrap_or(0);
-        let watermark = unsigned(replica.high_watermark);
-        let end = unsigned(replica.log_end);
+        // The same offsets are still news while a stall may become long enough to count.
         let stalled_since_ms = replica.stalled_since.map(|since| since.as_millis());
-        let is_unchanged = is_same
-            && rates.watermark.is_redundant_sample(watermark)
-            && rates.end.is_redundant_sample(end)
-            && self.stalled_since_ms.is_none()
-            && stalled_since_ms.is_none();
-        rates.watermark.record_polled(at_ms, watermark, poll_period_ms);
-        rates.end.record_polled(at_ms, end, poll_period_ms);
-
-        let watermark_per_s = rates.watermark.per_second();
-        let end_per_s = rates.end.per_second();
         let open_transaction_offset =
             Some(replica.last_stable_offset).filter(|offset| *offset < replica.high_watermark);
-        let of_leader = Some(LeaderReportedPartitionStats {
-            open_transaction_offset,
-            stalled_since_ms,
-            watermark_per_s,
-            end_per_s,
-        });
+        let is_unchanged = is_same
+            && self.open_transaction_offset == open_transaction_offset
+            && self.high_watermark == Some(replica.high_watermark)
+            && self.stalled_since_ms.is_none()
+            && stalled_since_ms.is_none();
+
+        let of_leader =
+            Some(LeaderReportedPartitionStats { open_transaction_offset, stalled_since_ms });
         (!is_unchanged).then_some(ObservedReplicaUpdate { report, of_leader })
+    }
+
+    /// Whether a report is from the leader of the newest epoch, which alone knows the high
+    /// watermark.
+    pub(super) fn is_leader_report(&self, broker: BrokerId, replica: &ReplicaStateReport) -> bool {
+        self.state.leader == Some(broker)
+            && replica.role == observe::ReplicaRole::Leader
+            && replica.leader_epoch >= self.state.leader_epoch
+    }
+
+    pub(crate) fn set_rates(&mut self, rates: PartitionRates) {
+        self.watermark_per_s = rates.high_watermark;
+        self.end_per_s = rates.log_end;
     }
 
     /// Stores a report.
@@ -404,8 +390,6 @@ impl ObservedPartition {
             self.high_watermark = Some(high_watermark);
             self.open_transaction_offset = leader_report.open_transaction_offset;
             self.stalled_since_ms = leader_report.stalled_since_ms;
-            self.watermark_per_s = leader_report.watermark_per_s;
-            self.end_per_s = leader_report.end_per_s;
         }
     }
 
@@ -594,8 +578,8 @@ impl ObservedPartition {
             severity,
             is_under_replicated,
             leader,
-            records_per_s: leader.map_or(0, |_| self.end_per_s),
-            watermark_per_s: leader.map_or(0, |_| self.watermark_per_s),
+            records_per_s: leader.map_or(Rate::ZERO, |_| self.end_per_s),
+            watermark_per_s: leader.map_or(Rate::ZERO, |_| self.watermark_per_s),
             behind_max: replicas.iter().map(|replica| replica.lag).max().unwrap_or(0),
             bytes: self.size_bytes(),
             moving: self.reassignment_progress(),

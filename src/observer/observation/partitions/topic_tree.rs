@@ -8,7 +8,7 @@ use super::partition::{CountedReplica, ObservedPartition};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     BrokerReplicaCounts, CollapsedPartitions, InSyncCount, PartitionName, PartitionRow,
-    PartitionSeverity, TopicRowSummary, ViewRequest, is_internal, topics_to_expand,
+    PartitionSeverity, Rate, TopicRowSummary, ViewRequest, is_internal, topics_to_expand,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ struct MissingReplicas {
 #[derive(Debug, Clone, Default)]
 pub(super) struct TopicSums {
     partitions: CollapsedPartitions,
-    records_per_s: u64,
+    records_per_s: Rate,
     severities: BTreeMap<PartitionSeverity, u32>,
     replication: BTreeMap<MissingReplicas, u32>,
     brokers: BTreeMap<BrokerId, BrokerReplicaCounts>,
@@ -71,9 +71,7 @@ impl TopicSums {
 
         step(&mut self.partitions.partitions, true);
         step(&mut self.partitions.under_replicated, counted.is_under_replicated);
-        let rate = counted.watermark_per_s;
-        self.records_per_s =
-            if add { self.records_per_s + rate } else { self.records_per_s - rate };
+        super::add_or_remove_rate(&mut self.records_per_s, counted.watermark_per_s, add);
         count_value(&mut self.severities, counted.severity, add);
 
         let out_of_sync = counted.replicas.iter().filter(|replica| replica.is_out_of_sync).count();

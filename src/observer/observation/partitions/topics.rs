@@ -21,7 +21,7 @@ use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_view::is_internal;
 use kafkarium_view::{
     AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest,
-    TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort,
+    Rate, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort,
     TopicsViewRequest,
 };
 use serde::{Deserialize, Serialize};
@@ -42,7 +42,7 @@ struct TopicPartitionTotals {
     missing_copy: u32,
     under_replicated: u32,
     moving: u32,
-    records_per_s: u64,
+    records_per_s: Rate,
     bytes: u64,
     rates: TimeSeriesRing<u64>,
     /// It was written to since it became known.
@@ -58,7 +58,7 @@ impl Default for TopicPartitionTotals {
             missing_copy: 0,
             under_replicated: 0,
             moving: 0,
-            records_per_s: 0,
+            records_per_s: Rate::ZERO,
             bytes: 0,
             rates: TimeSeriesRing::new(RATE_EVERY_MS, RATE_SAMPLES),
             is_sampled: false,
@@ -118,9 +118,12 @@ impl SortedTopicRows {
                 let rank = self.values.get(&name).map_or(0, |value| value.saturating_add(1));
                 (u64::MAX - rank, PartitionSeverity::Healthy, false, name)
             }
-            TopicSort::Rate => {
-                (u64::MAX - topic.records_per_s, PartitionSeverity::Healthy, false, name)
-            }
+            TopicSort::Rate => (
+                u64::MAX - topic.records_per_s.thousandths(),
+                PartitionSeverity::Healthy,
+                false,
+                name,
+            ),
         }
     }
 
@@ -185,10 +188,10 @@ impl ObservedTopics {
             step(&mut topic.moving);
         }
 
-        sum(&mut topic.records_per_s, counted.records_per_s);
+        super::add_or_remove_rate(&mut topic.records_per_s, counted.records_per_s, add);
         sum(&mut topic.bytes, counted.bytes);
         sum(sums.bytes.get_or_insert(0), counted.bytes);
-        topic.is_sampled |= topic.records_per_s > 0;
+        topic.is_sampled |= !topic.records_per_s.is_zero();
         sums.topics += u32::from(is_new);
 
         // The row moves if its key has changed.
@@ -233,7 +236,7 @@ impl ObservedTopics {
         let names: Vec<Arc<str>> = sampled.map(|(name, _)| Arc::clone(name)).collect();
         for name in &names {
             let topic = self.known.get_mut(name).expect("it is known");
-            topic.rates.push(at_ms, topic.records_per_s);
+            topic.rates.push(at_ms, topic.records_per_s.to_sample());
         }
     }
 

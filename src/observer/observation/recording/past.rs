@@ -35,7 +35,7 @@ impl Observer {
             elections: self.elections.clone_for_recording(),
             log_details: self.log_details.clone(),
             coordinators: self.coordinators.clone_for_recording(),
-            clients: self.clients.clone(),
+            clients: self.clients.clone_for_recording(),
             faults: self.faults.clone_for_recording(),
             ledger: self.ledger.clone(),
             rules: self.rules.clone_for_recording(),

@@ -21,6 +21,7 @@ fn traffic(topic: TopicId, group: &str) -> ConnectionTrafficReport {
         pause_ms: 0,
         throttle_ms: 0,
         measured: None,
+        first_fetches: Vec::new(),
         read_replicas: Vec::new(),
     }
 }

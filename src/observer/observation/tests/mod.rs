@@ -363,7 +363,7 @@ fn a_healthy_cluster_is_shown_as_such() {
     }
     let view = host.view();
     assert_eq!((view.totals.partitions, view.totals.all_in_sync), (6, 6));
-    assert_eq!(view.totals.records_in_per_s, 600);
+    assert_eq!(view.totals.records_in_per_s.rounded(), 600);
     assert_eq!(
         (view.totals.bytes_in_per_s, view.totals.bytes_out_per_s),
         (Some(30_000), Some(60_000))
@@ -375,7 +375,7 @@ fn a_healthy_cluster_is_shown_as_such() {
     assert_eq!(view.health.no_controller_since_ms, None);
     let row = &view.rows.rows[0];
     assert_eq!(
-        (row.name.to_string(), row.high_watermark, row.records_per_s),
+        (row.name.to_string(), row.high_watermark, row.records_per_s.map(|rate| rate.rounded())),
         ("orders-0".into(), Some(200), Some(100))
     );
     assert_eq!((row.leader, row.isr.len(), row.min_isr), (Some(broker_id(1)), 3, 2));

@@ -4,6 +4,7 @@ use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::text_input::{apply_key, insert_text, replaces_selection};
 use crate::theme::ColorRole;
+use crate::typed_values::parse_rate;
 use tui_input::Input;
 
 /// The value of a field.
@@ -201,6 +202,13 @@ impl Validation {
         match text.parse::<u64>() {
             Ok(number) if (min..=max).contains(&number) => Validation::Valid,
             _ => Validation::Invalid(format!("a number from {min} to {max}")),
+        }
+    }
+
+    pub(crate) fn of_rate(text: &str) -> Validation {
+        match parse_rate(text) {
+            Ok(rate) => Validation::Info(rate.to_string()),
+            Err(message) => Validation::from_parse_error(&message),
         }
     }
 

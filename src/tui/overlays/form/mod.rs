@@ -27,7 +27,9 @@ use crate::theme::Theme;
 use crate::widgets::styled_text::StyledLine;
 use field::FieldValue;
 use kafkarium_command::Reply;
-use kafkarium_view::{ClusterView, PlacementPreviewRequest, TopicSummary};
+use kafkarium_view::{
+    ClusterView, PlacementPreviewRequest, TopicEncodings, TopicEncodingsRequest, TopicSummary,
+};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -79,6 +81,16 @@ pub(crate) trait FormContent: Debug + Send + Sync {
         Vec::new()
     }
 
+    /// The schemas that it needs and does not have yet.
+    fn encodings_request(&self, _form: &Form) -> Option<TopicEncodingsRequest> {
+        None
+    }
+
+    /// Whether a field has a meaning, by what the cluster has returned.
+    fn has_field(&self, _form: &Form, _label: &str) -> bool {
+        true
+    }
+
     /// The replicas that the next view has to plan for it.
     fn placement_request(&self, _form: &Form) -> Option<PlacementPreviewRequest> {
         None
@@ -109,6 +121,8 @@ pub struct Form {
     is_submit_refused: bool,
     /// The topics of all responses so far.
     topics: BTreeMap<Arc<str>, TopicSummary>,
+    /// The last topic whose schemas were requested, and these.
+    encodings: Option<(String, TopicEncodings)>,
     forecast: Option<CommandEffectPreview>,
     /// The line of the last query, and its reply.
     reply: Option<(String, Reply)>,
@@ -122,6 +136,7 @@ impl Form {
             focus: 0,
             is_submit_refused: false,
             topics: BTreeMap::new(),
+            encodings: None,
             forecast: None,
             reply: None,
         };
@@ -157,6 +172,19 @@ impl Form {
     /// The topics that are known so far, by name.
     pub(crate) fn topics(&self) -> &BTreeMap<Arc<str>, TopicSummary> {
         &self.topics
+    }
+
+    /// The schemas of a topic, if the cluster has returned them.
+    pub(crate) fn encodings_of(&self, topic: &str) -> Option<&TopicEncodings> {
+        self.encodings.as_ref().filter(|(asked, _)| asked == topic).map(|(_, found)| found)
+    }
+
+    pub(crate) fn encodings_request(&self) -> Option<TopicEncodingsRequest> {
+        self.content.encodings_request(self)
+    }
+
+    pub(crate) fn set_encodings(&mut self, topic: String, encodings: TopicEncodings) {
+        self.encodings = Some((topic, encodings));
     }
 
     /// The reply to a query, if it was the last one.
@@ -212,9 +240,10 @@ impl Form {
         self.reply = Some((line.to_owned(), reply));
     }
 
-    /// Whether the choices of other fields let a field exist.
+    /// Whether its content and the choices of other fields let a field exist.
     fn exists(&self, field: &Field) -> bool {
         field.condition.is_none_or(|(label, option)| self.value(label) == option)
+            && self.content.has_field(self, field.label)
     }
 
     /// The indexes of the fields that have a row.

@@ -6,6 +6,7 @@
 use crate::msg::{Cmd, DialogResponse};
 use crate::numbers::format_bytes;
 use crate::overlays::form::{Field, Form, FormContent, Validation};
+use crate::typed_values::without_separators;
 use kafkarium_base::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::sasl::SaslMechanism;
@@ -14,7 +15,7 @@ use kafkarium_command::access::{
     AclChangeArgs, AclOperations, AclResource, AclResourceFilter, QuotaTarget, parse_principal,
     resource_type_name,
 };
-use kafkarium_command::values::KeyValueArg;
+use kafkarium_command::values::{ByteRate, KeyValueArg};
 use kafkarium_command::{AclCommand, Command, QUOTA_KEYS, QuotaCommand};
 
 const KINDS: &[&str] =
@@ -216,7 +217,7 @@ fn validate_quota(form: &Form, label: &str) -> Validation {
         "user" if !is_of_address && !has("user") && !has("client") => {
             Validation::Invalid("a user or a client".to_owned())
         }
-        "limit" => match form.value("limit").parse::<f64>() {
+        "limit" => match quota_limit(form).parse::<f64>() {
             Ok(limit)
                 if limit.is_finite()
                     && limit > 0.0
@@ -268,10 +269,20 @@ fn build_command(form: &Form, subject: AccessForm) -> Option<Command> {
                 client: every_other("client"),
                 ip: every_other("address"),
             };
-            let quota = KeyValueArg { key: form.value("quota").to_owned(), value: given("limit")? };
+            let quota =
+                KeyValueArg { key: form.value("quota").to_owned(), value: quota_limit(form) };
             Some(Command::Quota(QuotaCommand::Set { whose: entity, quotas: vec![quota] }))
         }
         AccessForm::Password => None,
+    }
+}
+
+/// The limit of a quota as a plain number. A throughput may be typed with its unit: `1 MiB/s`.
+fn quota_limit(form: &Form) -> String {
+    let typed = without_separators(form.value("limit"));
+    match typed.parse::<ByteRate>() {
+        Ok(ByteRate(size)) if form.value("quota").ends_with("byte_rate") => size.0.to_string(),
+        _ => typed,
     }
 }
 

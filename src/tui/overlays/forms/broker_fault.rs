@@ -2,6 +2,7 @@
 
 use crate::msg::{Cmd, DialogResponse};
 use crate::overlays::form::{Field, Form, FormContent, Validation};
+use crate::typed_values::{without_blanks, without_separators};
 use kafkarium_command::parse_line;
 use kafkarium_command::values::{SkewMillis, parse_duration};
 use kafkarium_view::BrokerId;
@@ -61,16 +62,18 @@ impl FormContent for BrokerFaultForm {
     fn validate(&self, form: &Form, label: &str) -> Validation {
         match (label, form.value(label)) {
             ("each write", "") => Validation::Invalid("how long?".to_owned()),
-            ("each write", time) => match parse_duration(time) {
+            ("each write", time) => match parse_duration(&without_blanks(time)) {
                 Ok(_) => Validation::Valid,
                 Err(message) => Validation::from_parse_error(&message),
             },
-            ("ahead by", skew) => match skew.parse::<SkewMillis>().map(|skew| skew.millis) {
-                Ok(0) => Validation::Info("right again".to_owned()),
-                Ok(..0) => Validation::Info("behind".to_owned()),
-                Ok(_) => Validation::Info("ahead".to_owned()),
-                Err(message) => Validation::from_parse_error(&message),
-            },
+            ("ahead by", skew) => {
+                match without_blanks(skew).parse::<SkewMillis>().map(|skew| skew.millis) {
+                    Ok(0) => Validation::Info("right again".to_owned()),
+                    Ok(..0) => Validation::Info("behind".to_owned()),
+                    Ok(_) => Validation::Info("ahead".to_owned()),
+                    Err(message) => Validation::from_parse_error(&message),
+                }
+            }
             (_, "") => Validation::Valid,
             ("offset", _) if form.value("partition").is_empty() => {
                 Validation::Invalid("of which partition?".to_owned())
@@ -86,22 +89,23 @@ impl FormContent for BrokerFaultForm {
 
     fn command_lines(&self, form: &Form) -> Vec<String> {
         let id = self.broker;
+        let delay = without_blanks(form.value("each write"));
         let option = |label: &str| match form.value(label) {
             "" => String::new(),
-            value => format!(" --{label} {value}"),
+            value => format!(" --{label} {}", without_separators(value)),
         };
 
         vec![match self.fault {
-            BrokerFault::SlowDisk
-                if parse_duration(form.value("each write")).is_ok_and(|time| time.is_zero()) =>
-            {
+            BrokerFault::SlowDisk if parse_duration(&delay).is_ok_and(|time| time.is_zero()) => {
                 format!("disk heal {id}")
             }
-            BrokerFault::SlowDisk => format!("disk slow {id} {}", form.value("each write")),
+            BrokerFault::SlowDisk => format!("disk slow {id} {delay}"),
             BrokerFault::Corruption => {
                 format!("disk corrupt {id}{}{}", option("partition"), option("offset"))
             }
-            BrokerFault::ClockSkew => format!("clock skew {id} {}", form.value("ahead by")),
+            BrokerFault::ClockSkew => {
+                format!("clock skew {id} {}", without_blanks(form.value("ahead by")))
+            }
         }]
     }
 

@@ -8,8 +8,10 @@ use crate::msg::{Cmd, DialogResponse};
 use crate::overlays::form::{Field, Form, FormContent, Validation};
 use crate::pen::{split_to_width, styled};
 use crate::theme::{ColorRole, Theme};
+use crate::typed_values::{ScreenClock, without_separators};
 use crate::widgets::styled_text::StyledLine;
-use kafkarium_command::values::ResetPosition;
+use kafkarium_command::time::TimeArg;
+use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
 use kafkarium_command::{Command, GroupCommand, PartitionArg, Reply};
 use kafkarium_view::ClusterView;
 use std::sync::Arc;
@@ -21,33 +23,64 @@ struct GroupResetForm {
     group: String,
     /// The topics that the group reads.
     topics: Vec<Arc<str>>,
+    clock: ScreenClock,
 }
 
 /// The form for a group that reads these topics. `target` is the topic or partition that it starts
 /// with.
-pub(crate) fn group_reset_form(group: &str, topics: Vec<Arc<str>>, target: &str) -> Form {
-    let help = "earliest, latest, an offset, +1 (skip), -10 (last), 5m (ago), a timestamp.";
+pub(crate) fn group_reset_form(
+    group: &str,
+    topics: Vec<Arc<str>>,
+    target: &str,
+    view: &ClusterView,
+) -> Form {
+    let help = "earliest, latest, an offset, +1 (skip), -10 (last), 5m (ago), a time as shown.";
     let fields = vec![topic_field(target), Field::text("to", POSITIONS[0], help)];
 
     let focus =
         if topics.len() == 1 || target.parse::<PartitionArg>().is_ok() { "to" } else { TOPIC };
-    Form::new(GroupResetForm { group: group.to_owned(), topics }, fields).with_focus(focus)
+    Form::new(
+        GroupResetForm { group: group.to_owned(), topics, clock: ScreenClock::of(view) },
+        fields,
+    )
+    .with_focus(focus)
 }
 
 impl GroupResetForm {
+    /// The typed position. A time of the screen becomes one that needs no zone.
+    fn position(&self, form: &Form) -> Option<ResetPosition> {
+        let text = without_separators(form.value("to"));
+        match text.parse() {
+            Ok(ago @ ResetPosition::Log(ConsumeStartPosition::Time(TimeArg::Ago(_)))) => Some(ago),
+            Ok(ResetPosition::Log(ConsumeStartPosition::Time(_))) | Err(_) => {
+                let time = TimeArg::Timestamp(self.clock.parse(&text).ok()?);
+                Some(ResetPosition::Log(ConsumeStartPosition::Time(time)))
+            }
+            Ok(position) => Some(position),
+        }
+    }
+
     fn command_line(&self, form: &Form, execute: bool) -> Option<String> {
         let topic = Some(form.value(TOPIC).to_owned()).filter(|topic| !topic.is_empty())?;
-        let to = form.value("to").parse().ok()?;
-        Some(
-            Command::Group(GroupCommand::Reset {
-                name: self.group.clone(),
-                topic: Some(topic),
-                partition: None,
-                to,
-                execute,
-            })
-            .to_string(),
-        )
+        let to = self.position(form)?;
+        let line = Command::Group(GroupCommand::Reset {
+            name: self.group.clone(),
+            topic: Some(topic),
+            partition: None,
+            to,
+            execute,
+        })
+        .to_string();
+
+        // A command writes its time in UTC, which the user would not recognize.
+        Some(match to {
+            ResetPosition::Log(ConsumeStartPosition::Time(TimeArg::Timestamp(epoch_ms))) => line
+                .replace(
+                    &format!("--to {to}"),
+                    &format!("--to {}", self.clock.format_with_offset(epoch_ms)),
+                ),
+            _ => line,
+        })
     }
 
     fn preview<'a>(&self, form: &'a Form) -> Option<&'a Reply> {
@@ -81,7 +114,7 @@ impl FormContent for GroupResetForm {
                 Validation::Info("only this partition".to_owned())
             }
             TOPIC => Validation::Warning("the group has not read it".to_owned()),
-            _ if value.parse::<ResetPosition>().is_ok() => Validation::Valid,
+            _ if self.position(form).is_some() => Validation::Valid,
             _ => Validation::Invalid("no position".to_owned()),
         }
     }

@@ -10,6 +10,7 @@ pub(crate) mod broker_fault;
 pub(crate) mod consume;
 pub(crate) mod group_reset;
 pub(crate) mod link;
+pub(crate) mod load_rate;
 pub(crate) mod produce;
 mod resend;
 pub(crate) mod save;

@@ -1,37 +1,40 @@
 //! The form that produces: one record, several, a steady load, or a copy of a record.
+//!
+//! Invariant: typed text reaches a topic with a schema only encoded, unless the user chooses plain
+//! text.
 
 use super::resend::{EditableResendKeyOrValue, ResendFormRecord};
 use super::{TOPIC, topic_field, topic_requests, topic_suggestions, validate_existing_topic};
-use crate::model::SchemaFileTopics;
 use crate::msg::{Cmd, DialogResponse};
 use crate::overlays::form::{Field, Form, FormContent, Validation};
+use crate::pen::{styled, to_single_line, wrap};
+use crate::theme::{ColorRole, Theme};
+use crate::typed_values::{parse_rate, without_separators};
 use crate::update::side_effects::check_records;
+use crate::widgets::styled_text::StyledLine;
 use kafkarium_client::metadata::partition_for_key;
-use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
     Acks, Command, DisplayRecord, ProduceFormInput, ProduceOrStopCommand,
     ProduceRecordsCommandArgs, RawRecordFields,
 };
+use kafkarium_view::{ClusterView, FieldEncoding, TopicEncodings, TopicEncodingsRequest};
 
 const ONCE: &str = "once";
 const SEVERAL_TIMES: &str = "several times";
 const STEADILY: &str = "at a rate, until stopped";
+const ENCODING: &str = "encoding";
+const PLAIN_TEXT: &str = "plain text";
 const TIMES_MAX: u64 = 100_000;
 
 #[derive(Debug)]
 struct ProduceForm {
     /// The record that is sent again.
     resend: Option<ResendFormRecord>,
-    schema_files: SchemaFileTopics,
 }
 
 /// The form for a topic, which is empty if there is none. With a record, it sends a copy that the
 /// user can edit.
-pub(crate) fn produce_form(
-    topic: &str,
-    record: Option<&DisplayRecord>,
-    schema_files: &SchemaFileTopics,
-) -> Form {
+pub(crate) fn produce_form(topic: &str, record: Option<&DisplayRecord>) -> Form {
     let resend = record.map(ResendFormRecord::new);
     let copy = resend.clone().unwrap_or_default();
     // A negative partition means: by the key.
@@ -59,6 +62,12 @@ pub(crate) fn produce_form(
         Field::text("times", "1000", "How many times to send it.").only_if("send", SEVERAL_TIMES),
         Field::text("rate", "20", "Records a second, or with a unit: 5/m.")
             .only_if("send", STEADILY),
+        Field::choice(
+            ENCODING,
+            &["schema", PLAIN_TEXT],
+            0,
+            "A schema encodes the JSON that you type.",
+        ),
         Field::more(record.is_some()),
         Field::text(
             "partition",
@@ -73,7 +82,7 @@ pub(crate) fn produce_form(
         Field::choice("tombstone", &["no", "yes"], is_tombstone.into(), tombstone_help),
     ];
 
-    let form = Form::new(ProduceForm { resend, schema_files: schema_files.clone() }, fields);
+    let form = Form::new(ProduceForm { resend }, fields);
     form.with_focus(if topic.is_empty() { TOPIC } else { "value" })
 }
 
@@ -85,8 +94,22 @@ fn is_load(form: &Form) -> bool {
     form.value("send") == STEADILY
 }
 
-fn parse_rate(text: &str) -> Result<RecordRate, String> {
-    if text.contains('/') { text.parse() } else { format!("{text}/s").parse() }
+/// The schemas of the form's topic; `None` until they are known.
+fn encodings(form: &Form) -> Option<&TopicEncodings> {
+    form.encodings_of(form.value(TOPIC))
+}
+
+fn has_schema(form: &Form) -> bool {
+    encodings(form).is_some_and(|found| found.key.is_some() || found.value.is_some())
+}
+
+/// The schema that applies to the field `key` or `value`.
+fn chosen_encoding<'a>(form: &'a Form, label: &str) -> Option<&'a dyn FieldEncoding> {
+    if form.value(ENCODING) == PLAIN_TEXT {
+        return None;
+    }
+    let found = encodings(form)?;
+    if label == "key" { found.key.as_deref() } else { found.value.as_deref() }
 }
 
 fn partition_count(form: &Form) -> Option<i32> {
@@ -101,21 +124,30 @@ impl ProduceForm {
 
     fn input(&self, form: &Form) -> ProduceFormInput {
         let resend = self.resend.clone().unwrap_or_default();
-        let part = |label: &str, before: &EditableResendKeyOrValue| match form.value(label) {
-            typed if before.is_unchanged(typed) => before.bytes.clone(),
-            typed => (!typed.is_empty()).then(|| typed.into()),
+        let mut headers = resend.parse_headers(form.value("headers")).unwrap_or_default();
+        let mut part = |label: &str, before: &EditableResendKeyOrValue| match (
+            form.value(label),
+            chosen_encoding(form, label),
+        ) {
+            (typed, _) if before.is_unchanged(typed) => before.bytes.clone(),
+            ("", _) => None,
+            (typed, None) => Some(typed.into()),
+            (typed, Some(encoding)) => {
+                // Consumers would prefer the schema in the old header to that in the new bytes.
+                headers.retain(|(name, _)| name != encoding.id_header_name());
+                encoding.encode(typed).ok()
+            }
         };
-        let headers = resend.parse_headers(form.value("headers")).unwrap_or_default();
+        let key = part("key", &resend.key);
         let value = (!is_tombstone(form)).then(|| part("value", &resend.value).unwrap_or_default());
 
         ProduceFormInput {
             topic: form.value(TOPIC).to_owned(),
-            record: RawRecordFields { key: part("key", &resend.key), value, headers },
-            is_key_typed: !resend.key.is_unchanged(form.value("key")),
-            is_value_typed: !resend.value.is_unchanged(form.value("value")),
+            record: RawRecordFields { key, value, headers },
+            has_schema: has_schema(form),
             partition: form.value("partition").parse().ok(),
             count: if form.value("send") == SEVERAL_TIMES {
-                form.value("times").parse().unwrap_or(1)
+                without_separators(form.value("times")).parse().unwrap_or(1)
             } else {
                 1
             },
@@ -127,26 +159,22 @@ impl ProduceForm {
         }
     }
 
-    /// Whether the host encodes the text of the field `key` or `value` with a schema file.
-    fn is_encoded(&self, form: &Form, label: &str) -> bool {
-        let topic = form.value(TOPIC);
-        let typed = form.value(label);
-        let patterns =
-            if label == "key" { &self.schema_files.keys } else { &self.schema_files.values };
-        let matches = |pattern: &String| {
-            pattern.strip_suffix('*').map_or(pattern == topic, |it| topic.starts_with(it))
-        };
-
-        let is_typed = !typed.is_empty()
-            && !self.original(label).is_some_and(|before| before.is_unchanged(typed));
-        is_typed && patterns.iter().any(matches)
-    }
-
     fn validate_key_or_value(&self, form: &Form, label: &str) -> Validation {
         let typed = form.value(label);
         let original = self.original(label);
         let was_null = original.is_none_or(|original| original.bytes.is_none());
         let is_unchanged = original.is_some_and(|original| original.is_unchanged(typed));
+
+        let is_typed = !typed.is_empty() && !is_unchanged;
+        // Without a value, a load writes text of its own.
+        let is_generated = label == "value" && typed.is_empty() && is_load(form);
+        let is_null = label == "value" && is_tombstone(form);
+        if (is_typed || is_generated)
+            && !is_null
+            && let Some(validation) = validate_with_schema(form, label)
+        {
+            return validation;
+        }
 
         match (label, typed.is_empty(), is_tombstone(form)) {
             ("key", true, true) if was_null => {
@@ -159,10 +187,6 @@ impl ProduceForm {
                 Validation::Info("empty, as it was".into())
             }
             ("value", true, false) => Validation::Invalid("needs a value".into()),
-            _ if self.is_encoded(form, label) && is_load(form) => {
-                Validation::Warning("a load sends it as text, without the schema".into())
-            }
-            _ if self.is_encoded(form, label) => Validation::Info("encoded when it is sent".into()),
             _ if original.is_some_and(EditableResendKeyOrValue::is_binary) => {
                 match (is_unchanged, typed.is_empty()) {
                     (true, _) => Validation::Info("the same bytes".into()),
@@ -185,6 +209,27 @@ impl ProduceForm {
             _ => describe_value(typed),
         }
     }
+}
+
+/// Checks the text of the field `key` or `value` against its schema; `None` if it is sent as text.
+fn validate_with_schema(form: &Form, label: &str) -> Option<Validation> {
+    if form.value(ENCODING) == PLAIN_TEXT || validate_existing_topic(form).is_invalid() {
+        return None;
+    }
+    let Some(found) = encodings(form) else {
+        return Some(Validation::Invalid("the schema registry has not answered yet".into()));
+    };
+    let Some(encoding) = chosen_encoding(form, label) else {
+        let reason = to_single_line(found.registry_error.as_ref()?);
+        return Some(Validation::Invalid(format!("its schema is unknown: {reason}")));
+    };
+
+    let name = encoding.name();
+    Some(match encoding.encode(form.value(label)) {
+        _ if form.value(label).is_empty() => Validation::Invalid("needs a value".into()),
+        Ok(_) => Validation::Info(name.to_owned()),
+        Err(reason) => Validation::Invalid(format!("not {name}: {}", to_single_line(&reason))),
+    })
 }
 
 fn describe_value(value: &str) -> Validation {
@@ -214,11 +259,11 @@ impl FormContent for ProduceForm {
         match label {
             TOPIC => validate_existing_topic(form),
             "key" | "value" => self.validate_key_or_value(form, label),
-            "times" => Validation::of_number(value, 1, TIMES_MAX),
-            "rate" => match parse_rate(value) {
-                Ok(rate) => Validation::Info(rate.to_string()),
-                Err(message) => Validation::from_parse_error(&message),
-            },
+            "times" => Validation::of_number(&without_separators(value), 1, TIMES_MAX),
+            "rate" => Validation::of_rate(value),
+            ENCODING if value == PLAIN_TEXT => {
+                Validation::Warning("may stop the topic's consumers".into())
+            }
             "partition" if !value.is_empty() => {
                 let last = partition_count(form).map_or(i32::MAX, |count| count - 1);
                 Validation::of_number(value, 0, last.unsigned_abs().into())
@@ -236,11 +281,6 @@ impl FormContent for ProduceForm {
     }
 
     fn command_lines(&self, form: &Form) -> Vec<String> {
-        // No command encodes with a schema file.
-        if !is_load(form) && ["key", "value"].iter().any(|label| self.is_encoded(form, label)) {
-            return Vec::new();
-        }
-
         let mut produce = ProduceRecordsCommandArgs::from_form(&self.input(form));
         if is_load(form) {
             produce.records.count = None;
@@ -252,7 +292,7 @@ impl FormContent for ProduceForm {
 
     fn kafka_commands(&self, form: &Form, server: &str) -> Vec<String> {
         // Kafka's tool would send the text, and only once.
-        if is_tombstone(form) || is_load(form) || self.command_lines(form).is_empty() {
+        if is_tombstone(form) || is_load(form) || has_schema(form) {
             return Vec::new();
         }
 
@@ -269,7 +309,35 @@ impl FormContent for ProduceForm {
     }
 
     fn requests(&self, form: &Form) -> Vec<Cmd> {
-        topic_requests(form)
+        let mut requests = topic_requests(form);
+        requests.extend(self.encodings_request(form).map(Cmd::RequestEncodings));
+        requests
+    }
+
+    fn encodings_request(&self, form: &Form) -> Option<TopicEncodingsRequest> {
+        if encodings(form).is_some() || validate_existing_topic(form).is_invalid() {
+            return None;
+        }
+        let record = self.resend.as_ref().map(ResendFormRecord::key_and_value);
+        Some(TopicEncodingsRequest { topic: form.value(TOPIC).to_owned(), record })
+    }
+
+    fn has_field(&self, form: &Form, label: &str) -> bool {
+        let is_unknown = || encodings(form).is_some_and(|found| found.registry_error.is_some());
+        label != ENCODING || has_schema(form) || is_unknown()
+    }
+
+    fn details(&self, form: &Form, _: &ClusterView, theme: &Theme, cells: u16) -> Vec<StyledLine> {
+        let sentences = ["key", "value"].into_iter().filter_map(|label| {
+            let encoding = chosen_encoding(form, label)?;
+            Some(format!(
+                "The {label} is encoded with {} ({}).",
+                encoding.name(),
+                encoding.origin()
+            ))
+        });
+        let rows = sentences.flat_map(|sentence| wrap(&sentence, cells));
+        rows.map(|row| vec![styled(row, theme.fg(ColorRole::Text))]).collect()
     }
 
     fn submit(&self, form: &Form) -> DialogResponse {

@@ -65,6 +65,15 @@ impl ResendFormRecord {
         }
     }
 
+    /// Its key and value as they were read.
+    pub(super) fn key_and_value(&self) -> RawRecordFields {
+        RawRecordFields {
+            key: self.key.bytes.clone(),
+            value: self.value.bytes.clone(),
+            headers: Vec::new(),
+        }
+    }
+
     /// The first text of the field for the headers.
     pub(super) fn headers_text(&self) -> String {
         self.headers.iter().map(|(text, _)| text.as_str()).collect::<Vec<_>>().join(" ")

@@ -3,11 +3,11 @@
 use super::topic::{ExistingTopic, form_for_existing, new_topic_form};
 use super::{consume, group_reset, produce};
 use crate::input::KeyCode;
-use crate::model::SchemaFileTopics;
 use crate::msg::{Cmd, DialogResponse, TOPICS_MAX};
 use crate::overlays::form::Form;
 use kafkarium_command::{DisplayRecord, ProduceFormInput, Reply};
-use kafkarium_view::{ClusterView, TopicSummary};
+use kafkarium_view::{ClusterView, FieldEncoding, LocalTimeZone, TopicEncodings, TopicSummary};
+use std::sync::Arc;
 
 fn press(form: &mut Form, code: KeyCode) -> DialogResponse {
     form.on_key(&code.into())
@@ -44,7 +44,9 @@ fn submit(form: &mut Form) -> Vec<Cmd> {
 }
 
 fn produce_form(record: Option<&DisplayRecord>) -> Form {
-    produce::produce_form("orders", record, &SchemaFileTopics::default())
+    let mut form = produce::produce_form("orders", record);
+    form.set_encodings("orders".into(), TopicEncodings::default());
+    form
 }
 
 fn produced(form: &mut Form) -> Option<ProduceFormInput> {
@@ -193,23 +195,85 @@ fn a_record_is_sent_again_as_it_was() {
     );
 }
 
+/// Encodes a number as one byte.
+#[derive(Debug)]
+struct ByteEncoding;
+
+impl FieldEncoding for ByteEncoding {
+    fn name(&self) -> &str {
+        "Byte"
+    }
+    fn origin(&self) -> &str {
+        "a test"
+    }
+    fn encode(&self, text: &str) -> Result<Vec<u8>, String> {
+        Ok(vec![text.parse().map_err(|_| "no byte")?])
+    }
+    fn id_header_name(&self) -> &'static str {
+        "schema"
+    }
+    fn is_missing_in(&self, _: &DisplayRecord) -> bool {
+        false
+    }
+}
+
 #[test]
-fn a_schema_file_encodes_only_what_is_typed() {
+fn a_schema_encodes_only_what_is_typed_also_for_a_load() {
     let record = DisplayRecord {
         key: Some("k".into()),
         value: Some("7".into()),
+        headers: vec![("schema".into(), "old".into())],
         ..DisplayRecord::default()
     };
-    let topics = SchemaFileTopics { keys: vec!["orders".into()], values: vec!["ord*".into()] };
-    let mut form = produce::produce_form("orders", Some(&record), &topics);
-    assert_eq!(form.command_lines().len(), 1);
+    let mut form = produce_form(Some(&record));
+    let encoding: Arc<dyn FieldEncoding> = Arc::new(ByteEncoding);
+    let encodings = TopicEncodings {
+        key: Some(Arc::clone(&encoding)),
+        value: Some(encoding),
+        registry_error: None,
+    };
+    form.set_encodings("orders".into(), encodings);
 
-    type_text(&mut form, "1");
-    assert!(form.command_lines().is_empty(), "the command would send the text");
-    assert_eq!(
-        produced(&mut form).map(|input| (input.is_key_typed, input.is_value_typed)),
-        Some((false, true))
-    );
+    type_text(&mut form, "1x");
+    assert_eq!(produced(&mut form), None, "it does not fit");
+    press(&mut form, KeyCode::Backspace);
+    let sent = produced(&mut form).expect("it fits").record;
+    assert_eq!((sent.key, sent.value, sent.headers), (Some(b"k".into()), Some(vec![71]), vec![]));
+
+    fill(&mut form, &[("send", "a")]);
+    let line = form.command_lines().concat();
+    assert!(["--value G", "--rate", "--escapes"].iter().all(|part| line.contains(part)), "{line}");
+}
+
+#[test]
+fn without_an_answer_of_the_registry_plain_text_has_to_be_chosen() {
+    let mut form = produce::produce_form("orders", None);
+    type_text(&mut form, "v");
+    assert_eq!(produced(&mut form), None);
+
+    let failed = TopicEncodings { registry_error: Some("refused".into()), ..Default::default() };
+    form.set_encodings("orders".into(), failed);
+    assert_eq!(produced(&mut form), None);
+
+    fill(&mut form, &[("encoding", "p")]);
+    assert_eq!(produced(&mut form).and_then(|input| input.record.value), Some(b"v".into()));
+}
+
+#[test]
+fn a_reset_reads_times_and_offsets_as_the_screen_shows_them() {
+    let tokyo = LocalTimeZone(jiff::tz::TimeZone::posix("JST-9").expect("a zone"));
+    let view = ClusterView { wall_ms: 86_400_000, time_zone: tokyo, ..ClusterView::default() };
+    for (typed, position) in [
+        ("08:30:01.250", "1970-01-02T08:30:01.25+09:00"),
+        ("01-01 23:00 JST", "1970-01-01T23:00:00+09:00"),
+        ("1970-01-01 12:00 UTC", "1970-01-01T21:00:00+09:00"),
+        ("5m ago", "5m"),
+        ("12,844", "12844"),
+    ] {
+        let mut form = group_reset::group_reset_form("g", vec!["t".into()], "t", &view);
+        type_text(&mut form, typed);
+        assert_eq!(form.command_lines(), [format!("group reset g t --to {position} --execute")]);
+    }
 }
 
 #[test]
@@ -236,6 +300,7 @@ fn a_group_is_reset_only_after_the_preview_of_the_same_values() {
         "billing eu",
         vec!["orders".into(), "payments".into()],
         "orders",
+        &ClusterView::default(),
     );
     let line = "group reset 'billing eu' payments --to earliest";
     assert!(press(&mut form, KeyCode::Right).cmds.contains(&Cmd::Query(line.to_owned())));

@@ -8,6 +8,7 @@ use crate::numbers::format_duration_with_days;
 use crate::overlays::form::{Field, Form, FormContent, Validation};
 use crate::pen::{styled, wrap};
 use crate::theme::{ColorRole, Theme};
+use crate::typed_values::without_blanks;
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
@@ -138,8 +139,7 @@ fn parse_retention_ms(text: &str) -> Option<i64> {
     }
 
     // Users write both `1 h 30 m` and `1h 30m`.
-    let joined: String = text.split_whitespace().collect();
-    i64::try_from(parse_duration(&joined).ok()?.as_millis()).ok()
+    i64::try_from(parse_duration(&without_blanks(text)).ok()?.as_millis()).ok()
 }
 
 impl TopicForm {

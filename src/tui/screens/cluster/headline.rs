@@ -7,10 +7,10 @@ use crate::numbers::{format_count, pluralize};
 use kafkarium_view::{BrokerId, BrokerState, ClusterView, ExplanationSubject};
 
 /// The rate of an attached cluster is known after this time, in milliseconds.
-const MEASURED_MS: u64 = 10_000;
+const MEASURED_MS: u64 = 12_000;
 
 /// The broker that has just returned and leads nothing yet, while others lead.
-fn rejoined_broker_without_leadership(view: &ClusterView) -> Option<BrokerId> {
+pub(super) fn rejoined_broker_without_leadership(view: &ClusterView) -> Option<BrokerId> {
     let back = view
         .health
         .last_outage
@@ -23,7 +23,8 @@ fn rejoined_broker_without_leadership(view: &ClusterView) -> Option<BrokerId> {
 /// Nothing is wrong.
 pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
     let partitions = pluralize(u64::from(view.user_totals().partitions), "partition");
-    let rate = format_count(view.user_totals().records_in_per_s);
+    let rate = view.user_totals().records_in_per_s.format(format_count);
+    let unit = if rate == "1" { "record/s" } else { "records/s" };
 
     if let Some(back) = rejoined_broker_without_leadership(view) {
         return new_headline(
@@ -46,8 +47,8 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
         .with_explanation_subject(ExplanationSubject::Broker(back));
     }
 
-    if view.user_totals().records_in_per_s == 0 {
-        // The rate of an attached cluster is known after the second query of the offsets.
+    if view.user_totals().records_in_per_s.is_zero() {
+        // The rate of an attached cluster is known when its offsets have risen twice.
         let is_measured = view.host.attached.is_none() || view.at_ms >= MEASURED_MS;
         let writes = if is_measured { "No records arrive now." } else { "" };
         let sentence =
@@ -55,8 +56,7 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
         return new_headline("HEALTHY", [sentence.clone(), sentence.clone(), sentence]);
     }
 
-    let short = vec![plain_span(format!("{partitions} in sync, {rate} records/s in."))];
-    let long =
-        vec![plain_span(format!("{partitions}, all replicas in sync. {rate} records/s in."))];
+    let short = vec![plain_span(format!("{partitions} in sync, {rate} {unit} in."))];
+    let long = vec![plain_span(format!("{partitions}, all replicas in sync. {rate} {unit} in."))];
     new_headline("HEALTHY", [short, long.clone(), long])
 }

@@ -1,12 +1,12 @@
 //! The keys of the Cluster screen.
 
-use super::{ClusterPane, own_clients, scene, selection, update};
+use super::{ClusterPane, headline, own_clients, scene, selection, update};
 use crate::key_binding::{
     KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if,
     pause_hint_binding,
 };
 use crate::keymap::{
-    CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
+    CONSUME, CUT, DELETE_TOPIC, EMPTY_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
 };
 use crate::list::input::start_filter;
 use crate::model::Model;
@@ -35,6 +35,11 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(0, "Q", |model| label_if(is_on_client(model), "stop")),
+    key_binding("e", "change the load's rate", own_clients::open_rate_form)
+        .with_requirement(KeyBindingRequirement::Change)
+        .live_only()
+        .with_hint(1, "e", |model| label_if(is_on_load(model), "rate"))
+        .in_menu_if(is_on_load),
     hint_only_binding("S", 1, |model| label_if(is_on_client(model), changes::suspend_hint(model)))
         .with_requirement(KeyBindingRequirement::Faults),
     key_binding("b", "the page of the broker", crate::screens::broker::open)
@@ -64,6 +69,18 @@ pub(super) const KEYS: &[KeyBinding] = &[
         action: Some(selection::delete_selected),
         ..DELETE_TOPIC
     },
+    EMPTY_TOPIC.in_menu_if(|model| super::selected_partition(model).is_some()),
+    key_binding("M", "elect preferred leaders", changes::elect_preferred_leaders)
+        .with_requirement(KeyBindingRequirement::Change)
+        .with_commands(&["elect preferred"])
+        .live_only()
+        .with_hint(2, "M", |model| {
+            label_if(
+                headline::rejoined_broker_without_leadership(&model.view).is_some(),
+                "elect preferred",
+            )
+        })
+        .in_menu_if(|model| has_rows(model) && !is_on_client(model)),
     DEMO.in_menu_if(|model| model.view.own_clients.iter().all(|client| &*client.name != "demo")),
     key_binding("i", "show internal topics", update::toggle_internal_topics),
     key_binding("s", "sort", update::cycle_sort).with_commands(&["sort"]).with_hint(
@@ -87,6 +104,10 @@ pub(super) const KEYS: &[KeyBinding] = &[
 
 fn is_on_client(model: &Model) -> bool {
     own_clients::selected(model).is_some()
+}
+
+fn is_on_load(model: &Model) -> bool {
+    own_clients::selected(model).is_some_and(|client| client.group.is_none())
 }
 
 fn has_rows(model: &Model) -> bool {

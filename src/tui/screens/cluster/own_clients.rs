@@ -11,10 +11,12 @@ use crate::list::{Cell, Column};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::numbers::format_count;
+use crate::overlays::forms::load_rate::load_rate_form;
 use crate::overlays::menu::{Actions, MenuItem};
 use crate::screen::Screen;
 use crate::screens::groups::paused_consumers;
 use crate::theme::ColorRole;
+use crate::update::actions::{open_form, show_refusal};
 use crate::update::changes;
 use kafkarium_command::{Command, ConsumeCommand, LoadControlAction, ProduceOrStopCommand};
 use kafkarium_view::{ClusterView, OwnClient};
@@ -66,6 +68,13 @@ pub(super) fn stop_selected(model: &mut Model) -> Vec<Cmd> {
     changes::run_unless_displaced(model, "Q", command_line(client, ClientAction::Stop))
 }
 
+pub(super) fn open_rate_form(model: &mut Model) -> Vec<Cmd> {
+    match selected(model).and_then(load_rate_form) {
+        Some(form) => open_form(model, form),
+        None => show_refusal(model, "Select a load to change its rate."),
+    }
+}
+
 /// The commands on a client.
 pub(super) fn actions(client: &OwnClient) -> Actions {
     if client.group.is_some() {
@@ -105,7 +114,9 @@ pub(super) fn columns<'a>(view: &'a ClusterView) -> Vec<Column<'a, &'a OwnClient
         Column::number("", |client: &&OwnClient| match client.group {
             _ if is_suspended(view, client) => Cell::new("suspended", ColorRole::Lag),
             Some(_) => Cell::new("", ColorRole::Text),
-            None => Cell::new(format!("{}/s", format_count(client.acked_per_s)), ColorRole::Text),
+            None => {
+                Cell::new(format!("{}/s", client.acked_per_s.format(format_count)), ColorRole::Text)
+            }
         })
         .at_least(9),
     ]

@@ -24,7 +24,7 @@ use crate::widgets::lag_bar;
 use crate::widgets::mark::{self, StatusIndicator};
 use kafkarium_view::{
     BrokerCard, BrokerId, BrokerReplicaCounts, ClusterView, PartitionRow, PartitionRowOrder,
-    PartitionSeverity, ReplicaSyncStatus, ReplicaView,
+    PartitionSeverity, Rate, ReplicaSyncStatus, ReplicaView,
 };
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
@@ -49,7 +49,7 @@ pub(super) struct PartitionTable<'a> {
 /// The lag of a replica, without the records that are written between the reports of two brokers.
 fn significant_lag(view: &ClusterView, row: &PartitionRow, replica: &ReplicaView) -> u64 {
     let skew_ms = if view.host.attached.is_some() { 2_000 } else { 150 };
-    let usual_lag = row.records_per_s.unwrap_or(0).saturating_mul(skew_ms) / 1_000 + 2;
+    let usual_lag = row.records_per_s.map_or(0, Rate::rounded).saturating_mul(skew_ms) / 1_000 + 2;
     let is_following =
         replica.role == ReplicaSyncStatus::InSync && row.severity != PartitionSeverity::Stalled;
     if is_following && replica.behind <= usual_lag { 0 } else { replica.behind }
@@ -349,8 +349,10 @@ impl<'a> PartitionTable<'a> {
         let text = format!("{}/{}", in_sync.running, in_sync.replicas);
         pen.draw_text_right(self.layout.table.x, in_sync_end, y, &text, style);
 
-        if self.layout.widths.rate > 0 && row.records_per_s != Some(0) {
-            let rate = row.records_per_s.map_or_else(|| UNKNOWN.to_owned(), format_count);
+        if self.layout.widths.rate > 0 && row.records_per_s != Some(Rate::ZERO) {
+            let rate = row
+                .records_per_s
+                .map_or_else(|| UNKNOWN.to_owned(), |rate| rate.format(format_count));
             pen.draw_text_right(in_sync_end, rate_end, y, &rate, dim);
         }
 

@@ -185,6 +185,7 @@ pub(super) fn member_list<'a>(
     let [least, most] = assigned.headed_widths().map(|cells| assigned.total_width(cells));
     let has_paused = !screen.evicted.is_empty()
         || group.members.iter().any(|member| is_paused(view, group, member));
+    let knows_activity = has_paused || group.members.iter().all(GroupMember::has_session);
 
     let columns = vec![
         Column::name("MEMBER", move |member: &&GroupMember| {
@@ -192,11 +193,11 @@ pub(super) fn member_list<'a>(
             Cell::new(member.label(), ColorRole::Client).with_glyph(glyph, role)
         })
         .sortable(),
-        Column::word("ACTIVITY", move |member: &&GroupMember| {
+        Column::word(if knows_activity { "ACTIVITY" } else { "" }, move |member: &&GroupMember| {
             let (_, role, activity) = member_activity(view, group, member);
             Cell::new(activity, if role == ColorRole::Sync { ColorRole::Dim } else { role })
         })
-        .at_least(if has_paused { 0 } else { 18 })
+        .at_least(if has_paused || !knows_activity { 0 } else { 18 })
         .priority((!has_paused).into()),
         Column::picture("", (MARKS_CELLS_MIN, most), move |pen, member: &&GroupMember, area| {
             if is_evicted(group, member) {

@@ -58,7 +58,13 @@ fn rebalance_pause_text(group: &GroupDetail) -> &'static str {
 fn preparing_rebalance_headline(view: &ClusterView, group: &GroupDetail) -> StatusHeadline {
     let name = &group.name;
     let all = group.members.len();
-    let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
+    let Some(joined) = group.joined_members() else {
+        let short = vec![strong_span(format!("{name} rebalances. "))];
+        let long =
+            [short.clone(), vec![waiting_span("It waits for its members to join again.")]].concat();
+        return new_headline("REBALANCING", [short, long.clone(), long]);
+    };
+
     let have = if joined == 1 { "has" } else { "have" };
     let left = group.state_ends_ms.map(|ends| format_duration(ends.saturating_sub(view.at_ms)));
     let at_most = left.map_or_else(String::new, |left| format!(", for {left} at most"));

@@ -1,6 +1,6 @@
 //! The details of a group member: its client, its last heartbeat, and its partitions.
 //!
-//! Invariants: a value that the coordinator does not report is a dash. Partitions that do not fit
+//! Invariants: what Kafka does not report to clients is left out. Partitions that do not fit
 //! are counted.
 
 use super::partitions::offset_columns;
@@ -81,9 +81,15 @@ fn member_properties(
         _ => "classic",
     };
     let topics: Vec<&str> = member.subscribes.iter().map(|topic| &**topic).collect();
-    let mut fields = vec![
-        ("doing", word, role),
-        ("session", format_session_timeout(view, member), ColorRole::Text),
+
+    let mut fields = Vec::new();
+    if !word.is_empty() {
+        fields.push(("doing", word, role));
+    }
+    if member.has_session() {
+        fields.push(("session", format_session_timeout(view, member), ColorRole::Text));
+    }
+    fields.extend([
         ("client", member.client.to_string(), ColorRole::Client),
         (
             "host",
@@ -102,28 +108,28 @@ fn member_properties(
             ColorRole::Text,
         ),
         ("protocol", format!("{protocol}, {assignor}"), ColorRole::Text),
-    ];
-    fields.push(match (member.epoch, group.target_epoch) {
-        (Some(epoch), target) => {
-            let target = target.map_or_else(String::new, |target| format!(", target {target}"));
-            (
-                "epoch",
-                format!("{epoch} of the group's {}{target}", group.generation),
-                ColorRole::Text,
-            )
-        }
-        (None, _) => ("generation", group.generation.to_string(), ColorRole::Text),
-    });
+    ]);
+
+    if let Some(epoch) = member.epoch {
+        let target =
+            group.target_epoch.map_or_else(String::new, |target| format!(", target {target}"));
+        fields.push((
+            "epoch",
+            format!("{epoch} of the group's {}{target}", group.generation),
+            ColorRole::Text,
+        ));
+    } else if group.generation >= 0 {
+        fields.push(("generation", group.generation.to_string(), ColorRole::Text));
+    }
     if group.is_streams {
         let tasks =
             if member.tasks.is_empty() { "none".to_owned() } else { member.tasks.join(", ") };
         fields.push(("tasks", tasks, ColorRole::Text));
     }
-    fields.push((
-        "rebalance",
-        format!("may take {}", format_duration(member.rebalance_timeout_ms)),
-        ColorRole::Text,
-    ));
+    if member.has_session() {
+        let timeout = format_duration(member.rebalance_timeout_ms);
+        fields.push(("rebalance", format!("may take {timeout}"), ColorRole::Text));
+    }
     if member.throttle_ms > 0 {
         let is_concealed = view.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause());
         let reason = if is_concealed { "" } else { ": it has used up a quota" };
@@ -182,6 +188,7 @@ fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember,
 }
 
 /// The activity of a member: symbol, role, and words with the time since its last request.
+/// There are no words if that is not reported.
 pub(super) fn member_activity(
     view: &ClusterView,
     group: &GroupDetail,
@@ -189,6 +196,9 @@ pub(super) fn member_activity(
 ) -> (&'static str, ColorRole, String) {
     if is_paused(view, group, member) {
         return (glyphs::HALTED, ColorRole::Lag, "paused".to_owned());
+    }
+    if !member.has_session() {
+        return (glyphs::ALIVE, ColorRole::Sync, String::new());
     }
     let Some(seen_ms) = member.last_request_ms else {
         return (glyphs::ALIVE, ColorRole::Sync, "joined, waits".to_owned());

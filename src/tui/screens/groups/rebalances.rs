@@ -92,10 +92,10 @@ fn describe_rebalance(
             (count(members), took.unwrap_or_default() + &moved)
         }
         None if is_now => {
-            let joined =
-                group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
-            let members = match group.state {
-                GroupState::Preparing => format!("{joined} of {} joined", group.members.len()),
+            let members = match (group.state, group.joined_members()) {
+                (GroupState::Preparing, Some(joined)) => {
+                    format!("{joined} of {} joined", group.members.len())
+                }
                 _ => count(group.members.len()),
             };
             let how =

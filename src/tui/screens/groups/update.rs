@@ -155,7 +155,7 @@ pub(super) fn open_reset_offsets_form(model: &mut Model) -> Vec<Cmd> {
         _ => topics.first().map(ToString::to_string).unwrap_or_default(),
     };
 
-    let form = group_reset_form(&group.name, topics, &target);
+    let form = group_reset_form(&group.name, topics, &target, &model.view);
     open_form(model, form)
 }
 

@@ -437,10 +437,8 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
             continue;
         }
         let ago = |since: u64| format_duration(view.at_ms.saturating_sub(since));
-        let (text, style) = match (is_now, *state, group.stable_until_ms) {
-            (true, GroupState::Preparing, _) => {
-                let joined =
-                    group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
+        let (text, style) = match (is_now, *state, group.stable_until_ms, group.joined_members()) {
+            (true, GroupState::Preparing, _, Some(joined)) => {
                 let left = group
                     .state_ends_ms
                     .map(|ends| format_duration(ends.saturating_sub(view.at_ms)));
@@ -458,7 +456,7 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
                 };
                 (text, theme.fg(role))
             }
-            (false, GroupState::Stable, Some(until)) => {
+            (false, GroupState::Stable, Some(until), _) => {
                 (format!(" until {} ago", ago(until)), theme.fg(ColorRole::Lag))
             }
             _ => (format!(" {note}"), theme.fg(ColorRole::Faint)),

@@ -229,7 +229,9 @@ fn summary_pieces(
         (Some(_), _) => {
             pieces.push(styled(format!(" {} stalled", glyphs::HALTED), theme.fg(ColorRole::Lag)))
         }
-        (None, Some(rate)) => pieces.push(styled(format!(" +{}/s", format_count(rate)), dim)),
+        (None, Some(rate)) => {
+            pieces.push(styled(format!(" +{}/s", rate.format(format_count)), dim))
+        }
         (None, None) => {}
     }
     pieces

@@ -277,9 +277,9 @@ fn draw_traffic_labels(
         if (line.reads && !is_last) || (!line.reads && !is_first) {
             continue;
         }
-        let text = match (waits, edge.waits.current(), edge.records_per_s) {
-            (true, Some(waits), _) => format!("{} wait", format_count(waits)),
-            (_, _, Some(rate)) => format!("{}/s", format_lag(rate)),
+        let text = match (waits, edge.waits.lower_bound(), edge.records_per_s) {
+            (true, Some(_), _) => format!("{} wait", edge.waits.format(format_count)),
+            (_, _, Some(rate)) => format!("{}/s", rate.format(format_lag)),
             _ => continue,
         };
         let cells = width(&text);

@@ -3,7 +3,7 @@
 use super::SelectablePipelineNode;
 use crate::glyphs;
 use crate::list::{Cell, Column, List};
-use crate::numbers::{format_bytes, format_count, format_duration, format_lag, pluralize};
+use crate::numbers::{UNKNOWN, format_bytes, format_count, format_duration, format_lag, pluralize};
 use crate::pen::{Pen, wrap};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
@@ -79,8 +79,8 @@ pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineN
                 (Some(bottleneck), _) => {
                     format!(
                         "{}/s of {}",
-                        format_lag(bottleneck.takes_per_s),
-                        format_lag(bottleneck.offered_per_s)
+                        bottleneck.takes_per_s.format(format_lag),
+                        bottleneck.offered_per_s.format(format_lag)
                     )
                 }
                 (None, 0) => one
@@ -203,7 +203,7 @@ fn topic_lines(
             node_summary(pipelines, &SelectablePipelineNode::Topic(topic.name.clone())),
             ColorRole::Text,
         ),
-        ("takes in", format!("{}/s", format_count(topic.records_per_s)), ColorRole::Text),
+        ("takes in", format!("{}/s", topic.records_per_s.format(format_count)), ColorRole::Text),
         (
             "written by",
             client_names(|one| &one.writes, "Kafka names no producers: 2 shows their ids"),
@@ -254,9 +254,15 @@ pub(super) fn draw_traffic(
         Column::word("", |row: &TrafficRow<'_>| Cell::new(row.verb, ColorRole::Dim)),
         Column::name("", |row: &TrafficRow<'_>| Cell::new(row.other, ColorRole::Text))
             .preferring(30),
-        number("RECORDS/S", |edge| edge.records_per_s, format_count),
+        Column::number("RECORDS/S", |row: &TrafficRow<'_>| {
+            let rate = row.edge.records_per_s.map(|rate| rate.format(format_count));
+            Cell::new(rate.unwrap_or_else(|| UNKNOWN.to_owned()), ColorRole::Text)
+        }),
         number("BYTES/S", |edge| edge.bytes_per_s, format_bytes).priority(2),
-        number("LAG", |edge| edge.waits.current(), format_count),
+        Column::number("LAG", |row: &TrafficRow<'_>| {
+            let lag = row.edge.waits;
+            Cell::number(lag.lower_bound(), |_| lag.format(format_count), ColorRole::Text)
+        }),
         number("AGE", |edge| edge.age_ms, format_duration).priority(1),
     ];
     List::new(columns, rows).titled(Panel::new("Traffic")).draw(pen, area);

@@ -2,7 +2,7 @@
 
 use crate::headline::sentence::{StatusHeadline, new_headline, strong_span};
 use crate::numbers::{format_count, pluralize};
-use kafkarium_view::{ClusterView, PipelineGraph};
+use kafkarium_view::{ClusterView, PipelineGraph, Rate};
 
 pub(super) fn pipelines_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let pipelines = view.pipelines_for_findings()?;
@@ -17,8 +17,10 @@ fn healthy_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
     }
     let applications = pluralize(pipelines.applications.len() as u64, "application");
     let topics = pluralize(pipelines.topics.len() as u64, "topic");
-    let rate: u64 = pipelines.topics.iter().map(|topic| topic.records_per_s).sum();
-    let sentence =
-        vec![strong_span(format!("{applications}, {topics}, {} records/s.", format_count(rate)))];
+    let rate: Rate = pipelines.topics.iter().map(|topic| topic.records_per_s).sum();
+    let sentence = vec![strong_span(format!(
+        "{applications}, {topics}, {} records/s.",
+        rate.format(format_count)
+    ))];
     Some(new_headline("HEALTHY", [sentence.clone(), sentence.clone(), sentence]))
 }

@@ -11,7 +11,7 @@
 //! Not here: terminal cells (`canvas`).
 
 use super::SelectablePipelineNode;
-use kafkarium_view::PipelineGraph;
+use kafkarium_view::{PipelineGraph, Rate};
 use std::collections::BTreeMap;
 
 /// How often the rows are aligned, in each direction.
@@ -83,8 +83,8 @@ fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
         let busy = |number: &usize| {
             let one = &pipelines.applications[*number];
             let edges = one.reads.iter().chain(&one.writes);
-            let waits = edges.clone().filter_map(|edge| edge.waits.current()).max();
-            std::cmp::Reverse((waits, edges.filter_map(|edge| edge.records_per_s).sum::<u64>()))
+            let waits = edges.clone().filter_map(|edge| edge.waits.lower_bound()).max();
+            std::cmp::Reverse((waits, edges.filter_map(|edge| edge.records_per_s).sum::<Rate>()))
         };
         applications.sort_by_key(busy);
         left_out = applications.len().saturating_sub(NODES_MAX / 2);

@@ -139,16 +139,18 @@ fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
         .preferring(50),
         Column::number("RECORDS/S", |row: &PipelineTreeRow| {
             let edge = row_summary(pipelines, row).0;
-            let rate =
-                edge.map(|edge| edge.records_per_s.map_or_else(|| LOADING.to_owned(), format_lag));
+            let rate = edge.map(|edge| {
+                edge.records_per_s
+                    .map_or_else(|| LOADING.to_owned(), |rate| rate.format(format_lag))
+            });
             Cell::new(rate.unwrap_or_default(), ColorRole::Sync)
         }),
         Column::number("LAG", |row: &PipelineTreeRow| {
             let lag = row_summary(pipelines, row)
                 .0
-                .and_then(|edge| edge.waits.current())
-                .filter(|lag| *lag > 0);
-            Cell::new(lag.map(format_count).unwrap_or_default(), ColorRole::Lag)
+                .map(|edge| edge.waits)
+                .filter(|lag| lag.lower_bound() > Some(0));
+            Cell::new(lag.map(|lag| lag.format(format_count)).unwrap_or_default(), ColorRole::Lag)
         })
         .at_least(6),
         Column::text("", 12, |row: &PipelineTreeRow| {

@@ -5,6 +5,8 @@ use crate::pen::{escape_unprintable, to_single_line};
 use crate::theme::ColorRole;
 use crate::widgets::json::{self, StyledJsonLine};
 use kafkarium_command::DisplayRecord;
+use serde::Deserialize;
+use serde_json::value::RawValue;
 
 /// The most bytes that are shown on one line.
 const INLINE_BYTES_MAX: usize = 100;
@@ -12,7 +14,8 @@ const INLINE_BYTES_MAX: usize = 100;
 /// How the bytes of a record are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum RecordDisplayFormat {
-    /// As text, and a JSON value with indentation.
+    /// As text, and a JSON value with indentation. A row has only the payload of Kafka Connect's
+    /// JSON.
     #[default]
     Json,
     Text,
@@ -46,7 +49,10 @@ impl RecordDisplayFormat {
         let bytes = part.bytes?;
         let start = &bytes[..bytes.len().min(INLINE_BYTES_MAX)];
         Some(match self {
-            RecordDisplayFormat::Json | RecordDisplayFormat::Text => to_single_line(part.text),
+            RecordDisplayFormat::Json => {
+                to_single_line(connect_payload(part.text).unwrap_or(part.text))
+            }
+            RecordDisplayFormat::Text => to_single_line(part.text),
             RecordDisplayFormat::Hex => format_hex(start),
             RecordDisplayFormat::Numbers => format_bytes_as_numbers(start),
         })
@@ -109,6 +115,27 @@ impl<'a> RecordPart<'a> {
     }
 }
 
+/// What Kafka Connect's JSON converter writes with `schemas.enable`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ConnectEnvelope<'a> {
+    #[serde(borrow)]
+    schema: &'a RawValue,
+    #[serde(borrow)]
+    payload: &'a RawValue,
+}
+
+/// The payload of such an envelope, as it is written; `None` for any other text.
+fn connect_payload(text: &str) -> Option<&str> {
+    // serde would also read a list of two values as the struct.
+    if !text.starts_with('{') {
+        return None;
+    }
+
+    let ConnectEnvelope { schema, payload } = serde_json::from_str(text).ok()?;
+    (schema.get().starts_with('{') || schema.get() == "null").then(|| payload.get())
+}
+
 fn format_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(" ")
 }
@@ -144,6 +171,25 @@ fn format_bytes_as_numbers(bytes: &[u8]) -> String {
 mod tests {
     use super::*;
     use kafkarium_command::RawRecordFields;
+
+    #[test]
+    fn a_row_has_the_payload_of_connect_and_all_of_any_other_json() {
+        let row = |format: RecordDisplayFormat, text| {
+            format.format_single_line(RecordPart::new(Some(text), None)).unwrap_or_default()
+        };
+        let envelope = r#"{"schema": {"type": "struct"}, "payload": {"b": 1.50, "a": null}}"#;
+        assert_eq!(row(RecordDisplayFormat::Json, envelope), r#"{"b": 1.50, "a": null}"#);
+        assert_eq!(row(RecordDisplayFormat::Text, envelope), envelope);
+
+        for other in [
+            r#"{"payload":1}"#,
+            r#"{"schema":"v2","payload":1}"#,
+            r#"{"schema":{},"payload":1,"id":7}"#,
+            "[{},1]",
+        ] {
+            assert_eq!(row(RecordDisplayFormat::Json, other), other);
+        }
+    }
 
     #[test]
     fn a_long_key_and_a_null_header_are_visible_in_every_format() {

@@ -32,6 +32,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
         want.partition = model.records.as_ref().and_then(RecordsScreen::selected_partition)
     },
     on_view,
+    resolve_selection: update::resolve_selection,
     on_cluster_change: |model| model.records = None,
     on_key: update::on_key,
     on_paste: update::on_paste,

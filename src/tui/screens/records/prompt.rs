@@ -2,9 +2,8 @@
 
 use super::state::{RecordsQuery, RecordsStart};
 use crate::numbers::{format_date_and_time, format_offset};
+use crate::typed_values::{ScreenClock, without_separators};
 use kafkarium_command::record_filter::parse_record_filter;
-use kafkarium_command::time::parse_time;
-use kafkarium_command::values::parse_duration;
 use kafkarium_view::{ClusterView, TailStart};
 use tui_input::Input;
 
@@ -74,7 +73,7 @@ impl RecordsQueryFieldEdit {
                 query.start = RecordsStart::At(from);
             }
             RecordsQueryBarField::Time => {
-                query.start = RecordsStart::At(TailStart::Time(parse_time_input(text, view)?))
+                query.start = RecordsStart::At(TailStart::Time(ScreenClock::of(view).parse(text)?))
             }
         }
         Ok(query)
@@ -96,24 +95,12 @@ fn parse_offset(text: &str) -> Result<(Option<i32>, TailStart), String> {
         "start" => TailStart::Start,
         "end" => TailStart::End,
         number => {
-            let number = number.replace(',', "").parse::<i64>().ok().filter(|number| *number >= 0);
+            let number =
+                without_separators(number).parse::<i64>().ok().filter(|number| *number >= 0);
             TailStart::Offset(number.ok_or("a number, start or end; 3:120 in partition 3")?)
         }
     };
     Ok((partition, from))
-}
-
-/// Any time, and in a simulated cluster also the time since its start: `T 4.2 s`.
-fn parse_time_input(text: &str, view: &ClusterView) -> Result<i64, String> {
-    let Some(virtual_time) = text.strip_prefix('T').filter(|_| view.host.world.is_some()) else {
-        return parse_time(text, view.wall_ms, &view.time_zone);
-    };
-
-    let joined: String = virtual_time.split_whitespace().collect();
-    let since =
-        parse_duration(&joined).ok().and_then(|since| i64::try_from(since.as_millis()).ok());
-    let since = since.ok_or_else(|| format!("`{text}` is not a time: write T 4.2s"))?;
-    Ok(view.wall_ms.saturating_sub_unsigned(view.at_ms).saturating_add(since))
 }
 
 /// A start in words.

@@ -15,11 +15,13 @@ use crate::list::input::move_in_focused;
 use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
+use crate::overlays::Dialog;
 use crate::overlays::forms::produce::produce_form;
 use crate::overlays::forms::save::save_records_form;
 use crate::pen::KeyLabel;
 use crate::screen::Screen;
 use crate::screens::{MouseClick, query};
+use crate::selection::SelectedItem;
 use crate::text_input::{apply_key, insert_text};
 use crate::update::actions::{dismiss_notices, open_form, show_toast};
 use crate::update::{changes, time};
@@ -278,7 +280,17 @@ pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
 }
 
 fn open_prefilled_produce_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd> {
-    open_form(model, produce_form(topic, Some(record), &model.schema_file_topics))
+    open_form(model, produce_form(topic, Some(record)))
+}
+
+/// Stops following new records while a menu offers to act on the highlighted one.
+pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
+    if matches!(model.overlays.last(), Some(Dialog::Menu(_)))
+        && let Some(screen) = &mut model.records
+    {
+        screen.list.selected = screen.selected_entry().map(|(id, _)| id);
+    }
+    Vec::new()
 }
 
 /// A key while the user edits a field.

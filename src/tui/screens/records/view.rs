@@ -29,7 +29,7 @@ use crate::text_input::draw_input;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::panel::Panel;
 use kafkarium_command::{DisplayRecord, RecordTransaction};
-use kafkarium_view::{ClusterView, TailDirection};
+use kafkarium_view::{ClusterView, FieldEncoding, TailDirection};
 use ratatui::layout::{Margin, Rect};
 
 /// The rows of the body that stay visible above a form, and the least rows for the form.
@@ -206,6 +206,8 @@ fn record_list<'a>(
     view: &'a ClusterView,
 ) -> List<'a, &'a DisplayRecord> {
     let format = screen.format;
+    let key_encoding = screen.encodings.as_ref().and_then(|found| found.key.as_deref());
+    let value_encoding = screen.encodings.as_ref().and_then(|found| found.value.as_deref());
     let shown_ms = screen.selected_record().map_or(view.wall_ms, |record| record.timestamp_ms);
     let time_heading = match view.host.world {
         Some(_) => "TIME".to_owned(),
@@ -224,7 +226,8 @@ fn record_list<'a>(
         }),
         Column::data("KEY", 5, move |record: &&DisplayRecord| {
             let key = format.format_single_line(RecordPart::key(record));
-            Cell::new(key.unwrap_or_else(|| UNKNOWN.to_owned()), ColorRole::Client)
+            let cell = Cell::new(key.unwrap_or_else(|| UNKNOWN.to_owned()), ColorRole::Client);
+            mark_missing_encoding(cell, key_encoding, record)
         })
         .preferring(18),
         Column::data("VALUE", 9, move |record: &&DisplayRecord| {
@@ -238,7 +241,9 @@ fn record_list<'a>(
             match record.transaction {
                 RecordTransaction::Aborted => cell.with_glyph("aborted", ColorRole::Dead),
                 RecordTransaction::Open { .. } => cell.with_glyph("open", ColorRole::Lag),
-                RecordTransaction::None | RecordTransaction::Committed => cell,
+                RecordTransaction::None | RecordTransaction::Committed => {
+                    mark_missing_encoding(cell, value_encoding, record)
+                }
             }
         })
         .preferring(80),
@@ -260,6 +265,19 @@ fn record_list<'a>(
         .with_cursor(&screen.list, screen.selected_index())
         .interactive(&RECORDS, ListFocus::focused_or(!screen.detail.is_focused, ListFocus::Parent))
         .if_empty(empty_text, ColorRole::Dim)
+}
+
+/// Marks a key or value that the consumers of its topic cannot decode.
+fn mark_missing_encoding<'a>(
+    cell: Cell<'a>,
+    encoding: Option<&dyn FieldEncoding>,
+    record: &DisplayRecord,
+) -> Cell<'a> {
+    match encoding {
+        Some(encoding) if encoding.is_missing_in(record) => cell
+            .with_glyph(format!("{} not {}", glyphs::ATTENTION, encoding.name()), ColorRole::Lag),
+        _ => cell,
+    }
 }
 
 /// A record's time in the format of the header: in a simulated cluster the time since its start.

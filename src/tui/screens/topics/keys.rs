@@ -5,7 +5,7 @@ use crate::key_binding::{
     KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if,
     pause_hint_binding,
 };
-use crate::keymap::{NEW_TOPIC, PRODUCE, REVERSE, SORT};
+use crate::keymap::{EMPTY_TOPIC, NEW_TOPIC, PRODUCE, REVERSE, SORT};
 use crate::list::input::filter_focused;
 use crate::model::Model;
 
@@ -59,6 +59,9 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Change)
         .live_only()
         .with_hint(12, "D", |model| label_if(is_on_topic(model), "delete")),
+    KeyBinding { action: Some(update::empty_topic), ..EMPTY_TOPIC }
+        .with_hint(12, "E", |model| label_if(is_on_topic(model), "empty"))
+        .in_menu(),
     key_binding("i", "show internal topics", update::toggle_internal_topics),
     pause_hint_binding(13),
     key_binding("Esc", "", update::go_back)

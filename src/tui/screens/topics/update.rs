@@ -154,6 +154,11 @@ pub(super) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
         .collect()
 }
 
+/// Deletes the records of the selected topic, after a confirmation.
+pub(super) fn empty_topic(model: &mut Model) -> Vec<Cmd> {
+    Vec::from_iter(selected_topic(model).map(|name| Cmd::Run(changes::empty_topic_command(&name))))
+}
+
 /// Shows Kafka's own topics, or hides them.
 pub(super) fn toggle_internal_topics(model: &mut Model) -> Vec<Cmd> {
     model.topics.internal = !model.topics.internal;

@@ -77,7 +77,7 @@ fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow
             .priority(4)
             .sortable(),
         Column::number("RECORDS/S", |row: &&TopicRow| {
-            Cell::new(format_lag(row.records_per_s), ColorRole::Text)
+            Cell::new(row.records_per_s.format(format_lag), ColorRole::Text)
         })
         .priority(2)
         .sortable(),

@@ -195,7 +195,7 @@ impl FakeCluster {
             replicas: [17, 11, 18, 17, 9][(id as usize - 1) % 5],
             bytes_in_per_s: Some(rate),
             bytes_out_per_s: Some(rate * 2),
-            records_in_per_s: rate / 300,
+            records_in_per_s: Rate::per_second(rate / 300),
             in_history: history.clone(),
             out_history: history.iter().rev().copied().collect(),
             disk_bytes: Some(41_000_000 * id as u64),
@@ -279,7 +279,7 @@ impl FakeCluster {
             min_isr: 2,
             log_start: 0,
             high_watermark: Some(high_watermark),
-            records_per_s: leader.map(|_| rate),
+            records_per_s: leader.map(|_| Rate::per_second(rate)),
             stalled_since_ms: stalled.then_some(NOW_MS - 3_100),
             reason: String::new(),
             replicas,
@@ -386,7 +386,7 @@ impl FakeCluster {
             all_in_sync: counts.3,
             bytes_in_per_s: Some(3_100_000),
             bytes_out_per_s: Some(6_400_000),
-            records_in_per_s: 3_412,
+            records_in_per_s: Rate::per_second(3_412),
             ..PartitionHealthCounts::default()
         }
     }

@@ -2,7 +2,7 @@
 //! and its readers.
 
 use kafkarium_view::{
-    PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph, PipelineTopic,
+    PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph, PipelineTopic, Rate,
 };
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ fn edge(topic: &str, records_per_s: u64, waits: Option<u64>, age_ms: Option<u64>
     let bytes_per_s = Some(records_per_s * 120);
     PipelineEdge {
         topic: Arc::from(topic),
-        records_per_s: Some(records_per_s),
+        records_per_s: Some(Rate::per_second(records_per_s)),
         bytes_per_s,
         waits: waits.into(),
         age_ms,
@@ -42,7 +42,7 @@ pub(crate) fn view() -> PipelineGraph {
     let topic = |(name, partitions, records_per_s): (&str, usize, u64)| PipelineTopic {
         name: Arc::from(name),
         partitions,
-        records_per_s,
+        records_per_s: Rate::per_second(records_per_s),
         history: (0..16).map(|sample| records_per_s + sample * 5 % 20).collect(),
         ..PipelineTopic::default()
     };
@@ -80,8 +80,8 @@ pub(crate) fn view() -> PipelineGraph {
             application: Arc::from("enrich"),
             topic: Arc::from("orders"),
             waits: 8_980,
-            takes_per_s: 410,
-            offered_per_s: 620,
+            takes_per_s: Rate::per_second(410),
+            offered_per_s: Rate::per_second(620),
         }),
     }
 }

@@ -97,7 +97,7 @@ fn failover_row(index: usize, request: &TopicsViewRequest) -> TopicRow {
         stalled,
         under_replicated,
         moving: 0,
-        records_per_s,
+        records_per_s: Rate::per_second(records_per_s),
         rate_history: (0..request.spark_samples as u64).map(wave).collect(),
         bytes: Some(megabytes * 1_000_000),
         cleanup: "delete".into(),
@@ -124,7 +124,7 @@ pub(crate) fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicListVie
         stalled: 0,
         under_replicated: 0,
         moving: 0,
-        records_per_s: 17 * index as u64,
+        records_per_s: Rate::per_second(17 * index as u64),
         rate_history: (0..request.spark_samples as u64)
             .map(|sample| sample * 7 % 5 * index as u64)
             .collect(),

@@ -138,7 +138,7 @@ pub(crate) fn view(
         elr: Vec::new(),
         min_isr: 2,
         high_watermark: Some(12_866),
-        records_per_s: Some(12),
+        records_per_s: Some(Rate::per_second(12)),
         stalled_since_ms: None,
         writes: PartitionWriteState::Accepted,
         last_stable_offset: Some(12_860),

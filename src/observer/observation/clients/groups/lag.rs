@@ -646,6 +646,9 @@ impl ObservedGroup {
                     .map(|(_, sample)| sample.lag)
                     .reduce(|sum, lag| sum + lag)
             };
+        if !self.uncommitted_topics.is_empty() {
+            return Measured::AtLeast(lag.unwrap_or(0));
+        }
         lag.map_or(
             Measured::Unknown,
             if self.has_last_known_end(context) { Measured::AtLeast } else { Measured::Current },

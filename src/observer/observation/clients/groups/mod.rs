@@ -11,9 +11,11 @@ mod commits;
 mod commits_ahead;
 mod lag;
 mod summary;
+mod uncommitted;
 
 pub(crate) use commits::MARKERS_MAX;
 pub(crate) use lag::{COMMIT_DELAY_MS, PartitionLagTrend, REBALANCES_MIN, REBALANCES_WINDOW_MS};
+pub use uncommitted::{ReadableRecords, UncommittedPartitions};
 
 use super::shares::SharePartitionLag;
 use crate::meter::TimeSeriesRing;
@@ -32,7 +34,7 @@ use kafkarium_protocol::telemetry::ClientMetrics;
 use kafkarium_view::{
     GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState,
     GroupsScreenData, GroupsViewParameters, GroupsWithoutCoordinator, Measured, PartitionName,
-    RebalanceOutcome, StuckGroup,
+    Rate, RebalanceOutcome, StuckGroup,
 };
 use lag::LagSample;
 use serde::{Deserialize, Serialize};
@@ -77,6 +79,9 @@ struct ObservedGroup {
     since_ms: u64,
     stable_until_ms: Option<u64>,
     lag: Option<u64>,
+    /// The topics in which that leaves out an assigned partition with records and no commit.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    uncommitted_topics: BTreeSet<Arc<str>>,
     lag_history: TimeSeriesRing<u64>,
     /// The newest last.
     #[serde(with = "crate::once")]
@@ -261,6 +266,8 @@ pub fn group_predicate_stats(
         members,
         generation,
         lag,
+        is_lag_lower_bound: false,
+        uncommitted: Vec::new(),
         committed,
         is_share_group,
         share_stats: None,
@@ -601,6 +608,7 @@ impl ObservedGroup {
             since_ms: at_ms,
             stable_until_ms: None,
             lag: None,
+            uncommitted_topics: BTreeSet::new(),
             lag_history: TimeSeriesRing::new(SAMPLE_MS, SAMPLES),
             rebalances: Arc::default(),
             owners: Arc::new(partition_owners(snapshot)),
@@ -671,6 +679,7 @@ impl ObservedGroup {
     ) -> PipelineConsumerGroup {
         let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
         let mut input = PipelineConsumerGroup::from_snapshot(&self.snapshot, high_watermark);
+        input.mark_lower_bounds(&self.uncommitted_topics);
         if self.is_share_group() {
             let shares = context.share_partition_lags(&input.name);
             input.add_share_lags(shares.iter().map(|share| (&share.name.topic, share.lag)));
@@ -687,8 +696,9 @@ impl ObservedGroup {
                     .iter()
                     .map(|trend| trend.committed_per_min)
                     .reduce(|sum, rate| sum + rate);
-                waiting.commits_per_s =
-                    per_minute.filter(|_| self.knows_commit_rate()).map(|rate| rate / 60);
+                waiting.commits_per_s = per_minute
+                    .filter(|_| self.knows_commit_rate())
+                    .map(|records| Rate::mean(records, 60_000));
                 waiting.behind_ms = self.oldest_measured_ms(&trends, now_ms);
             }
         }

@@ -124,7 +124,7 @@ impl ObservedGroups {
 
                 *worst = if known.has_stale_offsets(now_ms) {
                     known.as_old(Some(records), now_ms)
-                } else if known.had_last_known_end {
+                } else if known.had_last_known_end || known.uncommitted_topics.contains(topic) {
                     Measured::AtLeast(records)
                 } else {
                     Measured::Current(records)
@@ -177,6 +177,10 @@ impl ObservedGroup {
             _ if has_no_consumer => GroupLagTrend::NoMember,
             None if !self.commits.is_empty() => GroupLagTrend::NoCommitYet,
             None => GroupLagTrend::Unknown,
+            // On an attached cluster, such a partition may be a quiet one that was read from its end.
+            Some(0) if !self.uncommitted_topics.is_empty() && self.measured_ms.is_none() => {
+                GroupLagTrend::AwaitsCommit
+            }
             Some(0) => GroupLagTrend::KeepsUp,
             Some(_) => match self.behind_ms {
                 None => GroupLagTrend::Unknown,

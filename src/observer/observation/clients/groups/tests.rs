@@ -147,6 +147,32 @@ fn a_group_without_a_coordinator_is_not_known() {
 }
 
 #[test]
+fn a_partition_without_a_commit_is_named_and_bounds_the_lag_only_if_fetches_are_observed() {
+    use crate::pipelines::client_traffic::ObservedClientTraffic;
+    use kafkarium_protocol::ids::{PartitionId, TopicId};
+
+    // Partition 8 is empty.
+    let snapshot = group("a", Classic::Stable, &[("m1", 0), ("m2", 7), ("m3", 8)]);
+    let records_of = |_: &str, number| {
+        let start = if number == 8 { 100 } else { 0 };
+        Some(ReadableRecords {
+            partition: PartitionId::new(TopicId::NONE, number),
+            offsets: Some(start..100),
+        })
+    };
+    let traffic = ObservedClientTraffic::default();
+
+    for observes_fetches in [true, false] {
+        let mut values = group_predicate_stats(&snapshot, GroupState::Stable, |_, _| Some(100))
+            .expect("a coordinator");
+        UncommittedPartitions::find(&snapshot, || &traffic, records_of)
+            .apply_to(&mut values, observes_fetches);
+        assert_eq!(values.uncommitted, ["orders-7".parse().expect("a partition")]);
+        assert_eq!((values.lag, values.is_lag_lower_bound), (Some(70), observes_fetches));
+    }
+}
+
+#[test]
 fn a_filter_and_an_order_decide_the_window() {
     let mut groups = ObservedGroups::default();
     let context = GrowingOffsetSource(90);

@@ -16,7 +16,9 @@ use crate::msg::Cmd;
 use crate::screen::Screen;
 use kafkarium_command::DisplayRecord;
 use kafkarium_view::TailDirection::{self, Backward, Forward};
-use kafkarium_view::{PartitionName, TailStart, TailTopicState, TailUpdate, TopicTailRequest};
+use kafkarium_view::{
+    PartitionName, TailStart, TailTopicState, TailUpdate, TopicEncodings, TopicTailRequest,
+};
 use std::sync::Arc;
 
 /// How many records are read beyond the selection.
@@ -65,6 +67,8 @@ pub struct RecordsScreen {
     pub query: RecordsQuery,
     /// The field that the user edits.
     pub prompt: Option<RecordsQueryFieldEdit>,
+    /// The schemas of the topic; `None` until the cluster has returned them.
+    pub encodings: Option<TopicEncodings>,
     pub(super) window: RecordWindow,
     /// Where the window has begun. Without a selection, the record nearest to it is shown.
     origin: TailStart,
@@ -101,6 +105,7 @@ impl RecordsScreen {
             opened_from: Screen::Topics,
             query: RecordsQuery { request, condition: String::new(), start },
             prompt: None,
+            encodings: None,
             window: RecordWindow::default(),
             origin: TailStart::End,
             reads_older: false,

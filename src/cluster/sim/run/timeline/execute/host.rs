@@ -110,8 +110,8 @@ impl ClusterCommandHost for SimTimeline {
         self.diagnosis_report().ok_or(CommandError::NoObserver)
     }
 
-    fn pipeline_graph(&mut self) -> PipelineGraph {
-        build_pipeline_graph(self.world())
+    fn pipeline_graph(&mut self, group: Option<&str>) -> PipelineGraph {
+        build_pipeline_graph(self.world(), group)
     }
 
     fn partition_detail(

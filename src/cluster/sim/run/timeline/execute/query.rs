@@ -17,15 +17,19 @@ use kafkarium_engine::controller::configs::{min_insync_replicas, topic_config};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group;
+use kafkarium_engine::group::snapshot::GroupSnapshot;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
 use kafkarium_engine::txn::TransactionCoordinators;
-use kafkarium_observer::observation::groups::{group_predicate_stats, group_state};
+use kafkarium_observer::observation::groups::{
+    ReadableRecords, UncommittedPartitions, group_predicate_stats, group_state,
+};
 use kafkarium_observer::observation::{ClusterTime, shares};
 use kafkarium_observer::pipelines::{PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 /// The metadata of the broker that has applied most of it; while none runs, what was known before.
@@ -124,8 +128,8 @@ pub(super) fn awaits_coordinator(world: &World, name: &str) -> bool {
         && look_up_coordinators(world, name).contains(&CoordinatorLookup::NoLeader)
 }
 
-/// What clients do with topics.
-pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
+/// What clients do with topics. It includes the `requested` group even if that has no members.
+pub(super) fn build_pipeline_graph(world: &World, requested: Option<&str>) -> PipelineGraph {
     let Some(image) = newest_image(world) else { return PipelineGraph::default() };
     let mut groups = Vec::new();
     for (id, broker) in
@@ -142,6 +146,7 @@ pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
                     None,
                 )
             });
+            input.mark_lower_bounds(&find_uncommitted(world, group).topics());
             let shared = share_partition_views(world, &group.group);
             input.add_share_lags(
                 shared.iter().map(|one| (&one.name.topic, one.available + one.acquired)),
@@ -150,6 +155,8 @@ pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
         }));
     }
     groups.sort_by(|one, other| one.name.cmp(&other.name));
+    PipelineConsumerGroup::include_requested(&mut groups, requested);
+
     let moment = ClusterTime {
         at_ms: world.now.as_millis(),
         wall_ms: wall_time(world.now).0,
@@ -163,6 +170,22 @@ pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
         topic: &|_| None,
         samples: 0,
     })
+}
+
+fn find_uncommitted(world: &World, group: &GroupSnapshot) -> UncommittedPartitions {
+    let records_of = |topic: &str, partition| {
+        let name = PartitionArg { topic: topic.to_owned(), partition };
+        let partition = resolve_partition_id(world, &name)?;
+        newest_image(world)?.partition(partition)?;
+
+        let [start, end] = [PartitionMetric::LogStartOffset, PartitionMetric::HighWatermark]
+            .map(|metric| world.partition_metric(metric, &name, None));
+        Some(ReadableRecords { partition, offsets: start.zip(end).map(|(start, end)| start..end) })
+    };
+
+    // A condition is evaluated after every event, and most need no copy of the traffic.
+    let traffic = LazyCell::new(|| world.client_traffic());
+    UncommittedPartitions::find(group, || &*traffic, records_of)
 }
 
 /// The partitions that a share group reads, as their leaders report them.
@@ -342,7 +365,7 @@ impl ClusterPredicateValueSource for World {
         topic: &str,
     ) -> Option<Vec<String>> {
         newest_image(self)?.topic_by_name(topic)?;
-        Some(build_pipeline_graph(self).applications_accessing(access, topic))
+        Some(build_pipeline_graph(self, None).applications_accessing(access, topic))
     }
 
     fn group_metrics(&self, name: &str) -> Option<GroupPredicateValues> {
@@ -353,9 +376,8 @@ impl ClusterPredicateValueSource for World {
             self.leader(&partition)??;
             self.partition_metric(PartitionMetric::HighWatermark, &partition, None)
         };
-        Some(
-            group_predicate_stats(&snapshot, group_state(&snapshot), end)?
-                .with_share_stats(shares::sum_share_stats(&share_partition_views(self, name))),
-        )
+        let mut values = group_predicate_stats(&snapshot, group_state(&snapshot), end)?;
+        find_uncommitted(self, &snapshot).apply_to(&mut values, true);
+        Some(values.with_share_stats(shares::sum_share_stats(&share_partition_views(self, name))))
     }
 }

@@ -60,6 +60,56 @@ fn a_reset_skips_one_record_of_one_partition() {
     );
 }
 
+const BACKLOG: &str = "topic create t --partitions 3 --replicas 3
+    produce t --partition 0 --count 50
+    produce t --partition 1 --count 50\n";
+
+#[test]
+fn a_partition_with_records_and_no_commit_makes_the_lag_a_lower_bound() {
+    let script = "group reset g t-0 --to 40 --execute
+        pipelines g => group g, 0 members
+        consume t --group g --name one --reset earliest
+        wait state g = stable --within 30s
+        ! expect lag g = 10 => at least 10, and the group has no committed offset in 1 partition
+        ! expect lag g < 20 => (t-1)
+        ! expect lag g != 60
+        ! expect lag g > 10
+        expect lag g > 9
+        expect lag g != 0
+        group list --lag => ≥10
+        wait lag g = 0 --within 30s
+        expect committed g t-1 = 50";
+    run_script(1, &[BACKLOG, script].concat());
+}
+
+#[test]
+fn a_consumer_that_begins_at_the_end_has_no_lag_before_its_first_commit() {
+    let script = "consume t --group g --name one --reset latest
+        wait lag g = 0 --within 30s
+        ! expect committed g t-1 >= 0
+        consume pause one
+        produce t --partition 1 --count 1
+        ! expect lag g = 0 => (t-1)";
+    run_script(1, &[BACKLOG, script].concat());
+}
+
+#[test]
+fn a_load_changes_its_rate_and_a_topic_is_emptied() {
+    let script = "produce t --rate 1/m --name shop
+        pass 1s
+        produce shop --set-rate 20/s
+        wait acked > 40 --within 5s
+        produce stop shop
+        pass 1s
+        topic empty t => in 3 partitions
+        expect log-start t-0 > 50
+        group reset g t --to earliest --execute
+        expect lag g = 0
+        topic create table --config cleanup.policy=compact
+        ! topic empty table => does not include delete";
+    run_script(1, &[BACKLOG, script].concat());
+}
+
 #[test]
 fn describe_and_consume_do_not_believe_a_replaced_leader() {
     for zombie in 1..=3 {
