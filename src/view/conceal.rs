@@ -49,6 +49,7 @@ impl ClusterView {
         self.health.lagging = Vec::new();
         self.health.throttled = None;
         self.health.stale_leader = None;
+        self.scene.iter_mut().for_each(|topic| topic.old_leaders.clear());
         for group in self.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows) {
             group.cause = None;
             group.trend = group.trend.max(GroupLagTrend::Grows);

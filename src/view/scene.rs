@@ -23,6 +23,8 @@ pub struct SceneTopicView {
     /// By number. Each has the time at which its leader took over from another
     /// broker, if that was observed.
     pub partitions: Vec<(PartitionDetailView, Option<u64>)>,
+    /// The replicas that still act as leaders although they were replaced, by partition and broker.
+    pub old_leaders: Vec<(i32, BrokerId)>,
     /// The values of records by partition, broker and offset. Only a simulated cluster has them,
     /// for short texts in a short log or where the logs differ.
     pub values: BTreeMap<(i32, BrokerId, i64), String>,
@@ -35,6 +37,7 @@ impl SceneTopicView {
             id: TopicId::NONE,
             partition_count: 0,
             partitions: Vec::new(),
+            old_leaders: Vec::new(),
             values: BTreeMap::new(),
         }
     }

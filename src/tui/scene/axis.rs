@@ -218,6 +218,7 @@ impl OffsetAxis {
     }
 
     /// Widens cells for their values: first those in which the logs differ, then the newest.
+    /// Outside a lesson, all have their values or none.
     fn add_values(&mut self, input: &SceneInput<'_>, partition: &PartitionDetailView) {
         let planned = input.script.map(|script| script.planned_writes());
         let is_stream = match planned {
@@ -233,6 +234,10 @@ impl OffsetAxis {
             planned.map_or(0, |planned| planned.records) / input.topic.partition_count as u64;
         let is_short =
             planned_records.max(self.cells.len() as u64) <= SCENE_VALUES_MAX.unsigned_abs();
+        if !is_short && input.script.is_none() {
+            return;
+        }
+
         let shared_ends =
             partition.replicas.iter().filter_map(|replica| replica.diverges_at.or(replica.log_end));
         let shared_end = shared_ends.min().unwrap_or(0);
@@ -245,9 +250,10 @@ impl OffsetAxis {
             self.cells.len() - shared + shared.min(SECTION_CELLS_MIN)
         };
         let mut free = self.columns.saturating_sub(kept as u16 * self.pitch);
+        let mut widened = Vec::new();
         let of_all = 0..if is_short { shared } else { 0 };
         for index in (shared..self.cells.len()).chain(of_all.rev()) {
-            let cell = &mut self.cells[index];
+            let cell = &self.cells[index];
             let values = partition.replicas.iter().filter_map(|replica| {
                 input.topic.values.get(&(
                     partition.name.partition,
@@ -262,9 +268,16 @@ impl OffsetAxis {
             let extra = label_column(input) + longest;
             if extra <= free && cell.offsets.end == cell.offsets.start + 1 {
                 free -= extra;
-                cell.columns += extra;
-                cell.kind = AxisCellKind::SymbolAndValue;
+                widened.push((index, extra));
+            } else if input.script.is_none() {
+                // Without a script, some values would come and go whenever a load stalls.
+                return;
             }
+        }
+
+        for (index, extra) in widened {
+            self.cells[index].columns += extra;
+            self.cells[index].kind = AxisCellKind::SymbolAndValue;
         }
         while self.cells.len() > 1
             && self.cells.iter().map(|cell| cell.columns).sum::<u16>() > self.columns

@@ -49,7 +49,7 @@ fn has_no_majority(input: &SceneInput<'_>) -> bool {
 /// Adds one box for all dedicated controllers. A click on it means the active one.
 fn add_quorum(scene: &mut Scene, input: &SceneInput<'_>) {
     let area = input.geometry.quorum;
-    if area.is_empty() || is_before_start(input) {
+    if area.is_empty() {
         return;
     }
 
@@ -59,13 +59,13 @@ fn add_quorum(scene: &mut Scene, input: &SceneInput<'_>) {
     scene.shapes.push(SceneShape::Frame {
         area,
         role: ColorRole::Dim,
-        is_dashed: active.is_none(),
+        is_dashed: active.is_none() && !is_before_start(input),
         broker,
     });
 
     let mut row =
         scene.add_text(row_inside(area, area.y, 0), " controllers ", ColorRole::Text, true);
-    if has_no_majority(input) {
+    if has_no_majority(input) && !is_before_start(input) {
         row = scene.add_text(row, "no majority ", ColorRole::Dead, true);
     }
     if area.height > 1 {
@@ -73,7 +73,11 @@ fn add_quorum(scene: &mut Scene, input: &SceneInput<'_>) {
         row = row_inside(area, area.y + 1, 1);
     }
     for cell in controller_row::cells(row, input.view, input.options.selected_broker) {
-        scene.add_text(cell.area, &cell.text, cell.role, false);
+        if is_before_start(input) {
+            scene.add_text(cell.area, &format!("  {}", cell.id), ColorRole::Dim, false);
+        } else {
+            scene.add_text(cell.area, &cell.text, cell.role, false);
+        }
     }
 }
 
@@ -189,8 +193,12 @@ fn add_frame(scene: &mut Scene, input: &SceneInput<'_>, card: &BrokerCard, area:
     if is_voter && has_no_majority(input) {
         notes.push((" no majority of voters ".to_owned(), ColorRole::Dead));
     }
-    for fault in fault_summary::summarize(input.view, card) {
-        notes.push((format!(" {} ", fault.longest_fitting(area.width * 2 / 3)), fault.role));
+    // In a lesson, only the broker that is cut off says so.
+    if input.script.is_none() || !fault_summary::is_far_end_of_cut(input.view, card) {
+        for fault in fault_summary::summarize(input.view, card) {
+            notes.push((format!(" {} ", fault.longest_fitting(area.width * 2 / 3)), fault.role));
+        }
+        notes.dedup();
     }
     if let Some(rack) = card.rack.as_ref().filter(|_| input.geometry.racks.is_empty()) {
         notes.push((format!(" rack {rack} "), border));

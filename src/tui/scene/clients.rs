@@ -21,14 +21,16 @@ const USUAL_LAG_SECONDS: u64 = 6;
 const CLIENT_LINES_MAX: u16 = 5;
 /// A load always has a request in flight. It waits if that is older than this, in microseconds.
 const WAITING_FROM_US: u64 = 50_000;
+/// The client id of a command that writes or reads a few records, and ends.
+pub(super) const UNNAMED_CLIENT: &str = "kafkarium";
 
 /// A line in the box of clients.
 type ClientLine = (String, ColorRole);
 
 /// The name that a script has given to a client of a topic; `None` if it has a default one.
-pub(super) fn own_name<'a>(client_id: &'a str, topic: &str) -> Option<&'a str> {
+fn own_name<'a>(client_id: &'a str, topic: &str) -> Option<&'a str> {
     let name = short_client_id(client_id);
-    (name != "kafkarium" && name != topic).then_some(name)
+    (name != UNNAMED_CLIENT && name != topic).then_some(name)
 }
 
 /// What has become of a producer's last write.
@@ -71,6 +73,7 @@ fn produce_results<'a>(input: &SceneInput<'a>) -> BTreeMap<&'a str, ProduceResul
 
     // A response with an error lists no partition, so it is matched with its request.
     let mut requests = BTreeMap::new();
+    let mut last_writer = None;
     for message in wire.messages.iter().filter(|message| message.api == "Produce") {
         match (&message.from, &message.to) {
             (CapturedMessageEndpoint::Client(client), broker) => {
@@ -87,6 +90,7 @@ fn produce_results<'a>(input: &SceneInput<'a>) -> BTreeMap<&'a str, ProduceResul
                     _ => ProduceResult::Waiting,
                 };
                 results.insert(name, result);
+                last_writer = Some(name);
             }
             (broker, CapturedMessageEndpoint::Client(client)) => {
                 let name = short_client_id(client);
@@ -102,6 +106,11 @@ fn produce_results<'a>(input: &SceneInput<'a>) -> BTreeMap<&'a str, ProduceResul
             }
             _ => {}
         }
+    }
+
+    // A single write is history once a load has written after it.
+    if last_writer.is_some_and(is_load) {
+        results.remove(UNNAMED_CLIENT);
     }
 
     // A load that cannot connect sends no request.
@@ -182,13 +191,13 @@ pub(super) fn add_consumers(scene: &mut Scene, input: &SceneInput<'_>) -> Option
     if names.is_empty() {
         names.extend(last_client_with_records(input, |message| &message.to));
     }
+    if input.script.is_some() {
+        names.retain(|name| name != UNNAMED_CLIENT);
+    }
     if names.is_empty() || column.is_empty() {
         return None;
     }
 
-    if input.script.is_some() {
-        names.retain(|name| own_name(name, &input.options.partition.topic).is_some());
-    }
     let lines = name_lines(input, &names, consumer_lag(input), column);
     Some(add_box(scene, input, ("consumer", names.len()), lines, column))
 }
@@ -260,7 +269,6 @@ fn name_lines(
         clients.iter().take(named).map(|name| (name.clone(), ColorRole::Client)).collect();
 
     let last = match clients.len() {
-        0 if input.script.is_some() => String::new(),
         // An attached cluster reports only groups.
         0 if input.view.host.attached.is_some() => "unknown".to_owned(),
         0 => "none".to_owned(),

@@ -5,7 +5,7 @@
 //! racks, the boxes of brokers, and brokers without a replica.
 
 use super::SceneOptions;
-use super::clients::own_name;
+use super::clients::UNNAMED_CLIENT;
 use super::script::SceneScript;
 use kafkarium_view::{
     BrokerCard, BrokerId, ClusterView, PartitionDetailView, SceneLayer, SceneTopicView,
@@ -89,7 +89,7 @@ impl SceneDensity {
 enum RowUse {
     /// A row for the producers above the brokers, and one for the consumers below them.
     VerticalLayout,
-    /// The row of the controllers, if one of them has failed or is selected.
+    /// The row of the controllers, unless they are well and the offsets need it.
     UrgentQuorumRow,
     /// The sentence of a lesson's scene, whose first row is its heading.
     LessonSentenceRow,
@@ -280,7 +280,7 @@ fn expects_consumers(view: &ClusterView, options: &SceneOptions) -> bool {
         .pipelines
         .iter()
         .flat_map(|graph| &graph.applications)
-        .filter(|application| own_name(&application.name, &options.partition.topic).is_some())
+        .filter(|application| &*application.name != UNNAMED_CLIENT)
         .flat_map(|application| &application.reads);
     SceneScript::of(view, options).is_none_or(SceneScript::may_consume)
         || reads.any(|edge| edge.topic == options.partition.topic)
@@ -328,13 +328,18 @@ impl<'a> SceneGeometry<'a> {
             .controllers
             .iter()
             .any(|card| card.state.is_dead() || options.selected_broker == Some(card.id));
-        let quorum_row = if is_quorum_urgent { RowUse::UrgentQuorumRow } else { RowUse::QuorumRow };
+        let has_offset_row = script.is_some_and(|script| script.shows_layer(SceneLayer::Offsets));
+        let quorum_row = if is_quorum_urgent || !has_offset_row {
+            RowUse::UrgentQuorumRow
+        } else {
+            RowUse::QuorumRow
+        };
         let needs = RowNeeds {
             density,
             brokers: cards.len() as u16,
             quorum_row: has_controllers.then_some(quorum_row),
             has_layers: !options.layers.is_empty(),
-            has_offset_row: script.is_some_and(|script| script.shows_layer(SceneLayer::Offsets)),
+            has_offset_row,
             is_lesson,
         };
         let rows = SceneRows::distribute(&needs, area);

@@ -3,7 +3,7 @@
 use super::legend::describe_ledger;
 use super::{Scene, SceneInput, skip_columns};
 use crate::glyphs;
-use crate::numbers::pluralize;
+use crate::numbers::{format_count, pluralize};
 use crate::pen::{truncate_partition_name, width};
 use crate::theme::ColorRole;
 use kafkarium_view::{ClusterView, LostRecords, SceneLayer};
@@ -34,8 +34,14 @@ fn describe_records(input: &SceneInput<'_>) -> Option<(String, ColorRole)> {
         return Some((format!("{} {records} lost", glyphs::DEAD), ColorRole::Dead));
     }
 
-    if input.script?.has_other_loads() || view.awaits_prediction() {
+    if input.script?.has_other_loads() {
         return None;
+    }
+
+    // Their fate is open during a failover, and may be the answer to a question.
+    let ledger = view.ledger.filter(|ledger| ledger.acked > 0)?;
+    if ledger.unavailable > 0 || view.awaits_prediction() {
+        return Some((format!("{} acknowledged", format_count(ledger.acked)), ColorRole::Dim));
     }
     describe_ledger(view, topic)
 }

@@ -190,7 +190,7 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
 fn lesson_entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
     let committed = match scene.records_per_cell {
         1 => "committed".to_owned(),
-        _ => format!("{}, committed", scene.describe_cell()),
+        most => format!("up to {} committed", format_count(most.unsigned_abs())),
     };
     let of_logs = [
         (SceneSymbol::Committed, committed.as_str()),
@@ -307,6 +307,14 @@ pub(super) fn describe_ledger(view: &ClusterView, topic: &str) -> Option<(String
         }
         LedgerView { unavailable: count @ 1.., .. } => {
             (format!("{} unavailable", format_count(count)), ColorRole::Lag)
+        }
+        LedgerView { duplicated, reordered: count @ 1.., .. } => {
+            let before = if duplicated > 0 {
+                format!("{} duplicated, ", format_count(duplicated))
+            } else {
+                String::new()
+            };
+            (format!("{before}{} reordered", format_count(count)), ColorRole::Dead)
         }
         LedgerView { duplicated: count @ 1.., .. } => {
             (format!("{} duplicated", format_count(count)), ColorRole::Dead)

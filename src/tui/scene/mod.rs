@@ -320,16 +320,13 @@ impl SceneInput<'_> {
 
     /// Whether a replica still acts as the leader, although another one has replaced it.
     fn is_old_leader(&self, partition: &PartitionDetailView, broker: BrokerId) -> bool {
-        let Some(stale) = &self.view.health.stale_leader else { return false };
-        let replica = partition.replicas.iter().find(|replica| replica.broker == broker);
-        let epoch = replica.and_then(|replica| replica.leader_epoch);
+        let reports_it = self.topic.old_leaders.contains(&(partition.name.partition, broker));
 
-        // The observer names only the first of the broker's partitions.
-        let is_among_others =
-            stale.count.user > 1 && epoch.is_some_and(|epoch| epoch < partition.leader_epoch);
-        stale.broker == broker
-            && partition.leader != Some(broker)
-            && (stale.name == partition.name || is_among_others)
+        // The brokers of an attached cluster report no roles, but their metadata can show it.
+        let stale = self.view.health.stale_leader.as_ref();
+        let is_found =
+            stale.is_some_and(|stale| stale.broker == broker && stale.name == partition.name);
+        self.is_responsive(broker) && (reports_it || is_found)
     }
 
     fn card(&self, broker: BrokerId) -> Option<&BrokerCard> {

@@ -35,6 +35,9 @@ fn describe(
         QuorumRoleView::Voter => (glyphs::ALIVE, "standby", ColorRole::Dim),
         QuorumRoleView::Observer => (glyphs::ALIVE, "observer", ColorRole::Lag),
     };
+    if view.lesson.is_some() && fault_summary::is_far_end_of_cut(view, card) {
+        return (glyph, word.to_owned(), role);
+    }
     let (words, role) =
         fault_summary::in_one_line(view, card, cells).unwrap_or_else(|| (word.to_owned(), role));
     (glyph, words, role)

@@ -38,6 +38,14 @@ fn cut_peers(view: &ClusterView, node: BrokerId) -> BTreeSet<BrokerId> {
         .collect()
 }
 
+/// Whether a node's only faults are its cut links to one node that is cut off from others too.
+pub(crate) fn is_far_end_of_cut(view: &ClusterView, card: &BrokerCard) -> bool {
+    let [peer] = Vec::from_iter(cut_peers(view, card.id))[..] else { return false };
+    peer != CLIENTS
+        && cut_peers(view, peer).len() > 1
+        && card.faults.iter().all(|badge| badge.kind == FaultGlyphKind::Cut)
+}
+
 /// The texts for cut links to several peers, the longest first.
 fn describe_cuts(peers: &BTreeSet<BrokerId>) -> Vec<String> {
     let names: Vec<String> = peers

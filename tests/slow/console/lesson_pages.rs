@@ -64,6 +64,22 @@ fn a_dead_broker_keeps_its_records_and_the_gap_is_counted() {
 }
 
 #[test]
+fn at_the_moment_of_an_election_records_stay_committed_and_the_old_leader_is_named() {
+    let commands = "topic create t --assignment 2:3:1\nproduce t --value lamp\nrun 1s\nlink cut 2 1,3\nwait isr t-0 = 1,3";
+    let page = page_after("seed: 7", commands);
+    assert_shows(&page, &["broker 2 old leader", "broker 3 leader"]);
+    assert_eq!((page.matches("■ lamp").count(), page.matches('◆').count()), (3, 1), "{page}");
+}
+
+#[test]
+fn a_link_between_brokers_has_no_warning_about_dedicated_controllers() {
+    for (ends, warns) in [("1 2", false), ("1 101", true)] {
+        let page = page_after("dedicated-controllers: 1", &format!("link delay {ends} 200ms"));
+        assert_eq!(page.contains("The quorum cannot use"), warns, "{page}");
+    }
+}
+
+#[test]
 fn a_long_log_has_its_values_where_the_replicas_differ() {
     let commands = "topic create t --assignment 2:3:1\nproduce t --count 14\nlink cut 2 1,3\nproduce t --value doomed --acks 1";
     assert_shows(&page_after("seed: 7", commands), &["■ ■ □ doomed"]);

@@ -12,13 +12,13 @@ use crate::observation::coordinators::CoordinatorSnapshots;
 use crate::observation::detail::PartitionDetailTracker;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
+use kafkarium_engine::observe::ReplicaRole;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     ClusterTime, PartitionDetailRequest, PartitionDetailView, PartitionName, ProducerDetailView,
     ReplicaLogView, ReplicaView, SCENE_PARTITIONS_MAX, SceneTopicView, TruncationStage,
     TruncationView,
 };
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// How long a truncation is shown at least, in milliseconds of cluster time.
@@ -144,27 +144,34 @@ impl<'a> PartitionDetailReader<'a> {
     pub(crate) fn scene_topic_view(&self, name: &PartitionName) -> Option<SceneTopicView> {
         let id = self.partitions.by_name(&name.topic, name.partition)?.id.topic;
         let first = name.partition - name.partition % SCENE_PARTITIONS_MAX;
-        let partitions = (first..first + SCENE_PARTITIONS_MAX).filter_map(|number| {
-            let changed_ms =
-                self.partitions.by_name(&name.topic, number)?.row(self.liveness).leader_changed_ms;
-            let partition = PartitionName { partition: number, ..name.clone() };
-            Some((
-                *self.partition_detail_view(&PartitionDetailRequest {
-                    partition,
-                    from: 0,
-                    to: 0,
-                })?,
-                changed_ms,
-            ))
-        });
-
         let partition_count = self.partitions.names_in_topic(&name.topic).count();
-        Some(SceneTopicView {
-            id,
-            partition_count,
-            partitions: partitions.collect(),
-            values: BTreeMap::new(),
-        })
+        let mut topic = SceneTopicView { id, partition_count, ..SceneTopicView::missing() };
+
+        for number in first..first + SCENE_PARTITIONS_MAX {
+            let Some(partition) = self.partitions.by_name(&name.topic, number) else { continue };
+            let request =
+                PartitionDetailRequest { partition: partition.name.clone(), from: 0, to: 0 };
+            let mut detail = *self.partition_detail_view(&request)?;
+
+            if let Some(leader) = detail.leader
+                && !self.is_attached
+            {
+                // Records stay committed while a new leader takes over. It begins with the high
+                // watermark that it had as a follower.
+                let inherited =
+                    partition.replica_report(leader).map(|report| report.high_watermark);
+                detail.high_watermark = detail.high_watermark.or(inherited);
+
+                for &broker in &partition.state.replicas {
+                    let role = partition.replica_report(broker).map(|report| report.role);
+                    if broker != leader && role == Some(ReplicaRole::Leader) {
+                        topic.old_leaders.push((number, broker));
+                    }
+                }
+            }
+            topic.partitions.push((detail, partition.row(self.liveness).leader_changed_ms));
+        }
+        Some(topic)
     }
 
     /// The truncation that a diverged replica still has to make, or else the partition's last one.

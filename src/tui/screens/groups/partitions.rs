@@ -34,8 +34,13 @@ pub(super) fn partition_list<'a>(
 ) -> List<'a, &'a GroupPartitionView> {
     let columns =
         if group.is_share_group() { share_group::columns(group) } else { lag_columns(group) };
-    List::new(columns, &group.partitions)
-        .arranged(&model.groups.partitions, |partition| partition.name.clone())
+    let list = List::new(columns, &group.partitions);
+
+    // In a lesson, each partition keeps its row from page to page.
+    if model.is_watching_lesson() {
+        return list;
+    }
+    list.arranged(&model.groups.partitions, |partition| partition.name.clone())
 }
 
 pub(super) fn name_column<'a>() -> PartitionColumn<'a> {

@@ -26,8 +26,7 @@ use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, stack};
 use crate::widgets::sparkline;
 use kafkarium_view::{
-    ClusterView, GroupDetail, GroupRow, GroupSort, GroupState, GroupsScreenData,
-    GroupsViewParameters,
+    ClusterView, GroupDetail, GroupRow, GroupSort, GroupState, GroupsViewParameters,
 };
 use ratatui::layout::Rect;
 
@@ -175,7 +174,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let areas = match update::selected_group(model) {
         Some(group) => {
             list = list.name_shown_elsewhere(width(&group.name) + 2 <= frame.body.width);
-            draw_group(pen, model, view, (groups, group), frame, heights)
+            draw_group(pen, model, view, group, frame, heights)
         }
         // An application may have transactions but no group.
         None => stack(
@@ -198,7 +197,7 @@ fn draw_group(
     pen: &mut Pen<'_>,
     model: &Model,
     view: &ClusterView,
-    (groups, group): (&GroupsScreenData, &GroupDetail),
+    group: &GroupDetail,
     frame: ScreenLayout,
     mut heights: [u16; PANE_COUNT],
 ) -> [Rect; PANE_COUNT] {
@@ -235,7 +234,7 @@ fn draw_group(
         if frame.height == HeightBreakpoint::Short { 2 } else { 3 + u16::from(has_explanation) };
 
     let steps = match frame.is_lesson_view {
-        true => lesson_steps(groups, group, heights, frame.body.height),
+        true => lesson_steps(group, heights, frame.body.height),
         false => steps_for_focus(screen.pane, opened.is_some(), heights, frame.body.height),
     };
     let areas = stack(frame.body, steps);
@@ -305,26 +304,21 @@ fn steps_for_focus(
     steps.map(|(index, rows)| (index, rows.min(height(index)))).collect()
 }
 
-/// The same in a lesson, where two halves of a few rows would show nothing.
-fn lesson_steps(
-    groups: &GroupsScreenData,
-    group: &GroupDetail,
-    heights: [u16; PANE_COUNT],
-    rows: u16,
-) -> Vec<(usize, u16)> {
-    let whole = |index: usize| (index, heights[index]);
-    let list = (LIST, heights[LIST].min(3));
-    // The partitions name every member that has one.
-    let has_idle_member = group.members.iter().any(|member| member.owns.is_empty());
+/// The same in a lesson, which shows only its group. Each further pane appears whole or not at all.
+fn lesson_steps(group: &GroupDetail, heights: [u16; PANE_COUNT], rows: u16) -> Vec<(usize, u16)> {
+    // The partitions name every member that has one, except in a share group.
+    let needs_members =
+        group.is_share_group() || group.members.iter().any(|member| member.owns.is_empty());
+    let [first, second] =
+        if needs_members { [MEMBER_LIST, DETAILS] } else { [DETAILS, MEMBER_LIST] };
 
-    let mut steps = vec![(STATE, 2)];
-    steps.extend((groups.total > 1).then_some(list));
-    steps.extend(has_idle_member.then_some(whole(MEMBER_LIST)));
-    steps.extend([whole(DETAILS), whole(RECORDS), whole(STATE)]);
-    for (index, height) in [list, whole(MEMBER_LIST), whole(REBALANCES), whole(TRANSACTION_LIST)] {
-        let is_new = steps.iter().all(|(other, _)| *other != index);
-        let used = steps[1..].iter().fold(0, |sum: u16, (_, height)| sum.saturating_add(*height));
-        steps.extend((is_new && used.saturating_add(height) <= rows).then_some((index, height)));
+    let mut steps = vec![(STATE, heights[STATE]), (first, heights[first])];
+    let mut free = rows.saturating_sub(heights[STATE].saturating_add(heights[first]));
+    for index in [second, RECORDS, TRANSACTION_LIST] {
+        if heights[index] <= free {
+            free -= heights[index];
+            steps.push((index, heights[index]));
+        }
     }
     steps
 }

@@ -20,9 +20,9 @@ use crate::screenshot::SVG_TEXT_SCALE;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_enlarged_line, has_large_letters};
 use crate::widgets::styled_text::StyledLine;
-use kafkarium_command::{Command, ConsumeCommand};
+use kafkarium_command::{Command, ConsumeCommand, GroupCommand};
 use kafkarium_view::lesson_model::{
-    LessonSceneElement, LessonScriptAction, LessonTextSpan, Paragraph, ParagraphKind,
+    LessonFocus, LessonSceneElement, LessonScriptAction, LessonTextSpan, Paragraph, ParagraphKind,
     ShownLessonPart,
 };
 use kafkarium_view::{LessonPage, LessonState, LessonView};
@@ -192,14 +192,21 @@ fn is_introduction(lesson: &LessonView, page: &LessonPage) -> bool {
     is_plain_prose(paragraph) && !has_claim && matches!(next, Some(LessonSceneElement::Commands(_)))
 }
 
-/// Whether it is a command whose reply only confirms it. Records, refusals, the results of queries
-/// and an output that the lesson spells out belong to the text.
+/// Whether it is a command whose reply only confirms it, or repeats the picture. Records, refusals,
+/// the results of queries and an output that the lesson spells out belong to the text.
 pub fn is_echo(lesson: &LessonView, page: &LessonPage) -> bool {
     let ShownLessonPart::Command { line, .. } = &page.part else { return false };
     let (Some(_), LessonScriptAction::Command(command)) = (line.typed_command(), &line.action)
     else {
         return true;
     };
+
+    if let (Command::Group(GroupCommand::Describe { name, .. }), LessonFocus::Group(shown)) =
+        (&**command, &lesson.focus)
+        && **name == **shown
+    {
+        return true;
+    }
 
     let mut with_output = lesson.lesson.command_blocks().filter(|block| block.expected.is_some());
     let is_spelled_out =
@@ -297,7 +304,15 @@ impl Paginator<'_> {
             }
         }
 
-        let text = RenderedLesson::of_pages(lesson, &pages, &model.theme, layout.text.width);
+        let mut text = RenderedLesson::of_pages(lesson, &pages, &model.theme, layout.text.width);
+
+        // The reader knows the introduction, so it steps back behind new text.
+        if introduction.is_some() && !model.is_unattended && !new.iter().all(is_command) {
+            for (_, style) in text.rows[..text.pages[1]].iter_mut().flatten() {
+                *style = model.theme.fg(ColorRole::Dim);
+            }
+        }
+
         let ends = text.pages.iter().skip(1).chain([&text.status]);
         let mut blocks = Vec::new();
         for (page, (&start, &end)) in pages.iter().zip(text.pages.iter().zip(ends)) {

@@ -8,19 +8,21 @@ use crate::glyphs;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::numbers::{format_cluster_time, pluralize};
-use crate::pen::{Pen, styled};
+use crate::pen::{Pen, styled, width};
 use crate::regions::Target;
-use crate::scene::{Scene, SceneOptions, shown_losses};
+use crate::scene::{Scene, SceneOptions, is_audit_reader, shown_losses};
 use crate::screen::Screen;
 use crate::screenshot::{to_svg, without_blank_last_rows};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_view::lesson_model::{LessonFocus, ShownLessonPart};
 use kafkarium_view::{BrokerId, BrokerState, ClusterView, LessonView, PartitionName};
 use ratatui::buffer::Buffer;
-use ratatui::layout::{Margin, Rect};
+use ratatui::layout::{Constraint, Margin, Rect};
 
 /// With fewer rows, nothing is drawn.
 const PICTURE_ROWS_MIN: u16 = 4;
+/// An older error of a client belongs to an earlier page.
+const CURRENT_ERROR_MS: u64 = 1_500;
 
 impl Model {
     /// Whether a lesson is shown without the console's header, tabs and timeline.
@@ -159,6 +161,17 @@ fn loss_notice(view: &ClusterView, lesson: &LessonView) -> Option<String> {
     Some(format!("{} {topics}: {records} lost", glyphs::DEAD))
 }
 
+/// A view without keys for faults, and with only the errors that the lesson's clients get now.
+fn without_distractions(view: &ClusterView) -> ClusterView {
+    let mut reduced = view.clone();
+    reduced.host.can.faults = false;
+    reduced.health.client_errors.retain(|error| {
+        let is_current = view.at_ms < error.last_ms + CURRENT_ERROR_MS && !error.has_recovered;
+        is_current && !is_audit_reader(&error.key.client)
+    });
+    reduced
+}
+
 fn draw_embedded_screen(
     pen: &mut Pen<'_>,
     model: &Model,
@@ -166,18 +179,24 @@ fn draw_embedded_screen(
     lesson: &LessonView,
     frame: ScreenLayout,
 ) {
-    // A cluster that takes no faults offers no keys for them.
-    let without_keys = model.is_watching_lesson().then(|| {
-        let mut view = view.clone();
-        view.host.can.faults = false;
-        view
-    });
+    let shown_group = view.groups.as_ref().and_then(|groups| groups.detail.as_ref());
+    if let LessonFocus::Group(name) = &lesson.focus
+        && shown_group.is_none_or(|group| group.name != *name)
+        && model.is_watching_lesson()
+    {
+        let text = format!("There is no group {name}.");
+        let row = frame.body.centered(Constraint::Length(width(&text)), Constraint::Length(1));
+        pen.draw_text(row.x, row.y, row.width, &text, pen.theme.fg(ColorRole::Dim));
+        return;
+    }
+
+    let reduced = model.is_watching_lesson().then(|| without_distractions(view));
 
     let before = pen.regions.as_ref().map_or(0, |regions| regions.0.len());
     (screen_for_focus(&lesson.focus).spec().draw)(
         pen,
         model,
-        without_keys.as_ref().unwrap_or(view),
+        reduced.as_ref().unwrap_or(view),
         frame,
     );
 
