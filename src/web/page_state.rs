@@ -121,8 +121,9 @@ fn dialog_buttons(model: &Model, hints: &[(&str, &str)]) -> Vec<KeyButton> {
     });
     keys.extend(movements);
 
-    // Only some fields of a form have Space, so it comes last.
-    keys.sort_by_key(|(key, _)| (*key != "Esc", *key == "Space"));
+    // A phone has room for two buttons, and its keyboard lacks Esc and Tab. Only some fields of a
+    // form have Space, so it comes last.
+    keys.sort_by_key(|(key, _)| (*key != "Esc", *key != "Tab", *key == "Space"));
     keys.into_iter().map(|(key, label)| KeyButton::new(key, label)).collect()
 }
 

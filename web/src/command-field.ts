@@ -86,7 +86,7 @@ export class CommandField {
     if (this.mode.type === "command" || name === undefined || name === "↵") return;
     if (event.isComposing || event.ctrlKey || event.altKey || event.metaKey) return;
     if (name === "Tab" && !this.hasKey(name)) return;
-    if (EDITING_KEYS.includes(name) && this.input.value !== "" && this.mode.type !== "choice") return;
+    if (EDITING_KEYS.includes(name) && this.input.value !== "") return;
     event.preventDefault();
     this.send({ type: "key", name, control: false, alt: false, shift: name === "Tab" && event.shiftKey });
   }
@@ -101,6 +101,7 @@ export class CommandField {
       while (kept < typed.length && typed[kept] === this.sent[kept]) kept++;
       this.send({ type: "fieldEdit", deleted: this.sent.length - kept, inserted: typed.slice(kept).join("") });
       this.sent = typed;
+      if (this.mode.type === "choice") this.clear();
     }
   }
 }
