@@ -79,7 +79,6 @@ fn a_filter_applies_to_its_list_and_removal_needs_confirmation() {
         ["acl remove User:guest All topic orders- --prefixed --deny"]
     );
     console.press(KeyCode::Esc);
-    console.press(KeyCode::Esc);
     assert!(console.text().contains("User:app"), "{}", console.text());
 }
 

@@ -5,6 +5,7 @@ use crate::support::console::{assert_shows, dark};
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::msg::Msg;
+use kafkarium_view::ClusterView;
 
 const LONG_NAME: &str = "scoring-KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog";
 
@@ -43,6 +44,21 @@ fn every_dead_replica_has_its_lag_beside_long_names() {
             let row = screen.lines().find(|row| row.starts_with('▍')).expect("a selection");
             assert_eq!(row.matches("437 │").count(), usize::from(dead_count), "{screen}");
             assert!(row.matches('│').count() > usize::from(brokers), "{screen}");
+
+            // Other magnitudes have other widths.
+            for (lag, texts) in
+                [(9_999, ["9.9k", "9,999"]), (12_345, ["12.3k"; 2]), (98_765_432, ["98.7M"; 2])]
+            {
+                let mut view = ClusterView::clone(&console.model.view);
+                let replicas = view.rows.rows.iter_mut().flat_map(|row| &mut row.replicas);
+                replicas
+                    .filter(|replica| replica.behind > 0)
+                    .for_each(|replica| replica.behind = lag);
+                console.send(Msg::View(view.into()));
+
+                let screen = console.text();
+                assert!(texts.iter().any(|text| screen.contains(&format!("{text} │"))), "{screen}");
+            }
         }
     }
 }
@@ -86,7 +102,7 @@ fn the_worst_come_first_by_lag_and_numeric_columns_sort() {
     assert_eq!(order_of(&console, "group-"), "bac", "{}", console.text());
 
     console.execute("topic replicate topic-a 3");
-    console.execute("consume topic-c --group group-d");
+    console.execute("consume topic-c --group group-d --name reader");
     console.advance(5_000);
     console.keys("5ss");
     for (heading, order) in

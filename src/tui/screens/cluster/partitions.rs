@@ -496,8 +496,9 @@ impl<'a> PartitionTable<'a> {
         pen.draw_repeated_glyph(x, cell.y, cells, glyphs::LAG, theme.fg(ColorRole::Lag));
 
         let number = if cell.width < 11 { format_lag(lag) } else { format_count(lag) };
+        // In the narrowest column, the longest numbers need the blank after the symbol.
         let number_x = pen.draw_styled_right(
-            x,
+            cell.x + 1,
             cell.right(),
             cell.y,
             &[styled(number, theme.bold(ColorRole::Lag))],
