@@ -53,7 +53,7 @@ fn a_query_runs_on_the_command_line() {
             .1
             .contains("ago('5 min')")
     );
-    assert!(sql_command(&server, &[" "]).1.contains("no query"));
+    assert!(sql_command(&server, &[" "]).1.contains("the query is missing"));
     assert!(
         sql_command(&server, &["--chart", "select key, value from orders"])
             .1

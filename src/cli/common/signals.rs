@@ -106,6 +106,8 @@ impl InterruptNotice {
             let kind = runtime.block_on(signals.next());
             let state = state.lock().unwrap_or_else(PoisonError::into_inner);
             output::print_notice(&format!("kafkarium: interrupted: {state}"));
+            // A shell ends its loop only if the signal itself has ended the command.
+            let _ = signal_hook::low_level::emulate_default_handler(kind.as_raw_value());
             exit_as_if_killed(kind);
         })?;
         Ok(notice)

@@ -29,6 +29,7 @@ type Offsets = BTreeMap<TopicPartition, i64>;
 pub(crate) fn read(path: &Path, group: &str) -> Result<Offsets, CliError> {
     let input: Box<dyn Read> =
         if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(input::open(path)?) };
+    let path = if path.as_os_str() == "-" { Path::new(input::STDIN_NAME) } else { path };
     let bytes = read_whole(input, FileSizeLimit::OFFSETS)
         .map_err(|error| CliError::at_path(ExitStatus::Failed, path, error))?;
     parse(io::Cursor::new(bytes), group)

@@ -165,7 +165,7 @@ impl ConsumeArgs {
             // A member changes what the others of its group get.
             self.cluster.check_writable()?;
         }
-        self.cluster.require_topic(&consume.topic, false)?;
+        self.cluster.require_topic(&consume.topic, &consume.partition, false)?;
         if let Some(group) = &consume.membership.group {
             self.cluster.warn_if_misspelt(UsedName::Group(group));
         }

@@ -403,7 +403,7 @@ mod tests {
         assert!(parser.parse(&[b'x'; 32], 0, 0).is_ok());
         assert_eq!(
             parser.parse(&[b'x'; 33], 0, 0),
-            Err("the record has 101 bytes, and orders takes 100 at most: its setting max.message.bytes".to_owned())
+            Err("the record has 101 bytes, and orders takes 100 at most: raise its max.message.bytes".to_owned())
         );
     }
 
@@ -489,9 +489,12 @@ mod tests {
         };
         assert_eq!(
             reason(b"[1]"),
-            "invalid type: sequence, expected an object: {\"key\":…,\"value\":…}"
+            r#"--format json needs an object such as {"key":"a","value":"b"} on each line"#
         );
-        assert_eq!(reason(b"{\"value\":1} x"), "trailing characters (character 13)");
+        assert_eq!(
+            reason(b"{\"value\":1} x"),
+            "the JSON is invalid at character 13: more text follows its end"
+        );
         assert_eq!(reason(b"{\"value\":\"\xE9\"}"), "it is not UTF-8 text: save it as UTF-8");
     }
 

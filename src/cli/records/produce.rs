@@ -296,7 +296,7 @@ impl ProduceArgs {
         // A mistake in these must not leave a new topic.
         let file = options.input_file().map(input::open).transpose()?;
         let encoders = self.load_schema_encoders(&produce.topic)?;
-        self.cluster.require_topic(&produce.topic, true)?;
+        self.cluster.require_topic(&produce.topic, &[], true)?;
 
         let settings = self.fetch_settings(&produce.topic)?;
         produce_warnings::warn_of_options(produce, settings.as_ref());

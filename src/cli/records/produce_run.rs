@@ -9,11 +9,12 @@ use crate::cli::common::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format
 use crate::cli::common::runtime::new_runtime;
 use crate::cli::common::signals::Signals;
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
+use crate::cli::remote::name_hints::unknown_partition;
 use crate::cli::remote::reply::ReplyPrinter;
 use bytesize::ByteSize;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_base::time::Instant;
-use kafkarium_client::producer::BatchDeliveryReport;
+use kafkarium_client::producer::{BatchDeliveryReport, DeliveryError};
 use kafkarium_command::{Entrance, ProduceRecordsCommandArgs};
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
@@ -154,6 +155,7 @@ impl ProduceRun<'_> {
             None if is_source_finished || job.source.is_endless() => {
                 format!("{written} of {taken} records")
             }
+            None if taken == 0 => "0 records".to_owned(),
             None => format!("{written} of the first {taken} records"),
         };
         let seconds = driver.now_ms() as f64 / 1_000.0;
@@ -213,6 +215,13 @@ impl ProduceRun<'_> {
     fn describe_failure(&self, failure: &FailedDelivery, driver: &Driver) -> String {
         let FailedDelivery { partition, payload_bytes, error, .. } = failure;
         let topic = &self.produce.topic;
+        if let DeliveryError::NoSuchPartition(_, number, count) = error {
+            return format!(
+                ": {}",
+                unknown_partition(topic, *number, count.unsigned_abs() as usize)
+            );
+        }
+
         let place =
             partition.map(|partition| format!(" in {topic}-{partition}")).unwrap_or_default();
         let detail = match (driver.client.broker_message(), error.code(), driver.last_error()) {

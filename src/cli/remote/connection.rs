@@ -319,12 +319,15 @@ impl ConnectionArgs {
                 let settings = ClustersFile::load_default()
                     .map_err(CliError::config)?
                     .cluster_properties(name);
-                // kcat's -c is a count.
-                let hint = name
-                    .parse::<u64>()
-                    .map(|count| format!("\nfor a number of records, write -n {count}"));
-                let hint = hint.unwrap_or_default();
-                settings.map_err(|reason| CliError::usage(format!("{reason}{hint}")))?
+                match (settings, name.parse::<u64>()) {
+                    // kcat's -c is a count.
+                    (Err(_), Ok(count)) => {
+                        return Err(CliError::usage(format!(
+                            "no cluster is named {name}: for a number of records, write -n {count}"
+                        )));
+                    }
+                    (settings, _) => settings.map_err(CliError::usage)?,
+                }
             }
             (None, Some(path)) if !path.exists() => {
                 return Err(CliError::at_path(ExitStatus::NoInput, path, "there is no such file"));
@@ -447,9 +450,14 @@ impl ConnectionArgs {
         }
     }
 
-    /// Fails unless the cluster answers and has the topic. With `create`, a cluster that makes
-    /// topics by itself does so, and a message says it.
-    pub(crate) fn require_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
+    /// Fails unless the cluster answers and has the topic with these partitions. With `create`, a
+    /// cluster that makes topics by itself does so, and a message says it.
+    pub(crate) fn require_topic(
+        &self,
+        topic: &str,
+        partitions: &[i32],
+        create: bool,
+    ) -> Result<(), CliError> {
         let mut transport = self.open_transport()?;
         let mut is_creating = false;
         loop {
@@ -468,7 +476,16 @@ impl ConnectionArgs {
                     if is_creating {
                         output::print_notice(&format_auto_created(topic));
                     }
-                    return Ok(());
+                    let count = response.topics.first().map_or(0, |topic| topic.partitions.len());
+                    // A topic that is being created has no partitions yet.
+                    let is_missing =
+                        |number: &&i32| count > 0 && number.unsigned_abs() as usize >= count;
+                    return match partitions.iter().find(is_missing) {
+                        Some(number) => Err(CliError::failed(name_hints::unknown_partition(
+                            topic, *number, count,
+                        ))),
+                        None => Ok(()),
+                    };
                 }
                 ErrorCode::UnknownTopicOrPartition if create && !is_creating => {
                     self.warn_if_misspelt(UsedName::Topic(topic));

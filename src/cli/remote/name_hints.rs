@@ -136,6 +136,14 @@ fn suggest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<Strin
     nearest_name(name, known).map(|nearest| format!(": did you mean {nearest}?"))
 }
 
+/// The error for a partition that a topic with `count` partitions lacks.
+pub(crate) fn unknown_partition(topic: &str, number: i32, count: usize) -> String {
+    match count {
+        ..=1 => format!("{topic} has no partition {number}, only the partition 0"),
+        _ => format!("{topic} has no partition {number}, only the partitions 0 to {}", count - 1),
+    }
+}
+
 /// The error for a topic or group that is not among the known ones.
 pub(crate) fn unknown_name<'a>(
     kind: &str,

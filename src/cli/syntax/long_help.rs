@@ -51,7 +51,7 @@ fn json_shape(path: &str) -> Option<String> {
             (LINES, false)
         }
         ("produce" | "consume", _) => (LINES, true),
-        ("schemas", "list") => (ARRAY, false),
+        ("schemas", "list") => (LINES, false),
         ("schemas" | "check", _) => (OBJECT, false),
         ("ctl" | "broker", _) | ("users", "lock" | "password" | "restore") => (ENVELOPE, false),
         (_, "list") | ("config", "describe") => (ARRAY, true),

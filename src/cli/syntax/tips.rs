@@ -4,6 +4,8 @@
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use kafkarium_command::CommandParseError;
+use std::error::Error;
+use std::num::ParseIntError;
 
 /// A command, the starts of words that other tools take there, and the command line for their
 /// purpose.
@@ -42,6 +44,11 @@ pub(crate) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error 
         return error;
     };
 
+    if let Some(advice) = advice_for(&error, verb, &wrong) {
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![advice.into()]));
+        return error;
+    }
+
     let listed = TIPS.iter().find(|(name, starts, _)| {
         // Only a deletion is pointed to a command that deletes.
         let applies = starts[0] != "--topic" || words.get(1).is_some_and(|word| word == "delete");
@@ -73,4 +80,27 @@ pub(crate) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error 
         ContextValue::StyledStrs(vec![format!("try `kafkarium {line}`").into()]),
     );
     error
+}
+
+/// A sentence for the errors that clap does not explain. `wrong` is the argument that it names.
+fn advice_for(error: &clap::Error, verb: &str, wrong: &str) -> Option<&'static str> {
+    let other = error.get(ContextKind::PriorArg).map(ToString::to_string).unwrap_or_default();
+    let names = |option| wrong.contains(option) || other.contains(option);
+    let is_word = wrong.starts_with(|first: char| !"-%".contains(first));
+
+    Some(match (error.kind(), verb) {
+        _ if error.source().is_some_and(|cause| cause.is::<ParseIntError>()) => {
+            "write a whole number, without a unit"
+        }
+        (ErrorKind::UnknownArgument, "produce") if is_word => {
+            "write the record after --value, or pipe it into the command"
+        }
+        (ErrorKind::UnknownArgument, "consume") if is_word => {
+            "consume reads one topic; `kafkarium sql` can read several"
+        }
+        (ErrorKind::ArgumentConflict, "consume") if names("--group") && names("--from") => {
+            "a group starts at its committed offsets, which `kafkarium group reset` moves"
+        }
+        _ => return None,
+    })
 }

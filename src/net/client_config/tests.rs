@@ -139,7 +139,7 @@ fn an_unsupported_security_setting_is_an_error_with_its_line() {
             "line 2: ssl.truststore.location: missing.jks: No such file",
         ),
         ("security.protocol=SSL\nssl.enabled.protocols=TLSv1.1", "TLSv1.1 is not supported"),
-        ("bootstrap.servers=SSL://a:1\nsecurity.protocol=SASL_SSL", "says something else"),
+        ("bootstrap.servers=SSL://a:1\nsecurity.protocol=SASL_SSL", "names another protocol"),
         ("hunter2", "line 1 is not a setting"),
     ] {
         let refused = folder.connection_config(text).expect_err(text);

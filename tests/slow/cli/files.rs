@@ -117,7 +117,10 @@ fn records_are_the_same_in_every_file_encoding() {
         "{output}"
     );
     let (exit, output) = topic.produce(&["--separator=;"], b"a\n");
-    assert!(exit == ExitStatus::Usage && output.contains("--separator is for CSV"), "{output}");
+    assert!(
+        exit == ExitStatus::Usage && output.contains("--separator is only for CSV"),
+        "{output}"
+    );
 }
 
 #[test]
@@ -127,7 +130,8 @@ fn a_delayed_acknowledgement_is_reported_with_its_reason() {
     topic.server.ctl("kill 3");
     topic.server.ctl("wait isr t-0 = 1,2 --within 60s");
     let (exit, output) = topic.produce(&["--timeout=5s"], b"1\n2\n");
-    let reason = "Not acknowledged for 3 s (NOT_ENOUGH_REPLICAS). A record is tried again for 5s: --within\n";
+    let reason =
+        "Not acknowledged for 3 s (NOT_ENOUGH_REPLICAS). Retrying for up to 5s (--within).\n";
     assert!(
         exit == ExitStatus::Failed
             && output.starts_with(reason)

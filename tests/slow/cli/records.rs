@@ -91,7 +91,7 @@ fn generated_records_leave_standard_input_alone_and_warn() {
         assert_eq!((ended.code, input.stream_position().ok()), (Some(0), Some(0)), "{line}");
         assert_eq!(ended.messages.matches("standard input is not read").count(), 1, "{line}");
 
-        assert!(!shell.run(line, "").messages.contains("warning"), "{line}");
+        assert!(!shell.run(line, "").messages.contains("standard input"), "{line}");
     }
 }
 

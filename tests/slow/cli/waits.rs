@@ -52,7 +52,7 @@ fn commands_name_the_partition_without_a_leader() {
     });
     assert!(error.contains("s (orders-1 has no leader"), "the cause follows the timeout: {error}");
 
-    timeout_error_with("(last: orders-1 has no leader", |timeout| {
+    timeout_error_with("(last error: orders-1 has no leader", |timeout| {
         let mut command = kafkarium_command(server.folder());
         command.env("KAFKARIUM_DATA", "data");
         command.args([

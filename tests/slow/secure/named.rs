@@ -103,7 +103,7 @@ fn a_failed_attach_reports_its_reason() {
     );
     let (exit, output) = run_with_password(&fixture, Some(PASSWORD), "attach labs", "");
     assert!(
-        exit == Some(2) && output.contains("no cluster is named labs: there are lab"),
+        exit == Some(2) && output.contains("no cluster is named labs: the names are lab"),
         "{exit:?} {output}"
     );
     assert_eq!(proxy.stats.connections.load(Ordering::SeqCst), 0, "nobody was asked");

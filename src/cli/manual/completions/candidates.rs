@@ -125,6 +125,9 @@ impl<'a> CursorContext<'a> {
         let mut values = match (self.top, argument.get_id().as_str()) {
             (_, "cluster") | ("attach", "which") | ("copy", "from" | "to") => cluster_names(),
             ("clusters", "name") if self.command.get_name() != "add" => cluster_names(),
+            ("broker" | "ctl", "id") if self.command.get_name() == "describe" => {
+                self.broker_candidates()
+            }
             (_, "lessons") => lesson_names_and_files(value),
             (_, "incident") => from_names(
                 kafkarium_lessons::incidents().iter().map(|incident| incident.name.to_string()),
