@@ -70,6 +70,9 @@ impl RateMeter {
         if value > last.value {
             if self.increases.is_empty() {
                 self.before_burst = Some(last);
+            } else if self.rate.is_zero() {
+                // The earlier traffic has ended, and one late record must not revive its rate.
+                self.increases.drain(..self.increases.len() - 1);
             }
             self.increases.pop_if(|newest| newest.at_ms / SLOT_MS == at_ms / SLOT_MS);
             self.increases.push(reading);
@@ -270,6 +273,9 @@ mod tests {
         }
         assert_eq!(rate.rate().rounded(), 0);
         assert!(rate.is_redundant_sample(still) && !rate.is_redundant_sample(still + 1));
+
+        rate.record(7_900, still + 1);
+        assert_eq!(rate.rate(), Rate::mean(1, 4_000));
     }
 
     #[test]

@@ -56,7 +56,9 @@ impl<'a> ClientReader<'a> {
         for TopicReader { group, members, lag } in
             self.groups.groups_reading_topic(topic, &self.group_lookups())
         {
-            lines.push(format!("{group} reads it: {}, lag {lag}", format_member_count(members)));
+            let members = format_member_count(members);
+            let bound = if self.groups.has_uncommitted(&group) { "at least " } else { "" };
+            lines.push(format!("{group} reads it: {members}, lag {bound}{lag}"));
         }
 
         let partitions = self.partitions.iter().filter(|partition| *partition.name.topic == *topic);

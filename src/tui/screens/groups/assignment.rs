@@ -187,18 +187,24 @@ pub(super) fn member_list<'a>(
         || group.members.iter().any(|member| is_paused(view, group, member));
     let knows_activity = has_paused || group.members.iter().all(GroupMember::has_session);
 
-    let columns = vec![
+    let mut columns = vec![
         Column::name("MEMBER", move |member: &&GroupMember| {
             let (glyph, role, _) = member_activity(view, group, member);
             Cell::new(member.label(), ColorRole::Client).with_glyph(glyph, role)
         })
         .sortable(),
-        Column::word(if knows_activity { "ACTIVITY" } else { "" }, move |member: &&GroupMember| {
-            let (_, role, activity) = member_activity(view, group, member);
-            Cell::new(activity, if role == ColorRole::Sync { ColorRole::Dim } else { role })
-        })
-        .at_least(if has_paused || !knows_activity { 0 } else { 18 })
-        .priority((!has_paused).into()),
+    ];
+    if knows_activity {
+        columns.push(
+            Column::word("ACTIVITY", move |member: &&GroupMember| {
+                let (_, role, activity) = member_activity(view, group, member);
+                Cell::new(activity, if role == ColorRole::Sync { ColorRole::Dim } else { role })
+            })
+            .at_least(if has_paused { 0 } else { 18 })
+            .priority((!has_paused).into()),
+        );
+    }
+    columns.push(
         Column::picture("", (MARKS_CELLS_MIN, most), move |pen, member: &&GroupMember, area| {
             if is_evicted(group, member) {
                 pen.draw_text(
@@ -213,7 +219,7 @@ pub(super) fn member_list<'a>(
             }
         })
         .preferring(least.min(3 * MARKS_CELLS_MIN)),
-    ];
+    );
 
     let empty_text =
         if group.knows_more_than_state() { "no members" } else { "its members are not known" };
