@@ -164,6 +164,10 @@ fn selected_name(model: &Model) -> Option<String> {
 #[test]
 fn different_items_never_look_the_same_and_the_selected_one_is_visible_with_its_whole_name() {
     check_names(company());
+}
+
+#[test]
+fn names_without_a_common_prefix_stay_distinct_too() {
     check_names(plant());
 }
 
@@ -222,6 +226,10 @@ fn check_names(mut console: SimulatedConsole) {
 #[test]
 fn a_wider_terminal_never_shows_less_and_what_is_left_out_is_counted() {
     check_widths(company());
+}
+
+#[test]
+fn names_without_a_common_prefix_grow_with_the_terminal_too() {
     check_widths(plant());
 }
 

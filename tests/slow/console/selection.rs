@@ -160,7 +160,7 @@ impl RandomUser {
             ["1", "1<", "1<jjj", "2", "4", "4g\t", "5", "5\t", "0<", "7<", "1b"];
         const MOVES: [&str; 14] =
             ["j", "jj", "k", "g", "G", "l", "h", "\t", "s", "I", "/1\n", "/r\n", "/none\n", "~"];
-        const ACTIONS: [&str; 10] = ["K", "S", "Q", "R", "OO", "DD", "DD", "xDD", "xK", "xe"];
+        const ACTIONS: [&str; 10] = ["K", "S", "Q", "R", "OO", "DD", "ED", "xDD", "xK", "xe"];
 
         self.type_one_of(&PLACES);
         for _ in 0..4 {

@@ -68,7 +68,6 @@ fn a_setting_whose_field_is_emptied_is_the_clusters_again() {
         );
         assert_eq!(own(&world), Some((name.to_owned(), after)));
         world.press(KeyCode::Esc);
-        world.press(KeyCode::Esc);
     }
 }
 

@@ -85,26 +85,30 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         styled(order, theme.fg(ColorRole::Dim)),
         styled(format!("{glyph} {word}"), theme.fg(role)),
     ];
+
+    pen.set_background(bar, ThemeBackgroundRole::Raised);
+    let mut verdict_rows = 0;
+    match &screen.prompt {
+        Some(prompt) => verdict_rows = draw_prompt(pen, screen, prompt, view, frame.body),
+        None => draw_query(pen, screen, view, bar.inner(Margin::new(1, 0))),
+    }
+
+    let list =
+        Rect { y: list.y + verdict_rows, height: list.height.saturating_sub(verdict_rows), ..list };
     record_list(screen, view)
         .titled(Panel::new(&*screen.topic).with_details(details))
         .draw(pen, list);
-
-    pen.set_background(bar, ThemeBackgroundRole::Raised);
-    match &screen.prompt {
-        Some(prompt) => draw_prompt(pen, screen, prompt, view, frame.body),
-        None => draw_query(pen, screen, view, bar.inner(Margin::new(1, 0))),
-    }
 }
 
-/// The edited field with its verdict. A verdict that does not fit beside it is below the bar, over
-/// the list.
+/// The edited field with its verdict. Returns the rows below the bar that a verdict takes if it
+/// does not fit beside the field.
 fn draw_prompt(
     pen: &mut Pen<'_>,
     screen: &RecordsScreen,
     prompt: &RecordsQueryFieldEdit,
     view: &ClusterView,
     body: Rect,
-) {
+) -> u16 {
     let theme = pen.theme;
     let row = body.inner(Margin::new(1, 0));
     let (label, examples) = prompt.label_and_examples(view);
@@ -121,13 +125,15 @@ fn draw_prompt(
     };
     if x + width(&text) <= row.right() {
         pen.draw_text(x, row.y, row.right() - x, &text, theme.fg(role));
-        return;
+        return 0;
     }
 
-    for (line, y) in wrap(&text, row.width).iter().zip(row.y + 1..row.bottom()) {
+    let lines = wrap(&text, row.width);
+    for (line, y) in lines.iter().zip(row.y + 1..row.bottom()) {
         pen.clear(Rect { y, height: 1, ..body }, ThemeBackgroundRole::Raised);
         pen.draw_text(row.x, y, row.width, line, theme.fg(role));
     }
+    lines.len().min(row.height.into()) as u16
 }
 
 /// What is read, and what is not shown.
