@@ -1,7 +1,7 @@
 //! Finds the schemas of a topic for the console's form and viewer.
 //!
-//! Invariant: a schema file comes first, then the subject that Confluent's `TopicNameStrategy`
-//! names, and then the schema of the record that is edited.
+//! Invariant: a schema file comes first, then the subject that is named after the topic, and then
+//! the schema of the record that is edited.
 
 use crate::WorkloadTasks;
 use kafkarium_command::{DisplayRecord, RawRecordFields};

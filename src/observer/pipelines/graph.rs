@@ -59,6 +59,8 @@ pub struct PipelineConsumerGroup {
     pub topics: BTreeSet<Arc<str>>,
     /// Its lag in the topics that it has committed offsets for.
     pub waiting: BTreeMap<Arc<str>, GroupTopicLag>,
+    /// A command has named it, so it is part of the graph even without clients.
+    pub is_requested: bool,
 }
 
 impl PipelineConsumerGroup {
@@ -93,6 +95,7 @@ impl PipelineConsumerGroup {
                 .collect(),
             topics: owned.chain(subscribed).collect(),
             waiting,
+            is_requested: false,
         }
     }
 
@@ -108,6 +111,7 @@ impl PipelineConsumerGroup {
     pub fn include_requested(groups: &mut [PipelineConsumerGroup], name: Option<&str>) {
         let requested = groups.iter_mut().find(|group| Some(&*group.name) == name);
         if let Some(group) = requested.filter(|group| group.members.is_empty()) {
+            group.is_requested = true;
             group.topics.extend(group.waiting.keys().cloned());
         }
     }
@@ -260,7 +264,7 @@ impl<'a> PipelineGraphBuilder<'a> {
             self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
         let client_ids: Vec<&str> = client_ids.map(|(key, _)| &*key.client_id).collect();
         let has_clients = !client_ids.is_empty();
-        if group.members.is_empty() && !has_clients && group.topics.is_empty() {
+        if group.members.is_empty() && !has_clients && !group.is_requested {
             return;
         }
 

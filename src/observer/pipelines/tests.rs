@@ -143,6 +143,7 @@ fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineConsum
         members: clients.iter().map(member).collect(),
         topics: topics.iter().map(|(topic, _)| Arc::from(*topic)).collect(),
         waiting: topics.iter().map(waiting).collect(),
+        is_requested: false,
     }
 }
 

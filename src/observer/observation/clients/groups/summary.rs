@@ -177,7 +177,7 @@ impl ObservedGroup {
             _ if has_no_consumer => GroupLagTrend::NoMember,
             None if !self.commits.is_empty() => GroupLagTrend::NoCommitYet,
             None => GroupLagTrend::Unknown,
-            // On an attached cluster, such a partition may be a quiet one that was read from its end.
+            // On an attached cluster, the member may have begun at the end of a quiet partition.
             Some(0) if !self.uncommitted_topics.is_empty() && self.measured_ms.is_none() => {
                 GroupLagTrend::AwaitsCommit
             }
