@@ -123,7 +123,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     ),
     define_term(
         "eligible leader replica, ELR",
-        "all-replicas-down",
+        "acks-all-is-not-enough",
         "A replica that is not in sync now, but is known to have every committed record: it may \
          lead.",
     ),

@@ -144,6 +144,7 @@ fn lesson_producer_lines(
         }
 
         lines.extend(name.map(|name| (name, ColorRole::Client)));
+        let text = if width(text) > columns { short } else { text };
         let mut line = String::new();
         for word in text.split_inclusive('_') {
             if !line.is_empty() && width(&line) + width(word) > columns {

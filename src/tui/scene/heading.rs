@@ -38,9 +38,12 @@ fn describe_records(input: &SceneInput<'_>) -> Option<(String, ColorRole)> {
         return None;
     }
 
-    // Their fate is open during a failover, and may be the answer to a question.
+    // Their fate is open during a failover, and may be the answer to a question. The ledger does
+    // not count what retention has deleted.
     let ledger = view.ledger.filter(|ledger| ledger.acked > 0)?;
-    if ledger.unavailable > 0 || view.awaits_prediction() {
+    let mut replicas = input.partitions().flat_map(|(_, partition)| &partition.replicas);
+    let has_deleted = replicas.any(|replica| replica.log_start > 0);
+    if ledger.unavailable > 0 || has_deleted || view.awaits_prediction() {
         return Some((format!("{} acknowledged", format_count(ledger.acked)), ColorRole::Dim));
     }
     describe_ledger(view, topic)

@@ -190,7 +190,7 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
 fn lesson_entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
     let committed = match scene.records_per_cell {
         1 => "committed".to_owned(),
-        most => format!("up to {} committed", format_count(most.unsigned_abs())),
+        most => format!("committed, up to {} each", format_count(most.unsigned_abs())),
     };
     let of_logs = [
         (SceneSymbol::Committed, committed.as_str()),

@@ -74,7 +74,10 @@ fn at_the_moment_of_an_election_records_stay_committed_and_the_old_leader_is_nam
 #[test]
 fn a_link_between_brokers_has_no_warning_about_dedicated_controllers() {
     for (ends, warns) in [("1 2", false), ("1 101", true)] {
-        let page = page_after("dedicated-controllers: 1", &format!("link delay {ends} 200ms"));
+        let source = format!(
+            "---\ndedicated-controllers: 1\n---\n```kafkarium\nlink delay {ends} 200ms\n```\n"
+        );
+        let page = open("a.md", &source).text();
         assert_eq!(page.contains("The quorum cannot use"), warns, "{page}");
     }
 }

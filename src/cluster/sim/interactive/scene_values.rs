@@ -1,5 +1,5 @@
-//! The values of a few records, for the scene. The observer knows no contents, so they come from the
-//! simulated disks.
+//! The values of a few records, for the scene. The observer knows no contents, so they come from
+//! the simulated disks.
 
 use crate::world::World;
 use kafkarium_protocol::ids::PartitionId;

@@ -8,10 +8,11 @@ use crate::pen::{StyledText, split_to_width, styled, width};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::styled_text::{self, StyledLine};
 use crate::widgets::text_table::table_rows;
+use kafkarium_command::{Command, ConsumeCommand, ProduceOrStopCommand};
 use kafkarium_lessons::next_lesson;
 use kafkarium_view::lesson_model::{
-    LessonScriptLine, LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind, QuizQuestion,
-    ShownLessonPart,
+    LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, ParagraphContainer,
+    ParagraphKind, QuizQuestion, ShownLessonPart,
 };
 use kafkarium_view::{LessonPage, LessonState, LessonView};
 use ratatui::style::Modifier;
@@ -87,7 +88,7 @@ impl RenderedLesson {
                     if !follows_command {
                         text.push_blank_row();
                     }
-                    text.push_command(typed, output, theme, cells);
+                    text.push_command(typed, without_advice(line, output), theme, cells);
                 }
                 ShownLessonPart::Question(question) => {
                     text.push_blank_row();
@@ -333,6 +334,24 @@ impl RenderedLesson {
             }
             LessonState::Waiting | LessonState::Asking => {}
         }
+    }
+}
+
+/// The reply to a command. One that starts or stops a client ends in advice for a prompt, which the
+/// reader of a lesson cannot follow.
+fn without_advice<'a>(line: &LessonScriptLine, output: &'a str) -> &'a str {
+    let LessonScriptAction::Command(command) = &line.action else { return output };
+    let controls_client = match &**command {
+        Command::Produce(ProduceOrStopCommand::Records(load)) => load.records.rate.is_some(),
+        Command::Produce(ProduceOrStopCommand::Stop { .. })
+        | Command::Consume(ConsumeCommand::Join(_)) => true,
+        _ => false,
+    };
+    match output.rsplit_once("; ") {
+        Some((result, advice)) if controls_client && !line.must_fail && !advice.contains('\n') => {
+            result
+        }
+        _ => output,
     }
 }
 

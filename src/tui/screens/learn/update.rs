@@ -366,7 +366,7 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     if lesson.state == LessonState::Finished || lesson.incident >= Some(IncidentPhase::Solved) {
         model.learn.scores.insert(lesson.lesson.name.as_str().into(), lesson.score);
     }
-    // A lesson may show a partition or a group before it exists: until then another one is selected.
+    // A lesson may show a partition or a group before it exists, while another is selected.
     let is_missed = match &lesson.focus {
         LessonFocus::Partition(name) => {
             model.screen == Screen::Learn && model.cluster.list.selected.as_ref() != Some(name)

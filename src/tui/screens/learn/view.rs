@@ -168,7 +168,7 @@ fn title_pieces<'a>(theme: &Theme, lesson: &'a LessonView, cells: u16) -> Vec<St
     if step_title(lesson) != title && styled_width(&both) <= cells { both } else { vec![step] }
 }
 
-/// What a page keeps of the header: the name or the address of real brokers, and the reader's pause.
+/// What a page keeps of the header: the name or address of real brokers, and the reader's pause.
 fn cluster_pieces(
     theme: &Theme,
     view: &ClusterView,
