@@ -12,7 +12,7 @@
 
 use super::layout::LessonLayout;
 use super::presenter::is_presented;
-use super::text::RenderedLesson;
+use super::text::{RenderedLesson, repeats_picture};
 use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::pen::{Pen, width, wrap};
@@ -20,9 +20,9 @@ use crate::screenshot::SVG_TEXT_SCALE;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_enlarged_line, has_large_letters};
 use crate::widgets::styled_text::StyledLine;
-use kafkarium_command::{Command, ConsumeCommand, GroupCommand};
+use kafkarium_command::{Command, ConsumeCommand};
 use kafkarium_view::lesson_model::{
-    LessonFocus, LessonSceneElement, LessonScriptAction, LessonTextSpan, Paragraph, ParagraphKind,
+    LessonSceneElement, LessonScriptAction, LessonTextSpan, Paragraph, ParagraphKind,
     ShownLessonPart,
 };
 use kafkarium_view::{LessonPage, LessonState, LessonView};
@@ -201,10 +201,7 @@ pub fn is_echo(lesson: &LessonView, page: &LessonPage) -> bool {
         return true;
     };
 
-    if let (Command::Group(GroupCommand::Describe { name, .. }), LessonFocus::Group(shown)) =
-        (&**command, &lesson.focus)
-        && **name == **shown
-    {
+    if repeats_picture(lesson, command) {
         return true;
     }
 

@@ -8,11 +8,11 @@ use crate::pen::{StyledText, split_to_width, styled, width};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::styled_text::{self, StyledLine};
 use crate::widgets::text_table::table_rows;
-use kafkarium_command::{Command, ConsumeCommand, ProduceOrStopCommand};
+use kafkarium_command::{Command, ConsumeCommand, GroupCommand, ProduceOrStopCommand};
 use kafkarium_lessons::next_lesson;
 use kafkarium_view::lesson_model::{
-    LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, ParagraphContainer,
-    ParagraphKind, QuizQuestion, ShownLessonPart,
+    LessonFocus, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph,
+    ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
 };
 use kafkarium_view::{LessonPage, LessonState, LessonView};
 use ratatui::style::Modifier;
@@ -88,7 +88,7 @@ impl RenderedLesson {
                     if !follows_command {
                         text.push_blank_row();
                     }
-                    text.push_command(typed, without_advice(line, output), theme, cells);
+                    text.push_command(typed, shown_reply(lesson, line, output), theme, cells);
                 }
                 ShownLessonPart::Question(question) => {
                     text.push_blank_row();
@@ -337,10 +337,24 @@ impl RenderedLesson {
     }
 }
 
+/// Whether a command describes the group that the picture shows.
+pub(super) fn repeats_picture(lesson: &LessonView, command: &Command) -> bool {
+    match (command, &lesson.focus) {
+        (Command::Group(GroupCommand::Describe { name, .. }), LessonFocus::Group(shown)) => {
+            **name == **shown
+        }
+        _ => false,
+    }
+}
+
 /// The reply to a command. One that starts or stops a client ends in advice for a prompt, which the
 /// reader of a lesson cannot follow.
-fn without_advice<'a>(line: &LessonScriptLine, output: &'a str) -> &'a str {
+fn shown_reply<'a>(lesson: &LessonView, line: &LessonScriptLine, output: &'a str) -> &'a str {
     let LessonScriptAction::Command(command) = &line.action else { return output };
+    if repeats_picture(lesson, command) && !line.must_fail && !output.is_empty() {
+        return "(see the picture)";
+    }
+
     let controls_client = match &**command {
         Command::Produce(ProduceOrStopCommand::Records(load)) => load.records.rate.is_some(),
         Command::Produce(ProduceOrStopCommand::Stop { .. })
