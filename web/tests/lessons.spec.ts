@@ -4,7 +4,7 @@ import { button, open, PHONE, scene, screen, test } from "./page";
 /** Answers each question with its first choice. Saves a picture of each question and of the end. */
 async function playToEnd(page: Page, press: (button: Locator) => Promise<void>): Promise<void> {
   await press(button(page, "Take the first lesson"));
-  const next = button(page, /^(continue|show what happens|next lesson)$/);
+  const next = button(page, /^(continue|show the answer|next lesson)$/);
   for (let step = 0; (await next.innerText()).includes("next lesson") === false; step++) {
     const answer = page.getByRole("group", { name: "Answers" }).getByRole("button").first();
     if (await answer.isVisible()) {
@@ -65,7 +65,7 @@ test("a lesson follows the keys, and shows each answer and key once", async ({ p
   await open(page, "lesson=leader-failover&page=3");
   await expect(scene(page)).toContainText("broker 2");
   const text = await page.locator("body").innerText();
-  for (const once of ["From the ISR", "show what happens"]) expect(text.split(once)).toHaveLength(2);
+  for (const once of ["From the ISR", "show the answer"]) expect(text.split(once)).toHaveLength(2);
   const fontSize = () =>
     page.getByRole("article").evaluate((text) => Number.parseFloat(getComputedStyle(text).fontSize));
   const readerSize = await fontSize();
