@@ -16,6 +16,16 @@ use kafkarium_view::lesson_model::{Lesson, LessonTextSpan, Paragraph, ShownLesso
 use kafkarium_view::{LessonState, LessonView};
 use ratatui::style::{Color, Modifier};
 
+/// The keys that every page of a lesson has a button for. An incident has only the first.
+const USUAL_KEYS: [(&str, &str); 6] = [
+    ("↵", "continue"),
+    ("←", "back"),
+    ("t", "try it yourself"),
+    ("r", "again"),
+    ("P", "presenter"),
+    ("Esc", "leave"),
+];
+
 /// The lessons that match the search.
 pub(crate) fn lesson_list(model: &Model) -> Vec<LessonListEntry> {
     let selected = model.learn.selected_lesson().map(|lesson| &lesson.name);
@@ -68,15 +78,31 @@ pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
             votes: None,
         }));
     }
-    let mut keys = if model.overlays.is_empty() {
-        hint_buttons(model, Screen::Learn.spec().keys)
-    } else {
-        Vec::new()
-    };
-    if model.is_presenting && !answers.is_empty() && model.overlays.is_empty() {
-        keys.insert(keys.len().min(1), KeyButton::new("#", "count hands"));
-    }
+    let keys = lesson_buttons(model, lesson, !answers.is_empty());
     LessonText { title, size, paragraphs, answers, votes, commands: hinted_commands(lesson), keys }
+}
+
+/// The buttons of the open lesson. They keep their places from page to page: the usual ones are
+/// disabled while they have no effect, and the others come after them.
+fn lesson_buttons(model: &Model, lesson: &LessonView, has_answers: bool) -> Vec<KeyButton> {
+    if !model.overlays.is_empty() {
+        return Vec::new();
+    }
+    let mut offered = hint_buttons(model, Screen::Learn.spec().keys);
+    if model.is_presenting && has_answers {
+        offered.push(KeyButton::new("#", "count hands"));
+    }
+
+    let usual = if lesson.incident.is_some() { &USUAL_KEYS[..1] } else { &USUAL_KEYS[..] };
+    let mut buttons = Vec::new();
+    for &(key, label) in usual {
+        buttons.push(match offered.iter().position(|button| button.key == key) {
+            Some(index) => offered.remove(index),
+            None => KeyButton::disabled(key, label),
+        });
+    }
+    buttons.extend(offered);
+    buttons
 }
 
 fn paragraphs(text: &RenderedLesson, votes: &[AnswerVotes]) -> Vec<TextParagraph> {

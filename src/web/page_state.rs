@@ -39,15 +39,7 @@ pub(crate) fn page_state(
     };
     let reply = model.toasts.last().filter(|toast| !has_terminal && is_needed(toast));
 
-    let mut lesson = model.view.lesson.as_ref().map(|lesson| lesson_text(model, lesson));
-    // Otherwise another button would take its place while a repair is checked.
-    if let Some(text) = &mut lesson
-        && !text.keys.is_empty()
-        && text.keys.iter().all(|button| button.key != "↵")
-    {
-        text.keys.insert(0, KeyButton::disabled("↵", "continue"));
-    }
-
+    let lesson = model.view.lesson.as_ref().map(|lesson| lesson_text(model, lesson));
     let mut keys = if start.is_some() && model.overlays.is_empty() {
         Vec::new()
     } else {

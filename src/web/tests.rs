@@ -434,13 +434,11 @@ fn files_are_downloads_and_real_brokers_need_the_program() {
     }
 }
 
-/// The text of a lesson is HTML, which the browser wraps. Its picture shares the terminal with the
-/// ledger.
+/// The text of a lesson is HTML, which the browser wraps. The terminal has only its picture.
 #[test]
 #[ignore = "slow"]
-fn page_down_plays_each_lesson_and_no_picture_covers_the_ledger() {
+fn page_down_plays_each_lesson_without_the_ledger_and_its_buttons_keep_their_order() {
     let step = if std::env::var_os("FULL_SWEEPS").is_some() { 1 } else { 13 };
-    let mut ledger_rows = 0;
     // Only a lesson with a load has a ledger, and the sample may lack one.
     let with_load = kafkarium_lessons::lesson("one-to-four-consumers");
     for lesson in kafkarium_lessons::lessons().iter().step_by(step).chain(with_load) {
@@ -454,15 +452,15 @@ fn page_down_plays_each_lesson_and_no_picture_covers_the_ledger() {
                     "sceneRows": rows * 2 / 3, "isLight": false, "reducesMotion": true,
                 }));
                 let screen = page.screen();
-                for row in screen.lines().filter(|row| row.contains("reordered")) {
-                    assert!(row.contains("acknowledged") && !row.contains("broker"), "{}:\n{screen}", lesson.name);
-                    ledger_rows += 1;
-                }
+                assert!(!screen.contains("reordered"), "{}:\n{screen}", lesson.name);
             }
+            let buttons = &page.state.lesson.as_ref().expect("a lesson").keys;
+            let keys = Vec::from_iter(buttons.iter().map(|button| &*button.key));
+            assert!(keys.starts_with(&["↵", "←", "t", "r", "P", "Esc"]), "{keys:?}");
+
             let paragraphs = page.state.lesson.iter().flat_map(|text| &text.paragraphs);
             paragraphs.flat_map(|paragraph| &paragraph.spans).any(|span| span.text.starts_with("Remember"))
         });
         assert!(has_ended, "{}", lesson.name);
     }
-    assert!(ledger_rows > 0);
 }

@@ -104,6 +104,14 @@ test.describe("on a phone", () => {
     expect(await button(page, "why?").boundingBox()).toEqual(place);
   });
 
+  test("the button that goes back stays in place on the first page of a lesson", async ({ page }) => {
+    await open(page, "lesson=leader-failover&page=2");
+    const place = await button(page, "back").boundingBox();
+    await button(page, "back").tap();
+    await expect(button(page, "back")).toBeDisabled();
+    expect(await button(page, "back").boundingBox()).toEqual(place);
+  });
+
   test("swipes scroll the list of lessons, and a search shortens it", async ({ page, context }) => {
     await open(page, "seed=1&screen=learn");
     const [first, touchscreen] = [page.getByRole("link").first(), await context.newCDPSession(page)];
