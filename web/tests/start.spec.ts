@@ -42,7 +42,7 @@ test("a visitor kills a second broker, and the leader refuses the writes", async
   await open(page);
   await button(page, "Kill the leader").click();
   await button(page, "Kill a second broker").click();
-  await expect(scene(page)).toHaveAccessibleName(/^The leader refuses new records/);
+  await expect(scene(page)).toHaveAccessibleName(/^The leader refuses acks=all/);
   await page.screenshot({ path: info.outputPath("refused.png") });
 });
 
