@@ -3,6 +3,7 @@
 //! Invariant: the drawing loads nothing, and looks the same with any monospaced font.
 
 use super::{Scene, SceneShape, SceneSymbol};
+use crate::glyphs::EPOCH_DIGITS;
 use crate::pen::width;
 use crate::screenshot::{color_to_hex, escape_xml};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
@@ -122,6 +123,16 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
                 start.iter().chain(cells).map(|at| centre(*at)).map(|(x, y)| format!("{x},{y}"));
             let points = points.collect::<Vec<_>>().join(" ");
             format!("<polyline points=\"{points}\" fill=\"none\" {}/>", stroke(*role, *is_dashed))
+        }
+        // A record's square is wider than its cell, so its epoch stands below it, and not beside it.
+        SceneShape::Text { at, text, role, .. } if EPOCH_DIGITS.contains(&&**text) => {
+            let (x, y) = centre(*at);
+            format!(
+                "<text x=\"{}\" y=\"{}\" text-anchor=\"middle\" fill=\"{}\">{text}</text>",
+                x - CELL_WIDTH,
+                y + 20,
+                color(*role)
+            )
         }
         SceneShape::Text { at, text, role, is_bold } => {
             let (x, y) = centre(*at);
