@@ -48,6 +48,8 @@ pub mod record_filter;
 mod records;
 mod reply;
 pub mod retention;
+#[cfg(test)]
+mod round_trip_tests;
 mod security;
 pub mod setting_lists;
 mod subcommands;

@@ -321,7 +321,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     /// The arguments whose number is no quantity, and those with a range of their own.
-    const WITHOUT_LIMIT: [&str; 23] = [
+    const WITHOUT_LIMIT: [&str; 26] = [
         // Ids, offsets and seeds.
         "broker describe BROKER",
         "chaos --seed",

@@ -499,8 +499,8 @@ mod tests {
     #[test]
     fn a_parse_error_names_the_invalid_text() {
         for (text, expected) in [
-            ("value.total >", "`>` needs a value"),
-            ("key ~", "`~` needs a value"),
+            ("value.total >", "`value.total >` needs a value"),
+            ("key ~", "`key ~` needs a value"),
             ("price > 1", "price"),
             ("time > soon", "soon"),
             ("partition = x", "x"),

@@ -309,7 +309,7 @@ fn parse_operand(part: &RecordFilterField, token: &FilterToken) -> Result<Filter
             let number = text
                 .replace(',', "")
                 .parse::<i64>()
-                .map_err(|_| format!("`{text}` is not a number, as a partition or offset is"))?;
+                .map_err(|_| format!("a partition or offset needs a number, not `{text}`"))?;
             Ok(FilterOperand::Number(number.into()))
         }
         (_, FilterToken::Quoted(text)) => Ok(FilterOperand::Text(text.clone())),

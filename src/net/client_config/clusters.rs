@@ -292,7 +292,10 @@ mod tests {
         assert_eq!(settings.get("sasl.password.command"), Some("pass kafka"));
         assert_eq!(clusters.cluster_properties("two").expect("an entry").is_read_only, Some(true));
         assert!(
-            clusters.cluster_properties("three").expect_err("none").ends_with("there are one, two")
+            clusters
+                .cluster_properties("three")
+                .expect_err("none")
+                .ends_with("the names are one, two")
         );
     }
 
