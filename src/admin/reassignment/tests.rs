@@ -305,10 +305,11 @@ fn a_cancelled_move_is_not_started_again() {
 
 #[test]
 fn listing_names_stale_throttles_and_the_command_that_removes_them() {
-    let list = |fake: &mut FakeCluster| match super::list_ongoing_reassignments(fake) {
-        Ok(Reply::Done { text, .. }) => text,
-        _ => panic!("failed"),
-    };
+    let list =
+        |fake: &mut FakeCluster| match super::list_ongoing_reassignments(fake).map(Reply::from) {
+            Ok(Reply::Done { text, .. }) => text,
+            _ => panic!("failed"),
+        };
     let mut fake = FakeCluster::new(3, 2);
     drop(fake.start_command("topic replicate orders 3 --throttle 2MB/s"));
     assert!(list(&mut fake).contains(
@@ -449,7 +450,7 @@ fn a_plan_reports_what_blocks_it() {
     assert!(output.contains("Broker 3 does not run: 1 replica waits for it."), "{output}");
     let (output, rest) = fake.start_command("reassign start orders-1 --to 1,3 --batch 1");
     assert!(output.ends_with("1 replica waits for it.") && rest.is_some(), "{output}");
-    let listed = match super::list_ongoing_reassignments(&mut fake) {
+    let listed = match super::list_ongoing_reassignments(&mut fake).map(Reply::from) {
         Ok(Reply::Done { text, .. }) => text,
         _ => panic!("failed"),
     };
