@@ -189,7 +189,7 @@ fn original_assignment<'a>(
     })
 }
 
-/// The history, in which each `topic create` names the replicas that the controller chose at random.
+/// The history, in which each `topic create` names the replicas that the controller chose.
 fn entries_with_assignments(history: &ClusterCommandHistory) -> Vec<CommandHistoryEntry> {
     let mut entries = history.entries.clone();
     let mut brokers = usize::from(history.brokers);

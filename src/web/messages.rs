@@ -70,7 +70,7 @@ pub enum PageInput {
     OpenScreen {
         name: String,
     },
-    /// Back or Forward has reached an address that this session has written. `None`: the user's file.
+    /// Back or Forward has reached an earlier address of this page. `None`: the user's file.
     History {
         fragment: Option<String>,
     },

@@ -124,7 +124,7 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
             let points = points.collect::<Vec<_>>().join(" ");
             format!("<polyline points=\"{points}\" fill=\"none\" {}/>", stroke(*role, *is_dashed))
         }
-        // A record's square is wider than its cell, so its epoch stands below it, and not beside it.
+        // A record's square is wider than its cell, so its epoch stands below it.
         SceneShape::Text { at, text, role, .. } if EPOCH_DIGITS.contains(&&**text) => {
             let (x, y) = centre(*at);
             format!(
