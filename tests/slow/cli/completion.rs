@@ -13,7 +13,7 @@ fn complete(shell: &Shell, name: &str, line: &str) -> String {
 #[test]
 fn commands_options_files_and_names_are_completed() {
     let shell = Shell::new();
-    shell.0.ctl("group reset 'app:a b;$c' t --to 0 --execute");
+    shell.run("group reset 'app:a b;$c' t --to 0 --execute", "");
     shell.run(&format!("clusters add staging -b {}", shell.0.bootstrap()), "");
 
     for (name, line, expected) in [
