@@ -84,7 +84,7 @@ pub(crate) fn open_fault_prompt(model: &mut Model) {
         .push(Dialog::Confirm(ConfirmDialog { typed_name: Some(TypedName::of(name)), ..question }));
 }
 
-/// The broker of the selected column. On the Partition screen it is that of the highlighted replica.
+/// The broker of the selected column, or on the Partition screen of the highlighted replica.
 pub(crate) fn selected_broker_id(model: &Model) -> Option<BrokerId> {
     match model.screen {
         Screen::Partition => partition::selected_replica(model),

@@ -232,7 +232,7 @@ impl RandomUser {
         self.let_cluster_act();
     }
 
-    /// Between any two inputs an item can appear or vanish, and the view can be new, old or missing.
+    /// Between two inputs an item can appear or vanish, and the view can be new, old or missing.
     fn let_cluster_act(&mut self) {
         if self.rng.chance(1, 8) {
             let all = Vec::from_iter((0..MANY).flat_map(item_commands));
