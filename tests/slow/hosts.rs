@@ -501,7 +501,16 @@ impl Subject {
         };
         let sum =
             |rows: &Value, field| column(rows, field).iter().filter_map(Value::as_i64).sum::<i64>();
-        let orders = &self.on_host("topic describe orders").data["partitions"];
+        // Just after an election, a new leader does not report its offsets yet.
+        let orders = &eventually("the offsets of all leaders", || {
+            let partitions = self.on_host("topic describe orders").data["partitions"].clone();
+            let is_known = |row: &Value| row["leader"].is_null() || row["high_watermark"].is_i64();
+            if partitions.as_array().into_iter().flatten().all(is_known) {
+                return Some(partitions);
+            }
+            self.on_host("wait alive = 0 --within 200ms");
+            None
+        });
         let replicas = column(orders, "replicas");
         json!({
             "topics": column(&self.on_host("topic list").data, "name"),
