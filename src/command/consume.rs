@@ -20,6 +20,10 @@ use std::time::Duration;
 /// `consume TOPIC …`, or a command for a background consumer. Outside the shell, a topic with the
 /// name of a subcommand, such as `stop`, has to follow an option.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "`Records` is the usual variant, and a box would only add an allocation"
+)]
 pub enum ConsumeCommand {
     /// Read records.
     Records(ConsumeOptions),

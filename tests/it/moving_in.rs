@@ -2,7 +2,7 @@
 //! compose file, and `--init`.
 
 use crate::support::child_process::{OutputInTime, run_with_input};
-use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports, kafkarium_command};
+use crate::support::{ServerProcess, TIMEOUT, free_ports, kafkarium_command};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use std::collections::BTreeSet;
@@ -186,6 +186,8 @@ fn init_accepts_a_topic_that_exists_as_its_line_wants_it() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_client_that_waits_for_the_port_finds_the_topics_of_init() {
+    use crate::support::eventually;
+
     let port = free_ports(1);
     let client = std::thread::spawn(move || {
         eventually("the port", || std::net::TcpStream::connect(("127.0.0.1", port)).ok());
