@@ -168,7 +168,7 @@ mod tests {
         ));
         for _ in 0..100 {
             let port = bind(reserved.address).expect("nobody listens there");
-            start_accepting(port, address, &service, None).expect("it accepts");
+            start_accepting(port, reserved.address, &service, None).expect("it accepts");
             service.shut_down(CloseMode::Reset);
             service.wait_ports_closed();
         }
