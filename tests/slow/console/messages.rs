@@ -260,7 +260,7 @@ fn a_value_is_wrapped_once_and_not_for_every_frame() {
 }
 
 #[test]
-fn records_and_selection_stay_when_the_user_returns_to_the_screen() {
+fn the_tab_leads_to_the_topics_and_a_selected_record_stays_selected() {
     let mut world = records_console(dark(), 120, 36);
     world.keys("1");
     assert!(
@@ -269,7 +269,12 @@ fn records_and_selection_stay_when_the_user_returns_to_the_screen() {
         world.text()
     );
     world.keys("5");
-    assert!(world.text().contains("customers-"), "it is open still\n{}", world.text());
+    assert!(world.model.records.is_none(), "{}", world.text());
+
+    // The topic is still selected.
+    world.keys("b");
+    world.advance(1_000);
+    assert!(world.text().contains("customers-"), "{}", world.text());
     world.keys("jj");
     let selected = world.model.records.as_ref().and_then(|messages| messages.list.selected);
     world.advance(500);
