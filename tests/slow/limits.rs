@@ -11,10 +11,11 @@ use std::process::{Command, Stdio};
 
 /// For each command with a quantity, a line that has or can take all of them. `{}` is a positional
 /// value.
-const LINES: [(&str, &str); 23] = [
+const LINES: [(&str, &str); 24] = [
     ("chaos --for", "chaos --seed 1"),
     ("clock skew", "clock skew 2 +{}"),
     ("consume --max", "consume orders"),
+    ("consume --within", "consume orders"),
     ("consume slow", "consume slow reader {}"),
     ("consume", "consume orders --group billing --name reader"),
     ("disk slow", "disk slow 2 {}"),

@@ -110,7 +110,7 @@ fn an_unsupported_security_setting_is_an_error_with_its_line() {
     for (text, reason) in [
         (
             "security.protocol=SSL\nssl.engine.factory.class=x.Y",
-            "line 2: ssl.engine.factory.class: it is about security",
+            "line 2: ssl.engine.factory.class: this security setting is unknown",
         ),
         (
             "a=b\nsasl.username=ada\nsasl.password=hunter2",

@@ -322,7 +322,7 @@ fn dead_letters_go_back_once_each() {
     assert_eq!(keys().len(), 40, "none goes twice");
     let (_, reason) = run(&resend, 1);
     assert!(
-        reason.contains("1 record is left")
+        reason.contains("1 record is not sent")
             && reason.contains("has no header with its original topic"),
         "{reason}"
     );
