@@ -36,6 +36,7 @@ impl InputTemplates {
             templates.push(if key_field.is_some() { "{}" } else { r#"{"id":"{key}"}"# }.to_owned());
         }
         templates.truncate(TEMPLATES_MAX);
+
         let input = InputTemplates { templates, key_field, serializer };
         (0..input.templates.len()).try_for_each(|index| input.value(index, "1").map(drop))?;
         Ok(input)
@@ -50,9 +51,9 @@ impl InputTemplates {
         let index = index % self.templates.len();
         let template = &self.templates[index];
         let failed = |reason| format!("input record {}: {reason}", index + 1);
-        let text = match self.key_field.as_deref().filter(|_| !template.contains(KEY_PLACEHOLDER)) {
-            None => template.replace(KEY_PLACEHOLDER, key),
-            Some(path) => {
+
+        let text = match &self.key_field {
+            Some(path) if !template.contains(KEY_PLACEHOLDER) => {
                 let mut json = Json::parse(template).unwrap_or(Json::Null);
                 let reason = || {
                     format!(
@@ -62,7 +63,9 @@ impl InputTemplates {
                 set_field(&mut json, path, key).ok_or_else(|| failed(reason()))?;
                 json.to_string()
             }
+            _ => template.replace(KEY_PLACEHOLDER, key),
         };
+
         match &self.serializer {
             Some(serializer) => serializer.serialize(text.as_bytes()).map_err(failed),
             None => Ok(text.into_bytes()),
@@ -82,6 +85,7 @@ fn set_field(json: &mut Json, path: &str, key: &str) -> Option<()> {
         });
         place = &mut fields[index].1;
     }
+
     *place = if matches!(place, Json::Number(_)) { Json::parse(key).ok()? } else { key.into() };
     Some(())
 }
@@ -93,6 +97,7 @@ fn set_field(json: &mut Json, path: &str, key: &str) -> Option<()> {
 /// If it starts like indented JSON, and is none.
 pub fn split_templates(text: &str) -> Result<Vec<String>, String> {
     let lines = || text.lines().filter(|line| !line.trim().is_empty());
+
     // A number of the same length keeps the positions, and is valid with and without quotes.
     let json = text.replace(KEY_PLACEHOLDER, &"1".repeat(KEY_PLACEHOLDER.len()));
     let mut values = serde_json::Deserializer::from_str(&json).into_iter::<IgnoredAny>();
@@ -104,10 +109,14 @@ pub fn split_templates(text: &str) -> Result<Vec<String>, String> {
                 return Err(format!("it is not valid JSON: {error}"));
             }
             Err(_) => return Ok(lines().map(str::to_owned).collect()),
-            Ok(_) => templates
-                .push(text[std::mem::replace(&mut start, values.byte_offset())..start].trim()),
+            Ok(_) => {
+                let end = values.byte_offset();
+                templates.push(text[start..end].trim());
+                start = end;
+            }
         }
     }
+
     let is_indented = templates.iter().any(|template| template.contains('\n'));
     let to_line = |template: &&str| template.lines().map(str::trim).collect();
     Ok(if is_indented {
@@ -157,6 +166,7 @@ pub(crate) struct OutputText {
 }
 
 impl OutputMatcher {
+    /// Decodes each part of a record by its schema, as a binary integer, or else as UTF-8.
     pub(crate) fn to_text(&self, record: &Record) -> OutputText {
         let decode = |bytes: &Option<Bytes>, part: Option<KeyOrValue>| {
             let id_header = part.and_then(|part| wire::id_header(&record.headers, part));
@@ -172,12 +182,14 @@ impl OutputMatcher {
                 _ => String::from_utf8_lossy(bytes).into_owned(),
             }
         };
+
         let key = decode(&record.key, Some(KeyOrValue::Key));
         let value = decode(&record.value, Some(KeyOrValue::Value));
         let field = self.field.as_ref().and_then(|path| {
             let json = Json::parse(&value).ok()?;
             path.split('.').try_fold(&json, |json, name| json.get(name)).map(Json::to_string)
         });
+
         let headers =
             record.headers.iter().map(|(name, value)| format!("{name} {} ", decode(value, None)));
         OutputText {

@@ -15,6 +15,8 @@ pub(crate) const NO_TOPIC: &str = "";
 const KEYS_MAX: u64 = 100_000;
 /// The most outputs of one input that are kept.
 const OUTPUTS_MAX: usize = 1_000;
+/// How much of an output that names no input is kept for the report.
+const UNMATCHED_CHARS_MAX: usize = 60;
 
 /// An output of the service.
 #[derive(Debug, Clone, Default)]
@@ -131,6 +133,7 @@ impl RecordLedger {
             outputs,
             is_finished: false,
         });
+
         self.update(index);
         index
     }
@@ -153,18 +156,20 @@ impl RecordLedger {
             });
             keys.filter_map(|key| self.index_of(key)).collect()
         };
-        Some(search(&text.id))
-            .filter(|inputs| !inputs.is_empty())
-            .unwrap_or_else(|| search(&text.all))
+
+        let by_id = search(&text.id);
+        if by_id.is_empty() { search(&text.all) } else { by_id }
     }
 
+    /// Adds an output to each input that its text names.
     pub(crate) fn add_output(&mut self, text: &OutputText, output: &Output) {
         let inputs = self.inputs_of(text);
         if inputs.is_empty() {
             self.unmatched
                 .entry(output.topic.clone())
-                .or_insert_with(|| text.all.trim().chars().take(60).collect());
+                .or_insert_with(|| text.all.trim().chars().take(UNMATCHED_CHARS_MAX).collect());
         }
+
         for index in inputs {
             if self.records[index].outputs.len() < OUTPUTS_MAX {
                 let words = OutputWords::new(&text.all, &self.records[index].key);
@@ -173,14 +178,13 @@ impl RecordLedger {
                 self.update(index);
             }
         }
+
         let baseline =
             || self.records.iter().take_while(|record| record.scenario == Scenario::NoFaults);
-        if self
-            .specification
-            .as_mut()
-            .is_some_and(|known| known.note_late_topic(&output.topic, baseline()))
+        if let Some(known) = &mut self.specification
+            && known.note_late_topic(&output.topic, baseline())
         {
-            (0..self.records.len()).for_each(|index| self.update(index));
+            self.update_all();
         }
     }
 
@@ -194,31 +198,44 @@ impl RecordLedger {
             if inputs.is_empty() {
                 self.unmatched
                     .entry(NO_TOPIC.to_owned())
-                    .or_insert_with(|| line.chars().take(60).collect());
+                    .or_insert_with(|| line.chars().take(UNMATCHED_CHARS_MAX).collect());
             }
-            inputs.into_iter().for_each(|index| *counts.entry(index).or_default() += 1);
+            for index in inputs {
+                *counts.entry(index).or_default() += 1;
+            }
         }
+
         for (index, count) in counts {
             let text = to_text(&self.records[index].key);
             let known = self.records[index].outputs_in(NO_TOPIC).count();
-            (known..count)
-                .for_each(|_| self.add_output(&text, &Output { at_ms, ..Output::default() }));
+            for _ in known..count {
+                self.add_output(&text, &Output { at_ms, ..Output::default() });
+            }
         }
     }
 
     /// The service reads this topic itself, so an output in it no longer finishes a record as a
     /// dead letter.
     pub(crate) fn add_step(&mut self, topic: &str) {
-        if self.specification.as_mut().is_some_and(|known| known.steps.insert(topic.to_owned())) {
-            (0..self.records.len()).for_each(|index| self.update(index));
+        if let Some(known) = &mut self.specification
+            && known.steps.insert(topic.to_owned())
+        {
+            self.update_all();
         }
     }
 
     pub(crate) fn set_specification(&mut self, specification: Specification) {
         self.specification = Some(specification);
-        (0..self.records.len()).for_each(|index| self.update(index));
+        self.update_all();
     }
 
+    fn update_all(&mut self) {
+        for index in 0..self.records.len() {
+            self.update(index);
+        }
+    }
+
+    /// Decides again whether a record is finished.
     fn update(&mut self, index: usize) {
         let record = &mut self.records[index];
         record.is_finished = match &self.specification {

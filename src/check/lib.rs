@@ -2,15 +2,15 @@
 //! requests, and finds the causes of lost and duplicated records.
 //!
 //! Invariants: a verdict rests on the service's output alone; its requests only trigger faults and
-//! explain the result. Each fault can happen with Kafka. No process of the service outlives the
-//! check.
+//! explain the result. A scenario passes only with a `Situation` of `diagnosis/coverage.rs`. Each
+//! fault can happen with Kafka. No process of the service outlives the check.
 //!
 //! | file | content |
 //! |---|---|
 //! | `scenarios/` | the steps of each scenario. `baseline.rs` is the run without faults |
 //! | `run/` | the loop below them: writes input, reads output, supervises the service |
 //! | `specification.rs` | learns from the run without faults which outputs each input has |
-//! | `traffic.rs` | records the service's requests, and holds or fails them |
+//! | `traffic.rs` | the `RequestInterceptor` that records the service's requests, and holds or fails them |
 //! | `process.rs`, `service_log.rs`, `shell.rs` | the service's processes, what they print, and placeholders in shell commands |
 //! | `input.rs`, `ledger.rs` | the input records, and their outputs |
 //! | `diagnosis/`, `client.rs`, `remedy.rs`, `report.rs` | causes, the service's library, what to change, and the result |

@@ -36,6 +36,7 @@ pub(crate) fn overload_factor() -> f64 {
             .count()
             .max(1)
     });
+
     let load = fs::read_to_string("/proc/loadavg")
         .ok()
         .and_then(|text| text.split(' ').next()?.parse::<f64>().ok());
@@ -71,6 +72,7 @@ impl ProcessGroup {
         let log_reader = thread::Builder::new()
             .name("output".to_owned())
             .spawn(move || log.read_lines(output))?;
+
         // The group and its watchdog exist before the program, because this process may be killed
         // at any moment.
         let mut leader = spawn_shell("read rest")?;
@@ -85,6 +87,7 @@ impl ProcessGroup {
             leader.id()
         );
         let mut watchdog = spawn_shell(&script)?;
+
         command.env(MARKER, &value);
         let spawned = command.process_group(id.as_raw_nonzero().get()).spawn();
         // Both end with their input. The group lasts as long as it has a process.
@@ -96,6 +99,7 @@ impl ProcessGroup {
                 error,
             }
         })?;
+
         // If the watchdog has ended, only a kill of this process leaves the program behind.
         let _ = writeln!(watchdog.stdin.as_ref().expect("a pipe"), "{}", child.id());
         let marker = (!is_piped).then(|| format!("{MARKER}={value}"));
@@ -130,7 +134,10 @@ impl Drop for ProcessGroup {
     fn drop(&mut self) {
         self.signal(Signal::KILL);
         // Errors mean that they have ended.
-        let _ = (self.watchdog.kill(), self.watchdog.wait(), self.child.kill(), self.child.wait());
+        let _ = self.watchdog.kill();
+        let _ = self.watchdog.wait();
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }
 
@@ -184,6 +191,7 @@ impl ShellJob {
         let mut process = ProcessGroup::spawn(command, log, true)?;
         let stdin = process.child.stdin.take();
         let stdout = process.child.stdout.take();
+
         // The command need not read its input, and what it has printed counts.
         let writer = thread::Builder::new().name("shell input".to_owned());
         writer.spawn(move || drop(stdin.expect("a pipe").write_all(&input)))?;

@@ -25,6 +25,7 @@ fn remedy_for_close(library: Option<ClientLibrary>) -> String {
     let general = "Do not commit on the way out after an error: with automatic commits, close() \
                    commits every record that was read. Commit only records whose output is \
                    acknowledged.";
+
     let Some(library) = library else { return general.to_owned() };
     let specific = match library {
         Librdkafka | Java => "set enable.auto.commit=false",
@@ -80,11 +81,13 @@ fn general_remedy(cause: Cause) -> &'static str {
     }
 }
 
-/// For the causes of lost records and of stalls.
+/// The setting or call of a library that removes a cause, if one is known. This table has the
+/// causes of lost records and of stalls.
 fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> {
     use ClientLibrary::{
         Aiokafka, FranzGo, Java, KafkaGo, KafkaJs, KafkaPython, Librdkafka, Sarama, Streams,
     };
+
     Some(match (cause, library) {
         (Cause::WeakAcks, Librdkafka | Java) => "set acks=all and enable.idempotence=true",
         (Cause::WeakAcks, Streams) => "set producer.acks=all",
@@ -163,10 +166,12 @@ fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> 
     })
 }
 
+/// The part of [`library_remedy`] for outputs that are repeated, out of order or not committed.
 fn library_remedy_for_duplicates(cause: Cause, library: ClientLibrary) -> Option<&'static str> {
     use ClientLibrary::{
         Aiokafka, FranzGo, Java, KafkaGo, KafkaJs, KafkaPython, Librdkafka, Sarama, Streams,
     };
+
     Some(match (cause, library) {
         (Cause::NoIdempotence | Cause::Reordered, Librdkafka | Java) => {
             "set enable.idempotence=true"
@@ -234,6 +239,7 @@ fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static s
     };
     use Cause::{ShutdownWithoutFlush, SkippedInput, Stuck, UnreadPartition, WeakAcks};
     use ClientLibrary::{FastStream, Faust, NestJs, Quarkus, Quix, Spring};
+
     Some(match (framework, cause) {
         (Spring, WeakAcks) => "set spring.kafka.producer.acks=all",
         (Spring, IgnoredError) => {
@@ -338,20 +344,19 @@ pub(crate) fn remedy(
         }
         _ => general_remedy(cause),
     };
-    let specific = library.and_then(|it| {
-        Some((it.name(), framework_remedy(cause, it).or_else(|| library_remedy(cause, it))?))
-    });
-    let advice = specific.map_or_else(
-        || general.to_owned(),
-        |(name, specific)| format!("{general} With {name}, {specific}."),
-    );
+
+    let mut advice = general.to_owned();
+    if let Some(library) = library
+        && let Some(specific) =
+            framework_remedy(cause, library).or_else(|| library_remedy(cause, library))
+    {
+        advice += &format!(" With {}, {specific}.", library.name());
+    }
+
     // The requests of an outbox are the same as those of an early commit.
-    let may_have_outbox = matches!(cause, Cause::CommitBeforeOutput | Cause::ShutdownWithoutFlush);
+    if matches!(cause, Cause::CommitBeforeOutput | Cause::ShutdownWithoutFlush) {
+        advice += " With an outbox, keep the commit, and mark a row as sent only after its \
+                   acknowledgement.";
+    }
     advice
-        + if may_have_outbox {
-            " With an outbox, keep the commit, and mark a row as sent only after its \
-             acknowledgement."
-        } else {
-            ""
-        }
 }

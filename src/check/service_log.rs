@@ -55,6 +55,7 @@ impl ServiceLog {
         self.lock().write(format!("--- kafkarium check: {text}\n").as_bytes());
     }
 
+    /// Adds the lines of a process to the log, until its output is closed.
     pub(crate) fn read_lines(&self, output: impl Read) {
         let mut output = BufReader::new(output);
         let mut line = Vec::new();
@@ -66,11 +67,13 @@ impl ServiceLog {
             let mut state = self.lock();
             let text = String::from_utf8_lossy(&line).trim_end().to_owned();
             state.write(&line);
+
             state.framework = state.framework.or_else(|| ClientLibrary::from_output(&text));
             if names_exception(&text) {
                 state.exception =
                     Some(without_colors(text.trim()).chars().take(EXCEPTION_CHARS_MAX).collect());
             }
+
             if state.last_lines.len() == LINES_KEPT {
                 state.last_lines.pop_front();
             }
@@ -84,8 +87,11 @@ impl LogState {
     /// A full disk ends the file, and not the check.
     fn write(&mut self, bytes: &[u8]) {
         self.file_bytes += bytes.len();
-        let is_written = self.file.as_mut().is_some_and(|file| file.write_all(bytes).is_ok());
-        self.file.take_if(|_| !is_written || self.file_bytes > FILE_BYTES_MAX);
+        if let Some(file) = &mut self.file
+            && (file.write_all(bytes).is_err() || self.file_bytes > FILE_BYTES_MAX)
+        {
+            self.file = None;
+        }
     }
 }
 

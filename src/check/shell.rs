@@ -6,19 +6,24 @@ pub(crate) fn fill_placeholders(line: &str, values: &[(&str, String)]) -> String
     let mut filled = String::new();
     let mut rest = line;
     let mut quote = None;
+
     while let Some(next) = rest.chars().next() {
         if let Some((place, value)) = values.iter().find(|(place, _)| rest.starts_with(place)) {
+            // The value gets single quotes of its own, so an open quote is closed around it.
             let close = quote.map(String::from).unwrap_or_default();
             filled += &format!("{close}'{}'{close}", value.replace('\'', r"'\''"));
             rest = &rest[place.len()..];
             continue;
         }
-        let escaped = rest.chars().nth(1).filter(|_| next == '\\' && quote != Some('\''));
+
+        let is_escape = next == '\\' && quote != Some('\'');
+        let escaped = if is_escape { rest.chars().nth(1) } else { None };
         match (next, quote) {
             ('\'' | '"', None) => quote = Some(next),
             _ if quote == Some(next) => quote = None,
             _ => {}
         }
+
         let (copied, later) = rest.split_at(next.len_utf8() + escaped.map_or(0, char::len_utf8));
         filled += copied;
         rest = later;

@@ -22,6 +22,7 @@ impl OutputWords {
         let words =
             text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty());
         let words: Vec<&str> = [""].into_iter().chain(words.take(WORDS_MAX)).collect();
+
         let hash = |pair: &[&str]| {
             let mut hasher = DefaultHasher::new();
             pair.hash(&mut hasher);
@@ -37,9 +38,10 @@ impl OutputWords {
 struct ExpectedOutputs(BTreeMap<OutputWords, usize>);
 
 impl ExpectedOutputs {
-    /// From samples with the same number of outputs. They have one kind if their words do not
-    /// repeat.
+    /// Learns from samples with the same number of outputs. Unless several samples agree on the
+    /// kinds, all outputs count as one kind.
     fn learn(samples: &[Vec<&Output>]) -> ExpectedOutputs {
+        // A word tells kinds apart if, in every sample, some outputs have it and others do not.
         let distinctive = |outputs: &Vec<&Output>| -> BTreeSet<u64> {
             let words = outputs.iter().flat_map(|output| &output.words.0).copied();
             words
@@ -48,13 +50,15 @@ impl ExpectedOutputs {
         };
         let stable =
             samples.iter().map(distinctive).reduce(|all, next| &all & &next).unwrap_or_default();
+
         let kinds = |outputs: &Vec<&Output>| {
             let mut kinds = BTreeMap::new();
-            outputs.iter().for_each(|output| {
-                *kinds.entry(OutputWords(&output.words.0 & &stable)).or_default() += 1
-            });
+            for output in outputs {
+                *kinds.entry(OutputWords(&output.words.0 & &stable)).or_default() += 1;
+            }
             kinds
         };
+
         let first = kinds(&samples[0]);
         let is_reliable =
             samples.len() > 1 && samples.iter().all(|outputs| kinds(outputs) == first);
@@ -85,6 +89,7 @@ impl ExpectedOutputs {
                 _ => unknown += 1,
             }
         }
+
         left.iter().sum::<usize>().saturating_sub(unknown)
     }
 }
@@ -132,6 +137,7 @@ impl Specification {
         let topics =
             records.iter().flat_map(|record| &record.outputs).map(|output| output.topic.clone());
         let (checked, unchecked): (BTreeSet<_>, _) = topics.partition(|topic| is_checked(topic));
+
         let mut samples: BTreeMap<(String, usize), Vec<&InputRecord>> = BTreeMap::new();
         for record in records {
             samples
@@ -139,15 +145,21 @@ impl Specification {
                 .or_default()
                 .push(record);
         }
+
         let mut expectations = BTreeMap::new();
         let mut without_output = 0;
         for (class, samples) in samples {
             let is_empty = |record: &&&InputRecord| {
                 !record.outputs.iter().any(|it| checked.contains(&it.topic))
             };
-            without_output += samples.iter().filter(is_empty).count() % samples.len();
+            // A value that never has an output is filtered out, which is regular.
+            let empty_count = samples.iter().filter(is_empty).count();
+            if empty_count < samples.len() {
+                without_output += empty_count;
+            }
             expectations.insert(class, Specification::learn_value(&samples, &checked));
         }
+
         match without_output {
             _ if checked.is_empty() => Err(LearningError::NoOutputs),
             0 => Ok(Specification { checked, unchecked, steps: BTreeSet::new(), expectations }),
@@ -222,6 +234,7 @@ impl Specification {
         else {
             return (0, 0);
         };
+
         topics.get(topic).map_or((0, 0), |expected| {
             let count = expected.count();
             let missing = expected.missing(record.outputs_in(topic));
@@ -266,6 +279,7 @@ impl Specification {
                 .entry(self.describe_outputs(expectation))
                 .or_default() += 1;
         }
+
         let describe_topic = |(topic, values): (&&str, &BTreeMap<String, usize>)| {
             let inputs = if *topic == NO_TOPIC {
                 "accepted input".to_owned()
@@ -282,6 +296,7 @@ impl Specification {
             )
         };
         let mut sentences: Vec<String> = values.iter().map(describe_topic).collect();
+
         if !self.is_exact() {
             sentences
                 .push("The number of outputs varies, so duplicates are not counted.".to_owned());

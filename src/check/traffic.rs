@@ -146,6 +146,7 @@ pub(crate) fn is_dead_letter_name(topic: &str) -> bool {
         "rejected",
         "rejects",
     ];
+
     let topic = topic.to_lowercase();
     topic.split(['-', '.', '_']).any(|word| {
         WORDS.contains(&word)
@@ -307,6 +308,7 @@ impl Traffic {
             }
             _ => return false,
         };
+
         let mut waits = false;
         for name in
             names.into_iter().filter(|name| !is_internal_topic(name) && validate_name(name).is_ok())
@@ -314,18 +316,21 @@ impl Traffic {
             if !intercepted.image.topic_ids.contains_key(name)
                 && self.wanted_topics.len() < CREATED_TOPICS_MAX
             {
-                waits |= !*self.wanted_topics.entry(name.to_owned()).or_default();
+                let is_tried = *self.wanted_topics.entry(name.to_owned()).or_default();
+                waits |= !is_tried;
             }
         }
         waits
     }
 
+    /// The role of a request for the rule. The writes of a Produce have to be recorded before.
     fn classify(&self, intercepted: &InterceptedRequest) -> RequestKind {
         let reused = |setting, id: Option<&str>| {
-            let known = self.fencing_ids.get(&(setting, id?.to_owned()))?;
-            Some(RequestKind::ReusesId(setting, known.1.clone()))
+            let (_, id) = self.fencing_ids.get(&(setting, id?.to_owned()))?;
+            Some(RequestKind::ReusesId(setting, id.clone()))
         };
         let join = |instance| reused(INSTANCE_ID, instance).unwrap_or(RequestKind::Join);
+
         match intercepted.request {
             Request::Produce(produce) => {
                 let Some(PendingRequest::Produce { attempts, .. }) =
@@ -333,6 +338,7 @@ impl Traffic {
                 else {
                     return RequestKind::Other;
                 };
+
                 let writes = attempts.iter().map(|(index, _)| &self.writes[*index]);
                 let partitions: Vec<_> = writes
                     .filter(|write| self.output_topics.contains(&write.topic))
@@ -340,6 +346,7 @@ impl Traffic {
                         (TopicPartition::new(&write.topic, write.partition), write.record_count())
                     })
                     .collect();
+
                 let acks = produce.acks;
                 let is_transactional = produce.transactional_id.is_some();
                 if partitions.is_empty() {
@@ -393,6 +400,7 @@ impl Traffic {
                 let batch =
                     data.records.as_ref().and_then(|records| Batch::parse_single(records).ok());
                 self.batch_bytes += data.records.as_ref().map_or(0, Bytes::len);
+
                 self.writes.push(WriteAttempt {
                     index: self.writes.len(),
                     at_ms: intercepted.at_ms,
@@ -405,11 +413,12 @@ impl Traffic {
                         .as_ref()
                         .is_some_and(|batch| batch.header.has_producer_id()),
                     is_transactional: produce.transactional_id.is_some(),
-                    batch: batch.filter(|_| self.batch_bytes <= BATCH_BYTES_MAX),
+                    batch: if self.batch_bytes <= BATCH_BYTES_MAX { batch } else { None },
                     outcome: WriteOutcome::Held,
                 });
             }
         }
+
         self.pending
             .insert(intercepted.token, PendingRequest::Produce { attempts, loses_response: false });
     }
@@ -423,6 +432,7 @@ impl Traffic {
     ) {
         let InterceptedRequest { at_ms, connection, token, request, .. } = *intercepted;
         let last = LastRequest { at_ms, connection };
+
         if let Some((group, member)) =
             group_and_member(request).filter(|(_, member)| !member.is_empty())
         {
@@ -437,31 +447,38 @@ impl Traffic {
         {
             self.leaves.push(at_ms);
         }
+
         if *kind == RequestKind::FetchInput {
             self.input_readers.insert(connection);
         }
         for (topic, partition) in fetched_partitions(intercepted) {
             self.fetched.entry(topic.to_owned()).or_default().insert(partition);
         }
+
         if let Some(PendingRequest::Produce { attempts, loses_response }) =
             self.pending.get_mut(&token)
         {
             *loses_response = *action == Action::LoseResponse;
-            attempts
-                .iter()
-                .for_each(|(index, _)| self.writes[*index].outcome = WriteOutcome::Unanswered);
+            for (index, _) in attempts {
+                self.writes[*index].outcome = WriteOutcome::Unanswered;
+            }
         }
+
         if let Some(id) = transactional_id(request) {
             self.transactional_ids.insert(id.to_owned(), last);
             self.orphaned_ids.remove(id);
             self.fencing_ids.insert((TRANSACTIONAL_ID, id.to_owned()));
         }
+
         self.record_reset(intercepted);
         self.record_ids_and_offsets(intercepted);
     }
 
+    /// Detects a reset to the latest offset: the service asks for the end of an input partition
+    /// without a commit, and then fetches past its first record.
     fn record_reset(&mut self, intercepted: &InterceptedRequest) {
         const LATEST_TIMESTAMP: i64 = -1;
+
         match intercepted.request {
             Request::ListOffsets(request) => {
                 for topic in &request.topics {
@@ -479,9 +496,9 @@ impl Traffic {
                 for topic in &request.topics {
                     let name = resolve_topic_name(intercepted.image, &topic.topic, topic.topic_id);
                     for it in &topic.partitions {
-                        self.has_reset_to_latest |=
-                            self.requested_ends.remove(&TopicPartition::new(name, it.partition))
-                                && it.fetch_offset > 0;
+                        let has_requested_end =
+                            self.requested_ends.remove(&TopicPartition::new(name, it.partition));
+                        self.has_reset_to_latest |= has_requested_end && it.fetch_offset > 0;
                     }
                 }
             }
@@ -500,6 +517,8 @@ impl Traffic {
         written.into_iter().filter(|topic| self.is_step(topic)).cloned().collect()
     }
 
+    /// Records the ids of static members, and the offsets that a request commits. Those stay
+    /// pending until the response to the commit, or to the end of their transaction.
     fn record_ids_and_offsets(&mut self, intercepted: &InterceptedRequest) {
         let partition = |name: &str, index| {
             TopicPartition::new(resolve_topic_name(intercepted.image, name, Uuid::nil()), index)
@@ -508,6 +527,7 @@ impl Traffic {
         let to_commit = |(partition, offset)| {
             (partition, Commit { at_ms: intercepted.at_ms, offset, writes_before })
         };
+
         match intercepted.request {
             Request::OffsetCommit(request) => {
                 let partitions = request
@@ -537,8 +557,12 @@ impl Traffic {
             }
             Request::EndTxn(request) => {
                 let id = request.transactional_id.to_string();
-                let offsets = self.transaction_offsets.get(&id).filter(|_| request.committed);
-                let offsets = offsets.into_iter().flatten().cloned().map(to_commit).collect();
+                let offsets = match self.transaction_offsets.get(&id) {
+                    Some(offsets) if request.committed => {
+                        offsets.iter().cloned().map(to_commit).collect()
+                    }
+                    _ => Vec::new(),
+                };
                 self.pending
                     .insert(intercepted.token, PendingRequest::EndTransaction { id, offsets });
             }
@@ -571,6 +595,7 @@ impl Traffic {
             Request::StreamsGroupHeartbeat(_) => Some(ClientLibrary::Streams),
             _ => None,
         };
+
         let by_id = intercepted.header.client_id.as_deref().and_then(ClientLibrary::from_client_id);
         // Kafka Streams also reports the Java client.
         self.library = self.library.max(detected).max(by_id);
@@ -591,6 +616,7 @@ impl Traffic {
             let result = of_topic
                 .flat_map(|topic| &topic.partition_responses)
                 .find(|it| it.index == write.partition);
+
             write.outcome = match result.map(|result| ErrorCode::from_code(result.error_code)) {
                 None | Some(ErrorCode::None) => WriteOutcome::Acknowledged,
                 Some(error) => WriteOutcome::Failed(error),
@@ -602,10 +628,9 @@ impl Traffic {
         for (partition, commit) in offsets {
             let commits = self.commits.entry(partition).or_default();
             // Only the first commit past a record counts.
-            commits.extend(
-                Some(commit)
-                    .filter(|_| commits.last().is_none_or(|last| last.offset < commit.offset)),
-            );
+            if commits.last().is_none_or(|last| last.offset < commit.offset) {
+                commits.push(commit);
+            }
         }
     }
 }
@@ -619,6 +644,7 @@ fn transactional_id(request: &Request) -> Option<&str> {
     }
 }
 
+/// The topic and number of each partition in a Fetch or ShareFetch; none for other requests.
 fn fetched_partitions<'a>(intercepted: &InterceptedRequest<'a>) -> Vec<(&'a str, i32)> {
     let image = intercepted.image;
     let mut found = Vec::new();
@@ -653,16 +679,21 @@ impl SharedTraffic {
 }
 
 impl RequestInterceptor for SharedTraffic {
+    /// Records a request of the service, and applies the rule to it. A held request comes here
+    /// again for each retry.
     fn on_request(&self, intercepted: &InterceptedRequest) -> RequestAction {
         let InterceptedRequest { at_ms, broker, connection, token, header, .. } = *intercepted;
         if header.client_id.as_deref().is_some_and(|id| id.starts_with(OWN_CLIENT_PREFIX)) {
             return RequestAction::Execute;
         }
+
         let traffic = &mut *self.lock();
         let was_held = traffic.held.remove(&token);
         if !was_held {
             traffic.connections.insert(connection);
-            traffic.client_id = traffic.client_id.take().or_else(|| header.client_id.clone());
+            if traffic.client_id.is_none() {
+                traffic.client_id.clone_from(&header.client_id);
+            }
             traffic.is_share_consumer |= matches!(intercepted.request, Request::ShareFetch(_));
             traffic.detect_library(intercepted);
             traffic.record_writes(intercepted);
@@ -670,6 +701,7 @@ impl RequestInterceptor for SharedTraffic {
         if traffic.abandoned.contains(&connection) || (was_held && traffic.is_closed(connection)) {
             return RequestAction::Discard;
         }
+
         let request =
             ServiceRequest { kind: traffic.classify(intercepted), at_ms, broker, connection };
         traffic.has_plain_commits |= request.kind == RequestKind::Commit;
@@ -677,6 +709,7 @@ impl RequestInterceptor for SharedTraffic {
             traffic.held.insert(token);
             return RequestAction::Hold;
         }
+
         let action = traffic.rule.as_mut().map_or(Action::Execute, |rule| rule(&request));
         if action != Action::Execute {
             traffic.trigger.get_or_insert_with(|| request.clone());
@@ -685,6 +718,7 @@ impl RequestInterceptor for SharedTraffic {
             traffic.held.insert(token);
             return RequestAction::Hold;
         }
+
         traffic.record_execution(intercepted, &request.kind, &action);
         match action {
             Action::Fail(error, topic) => {
@@ -694,6 +728,8 @@ impl RequestInterceptor for SharedTraffic {
         }
     }
 
+    /// Completes the write or commit that a response belongs to. Returns false if the response is
+    /// to be lost.
     fn on_response(&self, _at_ms: u64, token: RequestToken, response: Option<&Response>) -> bool {
         let mut traffic = self.lock();
         match (traffic.pending.remove(&token), response) {

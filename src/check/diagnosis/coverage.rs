@@ -35,20 +35,30 @@ pub(super) fn find_situation(
     if let Some(reason) = &record.skipped {
         return Err(reason.clone());
     }
+
+    // A finding proves the situation, whatever the requests show.
     let has_effect = findings.iter().any(|finding| {
         finding.scenario == record.scenario && (finding.is_failure || record.scenario.only_warns())
     });
-    match requirements(evidence, record).into_iter().find(|(is_met, _)| !is_met && !has_effect) {
-        Some((_, reason)) => Err(reason.to_owned()),
+    match requirements(evidence, record).into_iter().find(|it| !it.is_met && !has_effect) {
+        Some(unmet) => Err(unmet.reason.to_owned()),
         None => Ok(Situation(())),
     }
 }
 
-/// What has to have happened in a scenario, each with the reason to report if it has not.
-fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<(bool, &'static str)> {
+/// Something that has to have happened in a scenario.
+struct Requirement {
+    is_met: bool,
+    /// What to report if it has not happened.
+    reason: &'static str,
+}
+
+/// The requirements of a scenario, of which the first unmet one is reported.
+fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<Requirement> {
     use WriteOutcome::{Acknowledged, Failed, Held, Unanswered};
     const NO_WRITE: &str =
         "no write met the fault: --writes names the topics, and --stuck-after waits longer";
+
     let traffic = &evidence.traffic;
     let times_ms = record.start_ms..record.end_ms + 1;
     let writes = || traffic.output_writes().filter(|write| times_ms.contains(&write.at_ms));
@@ -59,75 +69,75 @@ fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<(bool, &'st
         |kind: Interruption| interruptions().find(|(_, how)| *how == kind).map(|(at_ms, _)| *at_ms);
     let outputs = || evidence.ledger.of_scenario(record.scenario).flat_map(|input| &input.outputs);
     let has_join = traffic.joins.iter().any(|at_ms| times_ms.contains(at_ms));
-    let mut all = match record.scenario {
+
+    let mut all = Vec::new();
+    let mut require = |is_met, reason| all.push(Requirement { is_met, reason });
+    match record.scenario {
         Scenario::NoFaults => return Vec::new(),
-        Scenario::LeaderDies => vec![(writes().next().is_some(), NO_WRITE)],
-        Scenario::LostResponse => vec![(has_write(Unanswered), NO_WRITE)],
+        Scenario::LeaderDies => require(writes().next().is_some(), NO_WRITE),
+        Scenario::LostResponse => require(has_write(Unanswered), NO_WRITE),
         Scenario::RetriableError => {
-            vec![(has_write(Failed(ErrorCode::NotEnoughReplicas)), NO_WRITE)]
+            require(has_write(Failed(ErrorCode::NotEnoughReplicas)), NO_WRITE)
         }
-        Scenario::FinalError => vec![
-            (
-                [ErrorCode::TopicAuthorizationFailed, ErrorCode::UnknownServerError]
-                    .map(Failed)
-                    .into_iter()
-                    .any(has_write),
-                NO_WRITE,
-            ),
-            (
-                evidence.has_input
-                    || interruptions().next().is_some()
-                    || dropped_records(traffic, times_ms.clone()).is_empty(),
+        Scenario::FinalError => {
+            let has_failed = has_write(Failed(ErrorCode::TopicAuthorizationFailed))
+                || has_write(Failed(ErrorCode::UnknownServerError));
+            require(has_failed, NO_WRITE);
+
+            let shows_reaction = evidence.has_input
+                || interruptions().next().is_some()
+                || dropped_records(traffic, times_ms.clone()).is_empty();
+            require(
+                shows_reaction,
                 "it neither sent the refused records again nor exited, so it may not have noticed \
                  the error: --send shows what it accepts",
-            ),
-        ],
-        Scenario::KillAfterCommit => vec![
-            (
+            );
+        }
+        Scenario::KillAfterCommit => {
+            require(
                 !traffic.output_topics.is_empty(),
                 "a write to a database cannot be held back, so an early commit would not show",
-            ),
-            (
+            );
+            require(
                 has_write(Held) || traffic.uses_transactions(),
                 "no output was held back at the kill: --writes names the topics",
-            ),
-            (
+            );
+            require(
                 time_of(Interruption::Killed)
                     .is_some_and(|kill_ms| could_commit(evidence, record.start_ms, kill_ms)),
                 "no commit came before the kill: let the service commit at least every 5 s for \
                  the check",
-            ),
-        ],
-        Scenario::Sigterm => {
-            vec![(
-                time_of(Interruption::Terminated).is_some(),
-                "the service did not run at the signal",
-            )]
+            );
         }
+        Scenario::Sigterm => require(
+            time_of(Interruption::Terminated).is_some(),
+            "the service did not run at the signal",
+        ),
         Scenario::KillBeforeCommit => {
             let has_output_before = |kill_ms| {
                 outputs().any(|output| output.at_ms <= kill_ms)
                     || had_uncommitted_output(evidence, kill_ms)
             };
-            vec![(
+            require(
                 time_of(Interruption::Killed).is_some_and(has_output_before),
                 "no output came while its commit was held back",
-            )]
+            );
         }
         Scenario::SecondInstance | Scenario::Zombie => {
-            vec![(has_join, "no other instance joined the group: use {instance}")]
+            require(has_join, "no other instance joined the group: use {instance}")
         }
         // A request has triggered these, or the check has written their input itself.
-        Scenario::CoordinatorDies | Scenario::RollingRestart | Scenario::Outage => Vec::new(),
+        Scenario::CoordinatorDies | Scenario::RollingRestart | Scenario::Outage => {}
         Scenario::AbortedInput
         | Scenario::RepeatedInput
         | Scenario::NewPartitions
-        | Scenario::BadRecord => Vec::new(),
-    };
-    all.push((
+        | Scenario::BadRecord => {}
+    }
+
+    require(
         outputs().next().is_some() || has_write(Acknowledged),
         "the service finished no record in it: raise --stuck-after",
-    ));
+    );
     all
 }
 
@@ -165,6 +175,7 @@ fn could_commit(evidence: &Evidence, start_ms: u64, kill_ms: u64) -> bool {
                 .commit(traffic)
                 .is_some_and(|commit| commit.at_ms <= input.outputs[0].at_ms + COMMIT_INTERVAL_MS)
         });
+
     has_commit || is_timely || traffic.input_topics.is_empty() || traffic.is_share_consumer
 }
 
@@ -178,6 +189,7 @@ pub(super) fn unchecked_parts(evidence: &Evidence) -> Vec<String> {
         .take(TARGET_TOPICS_MAX)
         .chain(&traffic.faulted_retry_topics)
         .collect();
+
     let has_input = |topic: &String| {
         evidence
             .ledger
@@ -186,33 +198,34 @@ pub(super) fn unchecked_parts(evidence: &Evidence) -> Vec<String> {
             .any(|input| *input.source.topic == **topic && !input.outputs.is_empty())
     };
     let is_unused = |topic: &&String| !written.contains(topic) && !is_internal_topic(topic);
-    let kinds: [(Vec<&String>, &str, &str); 3] = [
-        (
-            traffic.fetched.keys().filter(is_unused).filter(|topic| !has_input(topic)).collect(),
-            "what it does with the records of",
-            " (--reads, --value)",
-        ),
-        (written.difference(&faulted).copied().collect(), "failed writes to", ""),
-        (
-            traffic
-                .wanted_topics
-                .keys()
-                .filter(is_unused)
-                .filter(|topic| !traffic.fetched.contains_key(*topic))
-                .collect(),
-            "its use of",
-            " (--value)",
-        ),
-    ];
-    let of_topics = kinds.into_iter().filter(|(topics, ..)| !topics.is_empty()).map(
-        |(topics, what, options)| {
-            format!("{what} {}{options}", Vec::from_iter(topics.into_iter().cloned()).join(", "))
-        },
-    );
-    let of_database = evidence
-        .is_checked(NO_TOPIC)
-        .then(|| "an early commit before a write to the database".to_owned());
-    let of_producer = (!evidence.has_input)
-        .then(|| "records that it has not sent when it is killed (--send)".to_owned());
-    of_database.into_iter().chain(of_producer).chain(of_topics).collect()
+    let without_input = traffic.fetched.keys().filter(is_unused).filter(|topic| !has_input(topic));
+    let only_requested = traffic
+        .wanted_topics
+        .keys()
+        .filter(is_unused)
+        .filter(|topic| !traffic.fetched.contains_key(*topic));
+
+    let mut parts = Vec::new();
+    if evidence.is_checked(NO_TOPIC) {
+        parts.push("an early commit before a write to the database".to_owned());
+    }
+    if !evidence.has_input {
+        parts.push("records that it has not sent when it is killed (--send)".to_owned());
+    }
+    if let Some(topics) = join_topics(without_input) {
+        parts.push(format!("what it does with the records of {topics} (--reads, --value)"));
+    }
+    if let Some(topics) = join_topics(written.difference(&faulted).copied()) {
+        parts.push(format!("failed writes to {topics}"));
+    }
+    if let Some(topics) = join_topics(only_requested) {
+        parts.push(format!("its use of {topics} (--value)"));
+    }
+    parts
+}
+
+/// The names with commas between them; `None` if there are none.
+fn join_topics<'a>(topics: impl Iterator<Item = &'a String>) -> Option<String> {
+    let topics: Vec<&str> = topics.map(String::as_str).collect();
+    (!topics.is_empty()).then(|| topics.join(", "))
 }

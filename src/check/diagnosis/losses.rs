@@ -1,12 +1,12 @@
 //! Explains missing outputs, and a service that makes no progress.
 
 use super::{Diagnosis, Evidence, Explanation, ScenarioRecord, Stall};
-use crate::ledger::Delivery;
+use crate::ledger::{Delivery, InputRecord};
 use crate::options::Scenario;
 use crate::remedy::CommitTiming;
 use crate::report::Cause;
 use crate::run::Interruption;
-use crate::traffic::{Traffic, WriteAttempt, WriteOutcome};
+use crate::traffic::{Commit, Traffic, WriteAttempt, WriteOutcome};
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::is_retriable;
@@ -34,17 +34,21 @@ pub(crate) fn dropped_records(traffic: &Traffic, times_ms: Range<u64>) -> Vec<&W
                 )
             )
     };
+
     let mut earlier_keys = BTreeSet::new();
     let mut later_keys = BTreeSet::new();
     let mut stored = BTreeSet::new();
     for write in traffic.writes.iter().filter(|write| super::may_be_stored(write)) {
         for record in write.decode() {
-            let keys =
-                if write.at_ms < times_ms.start { &mut earlier_keys } else { &mut later_keys };
-            keys.extend(record.key.clone());
-            stored.extend((write.at_ms >= times_ms.start).then_some((record.key, record.value)));
+            if write.at_ms < times_ms.start {
+                earlier_keys.extend(record.key);
+            } else {
+                later_keys.extend(record.key.clone());
+                stored.insert((record.key, record.value));
+            }
         }
     }
+
     let mut dropped = Vec::new();
     for write in traffic.output_writes().filter(is_refused) {
         for record in write.decode() {
@@ -53,8 +57,9 @@ pub(crate) fn dropped_records(traffic: &Traffic, times_ms: Range<u64>) -> Vec<&W
                 .as_ref()
                 .is_some_and(|key| later_keys.contains(key) && !earlier_keys.contains(key));
             // A record that is refused again counts once.
-            dropped
-                .extend((!has_key && stored.insert((record.key, record.value))).then_some(write));
+            if !has_key && stored.insert((record.key, record.value)) {
+                dropped.push(write);
+            }
         }
     }
     dropped
@@ -67,6 +72,7 @@ impl<'a> Diagnosis<'a> {
         let known = self.evidence.ledger.specification.as_ref()?;
         let topic = *known.missing_topics(record).first()?;
         let writes = || self.attempts(index, topic).map(|(write, _)| write);
+
         // Of several outputs, the others have succeeded.
         let is_failed = |write: &&WriteAttempt| {
             known.most_outputs(topic) > 1 && write.outcome != WriteOutcome::Acknowledged
@@ -104,6 +110,7 @@ impl<'a> Diagnosis<'a> {
                 traffic.leaves.iter().any(|at_ms| (commit.at_ms..=*end_ms).contains(at_ms));
             return if has_left { CommitTiming::AtClose } else { CommitTiming::BeforeExit };
         }
+
         if has_waited { CommitTiming::AfterWait } else { CommitTiming::Other }
     }
 
@@ -118,6 +125,7 @@ impl<'a> Diagnosis<'a> {
             .iter()
             .filter(|(other, _)| **other != index)
             .flat_map(|(_, attempts)| attempts);
+
         write.outcome == WriteOutcome::Acknowledged
             && sequence.is_some()
             && others.any(|it| {
@@ -153,6 +161,7 @@ impl<'a> Diagnosis<'a> {
         let record = &self.evidence.ledger.records[index];
         let service = &self.evidence.service;
         let partition = format!("{}-{}", record.source.topic, record.source.partition);
+
         if scenario.scenario == Scenario::NewPartitions && last.is_none() {
             let detail = match self.evidence.traffic.fetched.get(&*record.source.topic) {
                 Some(fetched) if fetched.contains(&record.source.partition) => {
@@ -167,14 +176,16 @@ impl<'a> Diagnosis<'a> {
                 detail,
             });
         }
+
         let is_weak = |write: &&WriteAttempt| {
             write.acks == 0 || (write.acks == 1 && write.outcome == WriteOutcome::Acknowledged)
         };
-        if let Some(write) =
-            last.filter(is_weak).filter(|write| write.outcome != WriteOutcome::Held)
+        if let Some(write) = last.filter(is_weak)
+            && write.outcome != WriteOutcome::Held
         {
             return Some(self.weak_acks(write));
         }
+
         if let Some(write) = last.filter(|write| self.has_reused_sequence(index, write)) {
             let detail = format!(
                 "After a lost response, the idempotent producer of {service} gave them the \
@@ -186,6 +197,8 @@ impl<'a> Diagnosis<'a> {
         None
     }
 
+    /// Why the input at `index` lacks an output. The order of three events decides: the failure of
+    /// its last write, the commit past it, and the end of the process.
     fn explain_missing(&self, index: usize, scenario: &ScenarioRecord) -> Explanation {
         let record = &self.evidence.ledger.records[index];
         let service = &self.evidence.service;
@@ -195,6 +208,7 @@ impl<'a> Diagnosis<'a> {
         if let Some(explanation) = self.explain_by_last_attempt(index, scenario, last) {
             return explanation;
         }
+
         // An idempotent producer still retries such a write when a later scenario ends its process.
         let is_transient =
             |error| is_retriable(error) || error == ErrorCode::OutOfOrderSequenceNumber;
@@ -209,10 +223,11 @@ impl<'a> Diagnosis<'a> {
                 .iter()
                 .filter(|(at_ms, _)| (scenario.start_ms..=end_ms).contains(at_ms))
         };
-        let end = commit.and_then(|commit| {
+        let process_end = commit.and_then(|commit| {
             interruptions()
                 .find(|(at_ms, how)| *at_ms >= commit.at_ms && *how != Interruption::Suspended)
         });
+
         let failure = last.and_then(|write| match write.outcome {
             WriteOutcome::Failed(error) => Some((write.at_ms, error)),
             _ => None,
@@ -226,10 +241,12 @@ impl<'a> Diagnosis<'a> {
             !interruptions()
                 .any(|(at_ms, how)| matches!(how, Interruption::Exited(_)) && is_between(*at_ms))
         });
+
         let timing = self.commit_timing(index);
         let ignored = |(at_ms, error)| self.ignored_error(at_ms, error);
         let was_sent = commit.zip(last).is_some_and(|(commit, write)| commit.follows(write));
-        match (commit.zip(end), failure) {
+        match (commit.zip(process_end), failure) {
+            // The write failed, and the service committed on its way out.
             (Some((commit, (_, Interruption::Exited(status)))), Some((failed_ms, error)))
                 if matches!(timing, CommitTiming::AtClose | CommitTiming::BeforeExit)
                     && !is_retried =>
@@ -247,37 +264,14 @@ impl<'a> Diagnosis<'a> {
                 );
                 Explanation { cause, at_ms, detail }
             }
+
+            // The service committed after a write that had failed for good.
             (Some(_), Some(failure)) if was_sent && !is_retried => ignored(failure),
+            // The process ended between the commit and the output.
             (Some((commit, (_, how))), _) => {
-                let committed = match record.delivery {
-                    Delivery::Accepted(_) => "accepted them".to_owned(),
-                    _ => format!("committed offset {} of {partition}", commit.offset),
-                };
-                if interruptions()
-                    .any(|(at_ms, how)| *how == Interruption::Terminated && *at_ms <= commit.at_ms)
-                {
-                    let detail = format!(
-                        "After SIGTERM, {service} {committed}, and ended before their outputs \
-                         were acknowledged."
-                    );
-                    return Explanation {
-                        cause: Cause::ShutdownWithoutFlush,
-                        at_ms: commit.at_ms,
-                        detail,
-                    };
-                }
-                let before = if was_sent {
-                    "before their outputs were acknowledged"
-                } else {
-                    "before it wrote their outputs"
-                };
-                let then = match how {
-                    Interruption::Exited(status) => format!("then ended with {status}"),
-                    Interruption::Terminated => "then got SIGTERM".to_owned(),
-                    Interruption::Killed | Interruption::Suspended => "was then killed".to_owned(),
-                };
-                let detail = format!("{service} {committed} {before}, and {then}.");
-                Explanation { cause: Cause::CommitBeforeOutput, at_ms: commit.at_ms, detail }
+                let is_after_sigterm = interruptions()
+                    .any(|(at_ms, how)| *how == Interruption::Terminated && *at_ms <= commit.at_ms);
+                self.explain_early_commit(record, commit, how, was_sent, is_after_sigterm)
             }
             (None, Some(failure)) => ignored(failure),
             (None, None) if scenario.scenario == Scenario::Outage && commit.is_some() => {
@@ -304,11 +298,51 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
+    /// Explains a record that the service committed without its output before the process ended.
+    /// `was_sent` is whether a write of the output came before the commit.
+    fn explain_early_commit(
+        &self,
+        record: &InputRecord,
+        commit: Commit,
+        process_end: &Interruption,
+        was_sent: bool,
+        is_after_sigterm: bool,
+    ) -> Explanation {
+        let service = &self.evidence.service;
+        let partition = format!("{}-{}", record.source.topic, record.source.partition);
+        let committed = match record.delivery {
+            Delivery::Accepted(_) => "accepted them".to_owned(),
+            _ => format!("committed offset {} of {partition}", commit.offset),
+        };
+
+        if is_after_sigterm {
+            let detail = format!(
+                "After SIGTERM, {service} {committed}, and ended before their outputs were \
+                 acknowledged."
+            );
+            return Explanation { cause: Cause::ShutdownWithoutFlush, at_ms: commit.at_ms, detail };
+        }
+
+        let before = if was_sent {
+            "before their outputs were acknowledged"
+        } else {
+            "before it wrote their outputs"
+        };
+        let then = match process_end {
+            Interruption::Exited(status) => format!("then ended with {status}"),
+            Interruption::Terminated => "then got SIGTERM".to_owned(),
+            Interruption::Killed | Interruption::Suspended => "was then killed".to_owned(),
+        };
+        let detail = format!("{service} {committed} {before}, and {then}.");
+        Explanation { cause: Cause::CommitBeforeOutput, at_ms: commit.at_ms, detail }
+    }
+
     /// Whether the service would read a record again after a restart: it waits for a batch to fill,
     /// or in a retry topic.
     fn is_pending(&self, index: usize) -> bool {
         let Evidence { ledger, traffic, attempts, .. } = self.evidence;
         let record = &ledger.records[index];
+
         let is_passed = ledger.records[index..].iter().any(|later| {
             later.source == record.source && later.is_finished && !later.outputs.is_empty()
         });
@@ -316,6 +350,7 @@ impl<'a> Diagnosis<'a> {
             && traffic.commits.contains_key(&record.source)
             && !attempts.contains_key(&index)
             && !is_passed;
+
         let waits_in_step = record
             .outputs
             .iter()
@@ -329,6 +364,7 @@ impl<'a> Diagnosis<'a> {
                         .is_none()
                 })
             });
+
         is_open || waits_in_step
     }
 
@@ -343,10 +379,9 @@ impl<'a> Diagnosis<'a> {
                         && !self.is_pending(*index)
                 })
                 .collect();
-            if let Some(stall) = scenario
-                .stall
-                .as_ref()
-                .filter(|it| scenario.scenario != Scenario::NewPartitions || !it.has_recovered)
+
+            if let Some(stall) = &scenario.stall
+                && (scenario.scenario != Scenario::NewPartitions || !stall.has_recovered)
             {
                 let explanation = self.explain_stall(scenario, stall);
                 self.add(
@@ -359,13 +394,17 @@ impl<'a> Diagnosis<'a> {
             if scenario.is_stuck() {
                 continue;
             }
+
             let explained: Vec<_> = missing
                 .iter()
                 .map(|(index, record)| (self.explain_missing(*index, scenario), record))
                 .collect();
+
             // An error also fails the batches that waited behind its own, which no broker has seen.
             let has_error =
                 explained.iter().any(|(explanation, _)| explanation.cause == Cause::IgnoredError);
+
+            // The skipped records come last, because a finding keeps its first explanation.
             let (skipped, others): (Vec<_>, Vec<_>) =
                 explained.into_iter().partition(|(it, _)| it.cause == Cause::SkippedInput);
             for (mut explanation, record) in others.into_iter().chain(skipped) {
@@ -377,6 +416,7 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
+    /// Describes a service without progress: whether it exits, and whether a restart helps.
     fn explain_stall(&self, scenario: &ScenarioRecord, stall: &Stall) -> Explanation {
         let times_ms = scenario.start_ms..=stall.at_ms;
         let interruptions = self.evidence.interruptions.iter();
@@ -387,6 +427,7 @@ impl<'a> Diagnosis<'a> {
             0 => "it does not exit".to_owned(),
             count => format!("it has exited {}", format_counted_noun(count, "time")),
         };
+
         let service = &self.evidence.service;
         let seconds = self.evidence.stuck_ms / 1_000;
         let after = if stall.has_recovered {
@@ -394,6 +435,7 @@ impl<'a> Diagnosis<'a> {
         } else {
             "A restart does not help."
         };
+
         let (cause, detail) = match scenario.scenario {
             Scenario::BadRecord => (
                 Cause::BlockedByRecord,
@@ -426,21 +468,20 @@ impl<'a> Diagnosis<'a> {
                 .filter(|write| write.at_ms >= scenario.start_ms);
             let lost = scenario.lost_so_far.saturating_sub(lost_before);
             lost_before += lost;
+
             // The ledger knows nothing of writes without an acknowledgement, and this leader had no
             // follower.
-            let is_unacknowledged = |write: &&WriteAttempt| {
-                write.acks == 0 && scenario.scenario == Scenario::LeaderDies
-            };
-            if let Some(write) = writes.next().filter(|write| {
-                scenario.skipped.is_none() && (lost > 0 || is_unacknowledged(write))
-            }) {
-                self.add(
-                    scenario.scenario,
-                    self.weak_acks(write),
-                    None,
-                    lost.max(write.record_count() as u64 * u64::from(write.acks == 0)),
-                );
+            let is_unacknowledged =
+                |write: &WriteAttempt| write.acks == 0 && scenario.scenario == Scenario::LeaderDies;
+            if let Some(write) = writes.next()
+                && scenario.skipped.is_none()
+                && (lost > 0 || is_unacknowledged(write))
+            {
+                let count =
+                    if write.acks == 0 { lost.max(write.record_count() as u64) } else { lost };
+                self.add(scenario.scenario, self.weak_acks(write), None, count);
             }
+
             // A service that exits has not ignored the error.
             let times_ms = scenario.start_ms..scenario.end_ms;
             if scenario.scenario == Scenario::RetriableError

@@ -119,27 +119,9 @@ impl Evidence {
         // this lock meanwhile.
         let traffic = run.take_traffic();
         let options = run.options;
-        let mut attempts: BTreeMap<usize, Vec<OutputAttempt>> = BTreeMap::new();
-        for write in traffic.output_writes().filter(|_| !run.sources.is_empty()) {
-            let header =
-                write.batch.as_ref().map(|batch| &batch.header).filter(|_| write.is_idempotent);
-            for (number, record) in (0..).zip(write.decode()) {
-                let sequence = header.map(|it| {
-                    (
-                        it.producer_id,
-                        it.producer_epoch,
-                        write.partition,
-                        i64::from(it.base_sequence) + number,
-                    )
-                });
-                for index in run.ledger.inputs_of(&options.matcher.to_text(&record)) {
-                    attempts
-                        .entry(index)
-                        .or_default()
-                        .push(OutputAttempt { write: write.index, sequence });
-                }
-            }
-        }
+        let attempts =
+            if run.sources.is_empty() { BTreeMap::new() } else { output_attempts(&run, &traffic) };
+
         let of_command = options.command.iter().find_map(|word| ClientLibrary::from_command(word));
         Evidence {
             service: traffic
@@ -170,6 +152,30 @@ impl Evidence {
     }
 }
 
+/// The records in the service's output writes, by the index of the input that each one names.
+fn output_attempts(run: &CheckRun, traffic: &Traffic) -> BTreeMap<usize, Vec<OutputAttempt>> {
+    let mut attempts: BTreeMap<usize, Vec<OutputAttempt>> = BTreeMap::new();
+    for write in traffic.output_writes() {
+        for (number, record) in (0..).zip(write.decode()) {
+            let sequence = match &write.batch {
+                Some(batch) if write.is_idempotent => Some((
+                    batch.header.producer_id,
+                    batch.header.producer_epoch,
+                    write.partition,
+                    i64::from(batch.header.base_sequence) + number,
+                )),
+                _ => None,
+            };
+
+            let attempt = OutputAttempt { write: write.index, sequence };
+            for index in run.ledger.inputs_of(&run.options.matcher.to_text(&record)) {
+                attempts.entry(index).or_default().push(attempt);
+            }
+        }
+    }
+    attempts
+}
+
 /// The cause for one record: when it happened, and what the service did.
 struct Explanation {
     cause: Cause,
@@ -177,10 +183,18 @@ struct Explanation {
     detail: String,
 }
 
+/// The records that went wrong in one scenario for one cause.
+struct AffectedRecords {
+    /// That of the first record.
+    explanation: Explanation,
+    count: u64,
+    /// At most [`KEYS_SHOWN`].
+    keys: Vec<String>,
+}
+
 struct Diagnosis<'a> {
     evidence: &'a Evidence,
-    /// The records of each finding, with the explanation of the first one.
-    findings: BTreeMap<(Scenario, Cause), (Explanation, u64, Vec<String>)>,
+    findings: BTreeMap<(Scenario, Cause), AffectedRecords>,
     duplicates: BTreeMap<Scenario, u64>,
 }
 
@@ -222,14 +236,17 @@ impl<'a> Diagnosis<'a> {
             .map_or(Scenario::NoFaults, |record| record.scenario)
     }
 
+    /// Adds `count` records to the finding for their scenario and cause.
     fn add(&mut self, scenario: Scenario, explanation: Explanation, key: Option<&str>, count: u64) {
-        let (_, records, keys) = self.findings.entry((scenario, explanation.cause)).or_insert((
-            explanation,
-            0,
-            Vec::new(),
-        ));
-        *records += count;
-        keys.extend(key.filter(|_| keys.len() < KEYS_SHOWN).map(str::to_owned));
+        let entry = self.findings.entry((scenario, explanation.cause));
+        let affected = entry.or_insert(AffectedRecords { explanation, count: 0, keys: Vec::new() });
+
+        affected.count += count;
+        if let Some(key) = key
+            && affected.keys.len() < KEYS_SHOWN
+        {
+            affected.keys.push(key.to_owned());
+        }
     }
 
     /// The longest time between two interruptions of the service.
@@ -243,6 +260,7 @@ impl<'a> Diagnosis<'a> {
         times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0)
     }
 
+    /// Reports a service that has run long enough for a commit, and has made none.
     fn find_missing_commits(&mut self) {
         let has_none = !self.evidence.traffic.has_plain_commits
             && !self.evidence.traffic.is_share_consumer
@@ -251,6 +269,7 @@ impl<'a> Diagnosis<'a> {
             && !self.evidence.traffic.input_topics.is_empty();
         let is_streams = self.evidence.traffic.library == Some(ClientLibrary::Streams);
         let interval_ms = if is_streams { STREAMS_COMMIT_INTERVAL_MS } else { COMMIT_INTERVAL_MS };
+
         if has_none
             && !self.evidence.scenarios.iter().any(|scenario| scenario.stall.is_some())
             && self.longest_uptime_ms() > self.evidence.startup_ms + interval_ms
@@ -272,12 +291,14 @@ impl<'a> Diagnosis<'a> {
     fn describe_symptom(&self, cause: Cause, count: u64, first: Option<&InputRecord>) -> String {
         let records = format_counted_noun(count as usize, "record");
         let (has, is) = if count == 1 { ("has", "is") } else { ("have", "are") };
+
         let known = self.evidence.ledger.specification.as_ref().zip(first);
         let mut topics: BTreeSet<&str> =
             known.iter().flat_map(|(known, first)| known.missing_topics(first)).collect();
         let is_partial = first.is_some_and(|first| {
             topics.iter().any(|topic| first.outputs_in(topic).next().is_some())
         });
+
         if topics.is_empty() {
             topics.extend(self.evidence.traffic.output_topics.iter().map(String::as_str));
         }
@@ -287,6 +308,7 @@ impl<'a> Diagnosis<'a> {
         } else {
             format!(" in {}", Vec::from_iter(topics).join(" or "))
         };
+
         if !self.evidence.has_input {
             return match cause {
                 Cause::Stuck => format!("No new record arrives{place}. "),
@@ -294,6 +316,7 @@ impl<'a> Diagnosis<'a> {
                 _ => format!("{records} {is} lost{place}. "),
             };
         }
+
         let inputs = Vec::from_iter(self.evidence.traffic.input_topics.iter().map(String::as_str))
             .join(" or ");
         let input = if inputs.is_empty() { "the input" } else { &inputs };
@@ -312,51 +335,54 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
+    /// Whether a finding fails the check, or is only a warning.
     fn is_failure(&self, scenario: Scenario, cause: Cause) -> bool {
-        let is_strict = self.evidence.guarantee == Guarantee::ExactlyOnce;
-        match scenario.only_warns() {
-            true if !self.evidence.strict.contains(&scenario) => false,
-            _ => {
-                cause.is_loss()
-                    || cause.is_stall()
-                    || cause == Cause::RepeatedInput
-                    || (is_strict && cause != Cause::NoCommits)
-            }
+        if scenario.only_warns() && !self.evidence.strict.contains(&scenario) {
+            return false;
         }
+
+        let is_exactly_once = self.evidence.guarantee == Guarantee::ExactlyOnce;
+        cause.is_loss()
+            || cause.is_stall()
+            || cause == Cause::RepeatedInput
+            || (is_exactly_once && cause != Cause::NoCommits)
     }
 
     fn findings(&self) -> Vec<Finding> {
-        let evidence = self.evidence;
-        let findings =
-            self.findings.iter().map(|(&(scenario, cause), (explanation, records, keys))| {
-                let first_index = evidence
-                    .ledger
-                    .records
-                    .iter()
-                    .position(|record| keys.first() == Some(&record.key));
-                let first = first_index.map(|index| &evidence.ledger.records[index]);
-                let timing =
-                    first_index.map_or(CommitTiming::Other, |index| self.commit_timing(index));
-                let exception = evidence
-                    .scenarios
-                    .iter()
-                    .find(|it| it.scenario == scenario)
-                    .and_then(|it| it.exception.clone());
-                Finding {
-                    scenario,
-                    cause,
-                    is_failure: self.is_failure(scenario, cause),
-                    records: *records,
-                    keys: keys.clone(),
-                    evidence: self.describe_symptom(cause, *records, first) + &explanation.detail,
-                    remedy: remedy(cause, timing, evidence.library, &evidence.traffic),
-                    exception: exception.filter(|_| cause.is_loss() || cause.is_stall()),
-                    at_ms: explanation.at_ms,
-                }
-            });
-        findings.collect()
+        self.findings
+            .iter()
+            .map(|(&(scenario, cause), affected)| self.finding(scenario, cause, affected))
+            .collect()
     }
 
+    /// Builds a finding of the report. Its symptom and remedy are those of its first record.
+    fn finding(&self, scenario: Scenario, cause: Cause, affected: &AffectedRecords) -> Finding {
+        let evidence = self.evidence;
+        let AffectedRecords { explanation, count, keys } = affected;
+        let records = &evidence.ledger.records;
+        let first_index = records.iter().position(|record| keys.first() == Some(&record.key));
+        let first = first_index.map(|index| &records[index]);
+        let timing = first_index.map_or(CommitTiming::Other, |index| self.commit_timing(index));
+
+        let exception = match evidence.scenarios.iter().find(|it| it.scenario == scenario) {
+            Some(record) if cause.is_loss() || cause.is_stall() => record.exception.clone(),
+            _ => None,
+        };
+
+        Finding {
+            scenario,
+            cause,
+            is_failure: self.is_failure(scenario, cause),
+            records: *count,
+            keys: keys.clone(),
+            evidence: self.describe_symptom(cause, *count, first) + &explanation.detail,
+            remedy: remedy(cause, timing, evidence.library, &evidence.traffic),
+            exception,
+            at_ms: explanation.at_ms,
+        }
+    }
+
+    /// The verdict and the counts of one scenario. `findings` are those of all scenarios.
     fn scenario_result(&self, record: &ScenarioRecord, findings: &[Finding]) -> ScenarioResult {
         let own = || findings.iter().filter(|finding| finding.scenario == record.scenario);
         let (verdict, reason) = match coverage::find_situation(self.evidence, record, findings) {
@@ -366,6 +392,7 @@ impl<'a> Diagnosis<'a> {
             Ok(situation) => (situation.into_verdict(), None),
             Err(reason) => (Verdict::NotChecked, Some(reason)),
         };
+
         let written = self.evidence.traffic.output_writes().filter(|it| {
             it.outcome == WriteOutcome::Acknowledged
                 && self.scenario_at(it.at_ms) == record.scenario
@@ -374,6 +401,7 @@ impl<'a> Diagnosis<'a> {
             true => self.evidence.ledger.of_scenario(record.scenario).count() as u64,
             false => written.map(|write| write.record_count() as u64).sum(),
         };
+
         ScenarioResult {
             name: record.scenario,
             description: record.scenario.description(),
@@ -393,6 +421,8 @@ impl<'a> Diagnosis<'a> {
     }
 }
 
+/// Finds all causes, and decides the verdicts. Nothing is diagnosed if the run without faults,
+/// which is the first scenario, has failed.
 pub(crate) fn build_report(evidence: &Evidence) -> CheckReport {
     let mut diagnosis =
         Diagnosis { evidence, findings: BTreeMap::new(), duplicates: BTreeMap::new() };
@@ -407,23 +437,26 @@ pub(crate) fn build_report(evidence: &Evidence) -> CheckReport {
         diagnosis.find_reordered();
         diagnosis.find_aborted_inputs();
     }
+
     let findings = diagnosis.findings();
     let results: Vec<_> = evidence
         .scenarios
         .iter()
         .map(|record| diagnosis.scenario_result(record, &findings))
         .collect();
+
     let has_checked_a_fault = results[1..].iter().any(|result| result.verdict == Verdict::Passed);
-    let verdict = match results[0].verdict {
-        _ if findings.iter().any(|finding| finding.is_failure) => Verdict::Failed,
-        _ if evidence.needs_all
-            && results.iter().any(|result| result.verdict == Verdict::NotChecked) =>
-        {
-            Verdict::NotChecked
-        }
-        Verdict::Passed if has_checked_a_fault || results.len() == 1 => Verdict::Passed,
-        _ => Verdict::NotChecked,
+    let lacks_scenario =
+        evidence.needs_all && results.iter().any(|result| result.verdict == Verdict::NotChecked);
+    let has_baseline = results[0].verdict == Verdict::Passed;
+    let verdict = if findings.iter().any(|finding| finding.is_failure) {
+        Verdict::Failed
+    } else if has_baseline && !lacks_scenario && (has_checked_a_fault || results.len() == 1) {
+        Verdict::Passed
+    } else {
+        Verdict::NotChecked
     };
+
     CheckReport {
         verdict,
         service: evidence.service.clone(),
@@ -432,11 +465,7 @@ pub(crate) fn build_report(evidence: &Evidence) -> CheckReport {
         stuck_after_ms: evidence.stuck_ms,
         held_for_ms: evidence.held_for_ms,
         learned: evidence.ledger.specification.iter().flat_map(|known| known.describe()).collect(),
-        unchecked: if results[0].verdict == Verdict::Passed {
-            coverage::unchecked_parts(evidence)
-        } else {
-            Vec::new()
-        },
+        unchecked: if has_baseline { coverage::unchecked_parts(evidence) } else { Vec::new() },
         scenarios: results,
         findings,
         last_output: evidence.last_output.clone(),

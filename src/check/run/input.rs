@@ -37,6 +37,7 @@ impl CheckRun<'_> {
         let topic = &*source.topic;
         let records = &self.ledger.records;
         let count = self.options.input.of_topic(topic).count();
+
         let template = match &self.ledger.specification {
             None => {
                 records
@@ -57,6 +58,7 @@ impl CheckRun<'_> {
                 templates[(turn / 2 + source.partition.unsigned_abs() as usize) % templates.len()]
             }
         };
+
         self.ledger.add(self.scenario, source.clone(), template, kind)
     }
 
@@ -71,6 +73,7 @@ impl CheckRun<'_> {
                 .value(record.template, &record.key)
                 .map_err(CheckError::Input)?,
         };
+
         Ok(ProducerRecord {
             topic: record.source.topic.to_string(),
             partition: Some(record.source.partition),
@@ -108,7 +111,8 @@ impl CheckRun<'_> {
         needs_output: bool,
     ) -> Result<usize, CheckError> {
         let index = self.add_record(source, kind, needs_output);
-        self.send(index).map(|()| index)
+        self.send(index)?;
+        Ok(index)
     }
 
     /// Writes one record to each partition, and returns their indexes.
@@ -131,6 +135,7 @@ impl CheckRun<'_> {
             let index = self.add_record(&source, InputKind::Aborted, true);
             records.push(self.producer_record(index)?);
         }
+
         let id = format!("{OWN_CLIENT_PREFIX}-check");
         let mut producer = TransactionalProducer::new(TxnProducerOptions {
             transactional_id: id.clone(),
@@ -139,15 +144,19 @@ impl CheckRun<'_> {
             retry_backoff_ms: 50,
         });
         producer.begin(TransactionRecordsAndOffsets { records, offsets: None, commits: false });
+
         let mut driver = TcpClientDriver::new(producer, &self.cluster.bootstrap_servers(), &id);
         let has_ended = self.wait(self.stuck_ms(), |run| {
             run.runtime.block_on(driver.step(TICK));
             driver.client.take_outcome().is_some()
         })?;
-        has_ended.then_some(()).ok_or_else(|| CheckError::Cluster {
-            line: "abort".to_owned(),
-            reason: "timeout".to_owned(),
-        })
+        if !has_ended {
+            return Err(CheckError::Cluster {
+                line: "abort".to_owned(),
+                reason: "timeout".to_owned(),
+            });
+        }
+        Ok(())
     }
 
     /// Starts another producer, which learns the present partitions. No record may be in flight.
@@ -163,21 +172,25 @@ impl CheckRun<'_> {
     /// Notes the acknowledgements of records, and the results of input commands.
     pub(super) fn collect_deliveries(&mut self, now_ms: u64) -> Result<(), CheckError> {
         for report in self.producer.client.take_delivery_reports() {
-            let failed = |error| CheckError::Cluster {
-                line: "produce".to_owned(),
-                reason: format!("{error}"),
-            };
-            let record = &mut self.ledger.records
-                [self.in_flight.remove(&report.record).expect("a record that was sent")];
-            record.delivery = report
-                .outcome
-                .as_ref()
-                .map_or(Delivery::Refused, |offset| Delivery::Written(*offset));
-            report.outcome.map_err(failed)?;
+            let index = self.in_flight.remove(&report.record).expect("a record that was sent");
+            let record = &mut self.ledger.records[index];
+            match report.outcome {
+                Ok(offset) => record.delivery = Delivery::Written(offset),
+                Err(error) => {
+                    record.delivery = Delivery::Refused;
+                    return Err(CheckError::Cluster {
+                        line: "produce".to_owned(),
+                        reason: error.to_string(),
+                    });
+                }
+            }
         }
+
         if self.send_jobs.is_empty() {
             return Ok(());
         }
+
+        // Only the commands that still run within their timeout stay in the list.
         let timeout_ms = self.stuck_ms();
         let writes_before = self.traffic().writes.len();
         self.send_jobs.retain_mut(|SendJob { index, started_ms, job }| {

@@ -109,6 +109,7 @@ impl<'a> CheckRun<'a> {
         traffic.lock().creates_topics = options.source == InputSource::Topics(Vec::new())
             || matches!(&options.output, OutputSource::Topics(topics) if topics.is_empty());
         cluster.set_interceptor(Arc::clone(&traffic) as _);
+
         let bootstrap = cluster.bootstrap_servers();
         let client_id = format!("{OWN_CLIENT_PREFIX}-check");
         let reading =
@@ -142,6 +143,7 @@ impl<'a> CheckRun<'a> {
             startup_ms: 0,
             held_for_ms: None,
         };
+
         let existing = run.partitions();
         let topics =
             [options.named_inputs(), options.named_outputs(), &options.other_topics].concat();
@@ -275,22 +277,26 @@ impl<'a> CheckRun<'a> {
         let command = std::thread::Builder::new()
             .name("command".to_owned())
             .spawn(move || execute_line(&cluster, &line))?;
+
         while !command.is_finished() {
             self.tick()?;
         }
         command.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 
+    /// One turn of the loop: moves the check's own clients on, and then does the work that is due.
     fn tick(&mut self) -> Result<(), CheckError> {
         if self.cancel.load(Ordering::Acquire) {
             return Err(CheckError::Interrupted);
         }
+
         self.runtime.block_on(async {
             tokio::select! {
                 () = self.producer.step(TICK) => {}
                 () = self.reader.step(TICK) => {}
             }
         });
+
         let now_ms = self.now_ms();
         self.collect_deliveries(now_ms)?;
         self.read_outputs(now_ms);
@@ -298,6 +304,7 @@ impl<'a> CheckRun<'a> {
             self.next_feed_ms = Some(now_ms + FEED_INTERVAL_MS);
             self.feed(InputKind::Plain, false)?;
         }
+
         self.create_wanted_topics();
         self.query_finished_keys(now_ms)?;
         self.supervise(now_ms)
@@ -320,10 +327,11 @@ impl<'a> CheckRun<'a> {
         if self.sources.is_empty() {
             return;
         }
+
         let traffic = self.traffic.lock();
-        for write in
-            &traffic.writes[std::mem::replace(&mut self.searched_writes, traffic.writes.len())..]
-        {
+        let new_writes = &traffic.writes[self.searched_writes..];
+        self.searched_writes = traffic.writes.len();
+        for write in new_writes {
             let partition = TopicPartition::new(&write.topic, write.partition);
             let is_own =
                 is_internal_topic(&write.topic) || traffic.input_topics.contains(&write.topic);
@@ -333,11 +341,11 @@ impl<'a> CheckRun<'a> {
                 self.reader.client.assign(partition, StartOffset::Earliest, -1);
             }
         }
-        traffic
-            .fetched
-            .keys()
-            .filter(|topic| traffic.is_step(topic))
-            .for_each(|topic| self.ledger.add_step(topic));
+
+        for topic in traffic.fetched.keys().filter(|topic| traffic.is_step(topic)) {
+            self.ledger.add_step(topic);
+        }
+
         // Decoding can ask the schema registry, which needs the brokers: they must not wait for
         // this lock meanwhile.
         drop(traffic);
@@ -370,7 +378,7 @@ impl<'a> CheckRun<'a> {
         }
     }
 
-    /// Starts a scenario.
+    /// Starts a scenario, and limits its load by the service's rate in the run without faults.
     pub(crate) fn begin(&mut self, scenario: Scenario) {
         let times = || {
             self.ledger
@@ -381,11 +389,14 @@ impl<'a> CheckRun<'a> {
         let per_second =
             times().count() * 1_000 / usize::try_from(duration_ms).unwrap_or(usize::MAX).max(1);
         self.unfinished_max = per_second.clamp(UNFINISHED_MIN, UNFINISHED_MAX);
+
         self.scenario = scenario;
         self.log.add_note(scenario.name());
         self.cluster.add_note(format!("check: {}", scenario.description()));
     }
 
+    /// Reads the result of the command of `--finished`, or starts it again when it is due. Its
+    /// input has the keys in question.
     fn query_finished_keys(&mut self, now_ms: u64) -> Result<(), CheckError> {
         let OutputSource::Command(line, _) = &self.options.output else { return Ok(()) };
         if let Some(query) = self.query.take_if(|query| query.is_done()) {
@@ -413,8 +424,8 @@ impl<'a> CheckRun<'a> {
         self.settle_unless(|_, _| false)
     }
 
-    /// The same, but the service is also stuck if a condition is true. That gets the time without
-    /// progress.
+    /// Like [`CheckRun::settle`], but it also stops waiting when `is_stuck` is true for the
+    /// milliseconds without progress.
     ///
     /// Records may still lack their output afterwards: the service has committed them, or has
     /// ignored them for the whole timeout.
@@ -426,15 +437,19 @@ impl<'a> CheckRun<'a> {
         if self.sources.is_empty() {
             return self.wait_for_write();
         }
+
         let scenario = self.scenario;
         let first_probe = self.ledger.records.len();
         let mut progress_ms = self.now_ms();
         let mut probe_ms = self.now_ms();
         let mut finished = 0;
         self.feed(InputKind::Plain, true)?;
+
         loop {
             self.tick()?;
             let now_ms = self.now_ms();
+
+            // The service works if it has finished a whole round of probes, one in each partition.
             let (earlier, probes) = self.ledger.records.split_at(first_probe);
             let is_working = probes
                 .chunks(self.sources.len())
@@ -442,9 +457,11 @@ impl<'a> CheckRun<'a> {
             // Probes of single partitions are no progress: another partition may be blocked.
             let counted = if is_working { &self.ledger.records } else { earlier };
             let count = counted.iter().filter(|record| record.is_finished).count();
-            if std::mem::replace(&mut finished, count) != count {
+            if count != finished {
+                finished = count;
                 progress_ms = now_ms;
             }
+
             let traffic = self.traffic();
             let is_committed =
                 self.ledger.missing(scenario).all(|it: &InputRecord| it.commit(&traffic).is_some());
@@ -457,6 +474,7 @@ impl<'a> CheckRun<'a> {
             {
                 return Ok(is_working);
             }
+
             if !is_working && now_ms >= progress_ms.max(probe_ms) + PROBE_INTERVAL_MS {
                 probe_ms = now_ms;
                 // The last request of a killed process may have opened a transaction after the

@@ -59,6 +59,7 @@ impl CheckRun<'_> {
         let fill = |word: &String| {
             values.iter().fold(word.clone(), |word, (place, _, value)| word.replace(place, value))
         };
+
         let mut command = Command::new(fill(&self.options.command[0]));
         command.args(self.options.command[1..].iter().map(fill));
         command.envs(values.iter().map(|(_, name, value)| (name, value)));
@@ -72,6 +73,7 @@ impl CheckRun<'_> {
             .iter()
             .map(|(place, _, value)| (*place, value.clone()))
             .chain(further.iter().cloned());
+
         let mut command = Command::new("/bin/sh");
         command.args(["-c", &fill_placeholders(line, &places.collect::<Vec<_>>())]);
         command.envs(values.iter().map(|(_, name, value)| (name, value)));
@@ -102,12 +104,16 @@ impl CheckRun<'_> {
             Interruption::Suspended => "is suspended".to_owned(),
             Interruption::Exited(status) => format!("ends with {status}"),
         };
+
         self.add_note(&format!("instance {} {event}", instance + 1));
         self.interruptions.push((self.now_ms(), interruption));
     }
 
     pub(crate) fn signal(&mut self, instance: usize, signal: Signal) {
-        self.instances[instance].process.iter().for_each(|process| process.signal(signal));
+        if let Some(process) = &self.instances[instance].process {
+            process.signal(signal);
+        }
+
         if signal == Signal::STOP {
             self.record_interruption(instance, Interruption::Suspended);
         } else if signal == Signal::TERM {
@@ -147,6 +153,8 @@ impl CheckRun<'_> {
         self.cleanup_at_ms = Some(self.now_ms() + CLOSE_DELAY_MS);
     }
 
+    /// Notices the processes that have ended. When the brokers have had time to see their closed
+    /// connections, it ends their sessions and transactions, and starts them again.
     pub(super) fn supervise(&mut self, now_ms: u64) -> Result<(), CheckError> {
         for index in 0..self.instances.len() {
             let Instance { process: Some(process), is_stopping, .. } = &mut self.instances[index]
@@ -155,35 +163,23 @@ impl CheckRun<'_> {
             };
             // A shell ends with SIGTERM at once, while the service that it has started still shuts
             // down.
-            if let Some(status) =
-                process.exit_status().filter(|_| !*is_stopping || process.has_ended())
+            if let Some(status) = process.exit_status()
+                && (!*is_stopping || process.has_ended())
             {
                 self.on_process_ended(index);
                 self.record_interruption(index, Interruption::Exited(describe_exit(status)));
             }
         }
+
         if self.is_cluster_down {
             return Ok(());
         }
-        if self.cleanup_at_ms.take_if(|at_ms| *at_ms <= now_ms).is_none() {
-            let last_join_ms = self.traffic().joins.last().copied().unwrap_or(0);
-            // A client that restarts its consumer can leave a member behind, and would wait for
-            // that session's timeout.
-            self.evict_members(|traffic, last| {
-                traffic.is_closed(last.connection)
-                    && last.at_ms < last_join_ms
-                    && last.at_ms + SILENT_MEMBER_MS < now_ms
-            });
-            // On a busy machine, a broker notices a closed connection only after the cleanup.
-            if let Some(ended_ms) =
-                self.ended_at_ms.filter(|ended_ms| now_ms < ended_ms + LATE_CLOSE_MS)
-            {
-                self.evict_members(|traffic, last| {
-                    traffic.is_closed(last.connection) && last.at_ms <= ended_ms + CLOSE_DELAY_MS
-                });
-            }
+        if self.cleanup_at_ms.is_none_or(|at_ms| now_ms < at_ms) {
+            self.evict_leftover_members(now_ms);
             return Ok(());
         }
+        self.cleanup_at_ms = None;
+
         self.evict_members(|traffic, last| traffic.is_closed(last.connection));
         let mut traffic = self.traffic();
         let ids =
@@ -191,6 +187,7 @@ impl CheckRun<'_> {
         traffic.orphaned_ids = ids.map(|(id, _)| id.clone()).collect();
         drop(traffic);
         self.abort_orphaned_transactions();
+
         for index in 0..self.instances.len() {
             if self.instances[index].restarts && self.instances[index].process.is_none() {
                 let command = self.service_command(index);
@@ -199,6 +196,27 @@ impl CheckRun<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Evicts the members with a closed connection that the cleanup after an exit does not reach.
+    fn evict_leftover_members(&self, now_ms: u64) {
+        // A client that restarts its consumer can leave a member behind, and would wait for that
+        // session's timeout.
+        let last_join_ms = self.traffic().joins.last().copied().unwrap_or(0);
+        self.evict_members(|traffic, last| {
+            traffic.is_closed(last.connection)
+                && last.at_ms < last_join_ms
+                && last.at_ms + SILENT_MEMBER_MS < now_ms
+        });
+
+        // On a busy machine, a broker notices a closed connection only after the cleanup.
+        if let Some(ended_ms) = self.ended_at_ms
+            && now_ms < ended_ms + LATE_CLOSE_MS
+        {
+            self.evict_members(|traffic, last| {
+                traffic.is_closed(last.connection) && last.at_ms <= ended_ms + CLOSE_DELAY_MS
+            });
+        }
     }
 
     /// Ends the sessions of members, as their timeouts would.
@@ -211,6 +229,7 @@ impl CheckRun<'_> {
             .map(|(id, _)| id.clone())
             .collect();
         drop(traffic);
+
         for id in gone {
             let line = format!("evict -- {} {}", quote_word(&id.0), quote_word(&id.1));
             let is_final = match self.cluster.execute(parse_line(&line).expect("a line of ours")) {

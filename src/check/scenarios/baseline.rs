@@ -19,6 +19,8 @@ const QUIET_MS: u64 = 1_500;
 /// The most partitions of a topic that get input.
 const SOURCES_MAX: usize = 6;
 
+/// Starts the service, sends it samples, and stores the [`Specification`] of their outputs in the
+/// ledger. The inner error is the reason why the service cannot be checked.
 pub(super) fn run_without_faults(run: &mut CheckRun) -> StepResult {
     let started_ms = run.now_ms();
     run.start_instance(true)?;
@@ -30,6 +32,7 @@ pub(super) fn run_without_faults(run: &mut CheckRun) -> StepResult {
         return Ok(Err(describe_failure(run, None)));
     }
     run.startup_ms = run.now_ms() - started_ms;
+
     if run.options.source == InputSource::Topics(Vec::new()) {
         find_producer_topics(run);
     }
@@ -39,6 +42,7 @@ pub(super) fn run_without_faults(run: &mut CheckRun) -> StepResult {
     if run.sources.is_empty() {
         return Ok(if run.settle()? { Ok(()) } else { Err(describe_failure(run, None)) });
     }
+
     write_samples(run)?;
     let known = match wait_for_outputs(run)? {
         Ok(known) => known,
@@ -52,6 +56,8 @@ pub(super) fn run_without_faults(run: &mut CheckRun) -> StepResult {
     if let Some(reason) = describe_missing_work(run, &known) {
         return Ok(Err(reason));
     }
+
+    // From here on, only the topics whose records have outputs get input.
     let input = &run.options.input;
     run.sources.retain(|source| {
         (0..input.of_topic(&source.topic).count()).any(|it| known.has_outputs(&source.topic, it))
@@ -69,17 +75,20 @@ fn describe_missing_work(run: &CheckRun, known: &Specification) -> Option<String
     {
         return Some(describe_failure(run, Some(LearningError::NoOutputs)));
     }
+
     let named = run.options.named_outputs();
     let is_for_failures =
         |topic: &String| is_dead_letter_name(topic) || topic.to_lowercase().contains("retry");
     let is_confirmed = !named.is_empty() && named.iter().all(is_for_failures);
-    (known.checked.iter().all(is_for_failures) && !is_confirmed).then(|| {
-        format!(
-            "every input goes to {}, so the service's work has not run: give it a valid input \
-             with --value. If that topic holds no dead letters, name it with --writes",
-            list(&known.checked)
-        )
-    })
+    if is_confirmed || !known.checked.iter().all(is_for_failures) {
+        return None;
+    }
+
+    Some(format!(
+        "every input goes to {}, so the service's work has not run: give it a valid input with \
+         --value. If that topic holds no dead letters, name it with --writes",
+        list(&known.checked)
+    ))
 }
 
 /// A topic that the service writes and reads gets the faults of an output, and no further input
@@ -89,6 +98,7 @@ fn add_steps(run: &mut CheckRun) {
     if run.sources.iter().all(|source| steps.contains(&*source.topic)) {
         steps.retain(|topic| !run.traffic().input_topics.contains(topic));
     }
+
     run.sources.retain(|source| !steps.contains(&*source.topic));
     let mut traffic = run.traffic();
     traffic.input_topics.retain(|topic| !steps.contains(topic));
@@ -102,6 +112,7 @@ fn keeps_exiting(run: &CheckRun) -> bool {
 /// Sends records until the service accepts one.
 fn wait_for_input_command(run: &mut CheckRun) -> Result<bool, CheckError> {
     run.sources = (0..PARTITIONS).map(|number| TopicPartition::new(NO_TOPIC, number)).collect();
+
     let until = run.now_ms() + run.stuck_ms();
     while run.now_ms() < until && !keeps_exiting(run) {
         let index = run.feed_one(&run.sources[0].clone(), InputKind::Plain, false)?;
@@ -144,6 +155,7 @@ fn wait_for_requests(run: &mut CheckRun) -> Result<bool, CheckError> {
         .filter(|it| it.high_watermark > Some(0))
         .map(|it| it.topic.to_string());
     let tables: BTreeSet<String> = tables.collect();
+
     let is_ready = |run: &CheckRun| {
         let mut traffic = run.traffic();
         match &run.options.source {
@@ -159,6 +171,7 @@ fn wait_for_requests(run: &mut CheckRun) -> Result<bool, CheckError> {
             InputSource::None | InputSource::Command(_) => !traffic.writes.is_empty(),
         }
     };
+
     run.wait(run.stuck_ms(), |run| is_ready(run) || keeps_exiting(run))?;
     if is_ready(run) && run.options.source == InputSource::Topics(Vec::new()) {
         // A service can write heartbeats before it subscribes.
@@ -204,6 +217,7 @@ fn write_samples(run: &mut CheckRun) -> Result<(), CheckError> {
         let partitions = run.sources.iter().filter(|other| other.topic == source.topic).count();
         (SAMPLES_MIN * run.options.input.of_topic(&source.topic).count()).div_ceil(partitions)
     });
+
     for _ in 0..rounds.max().unwrap_or(0).max(ROUNDS_MIN) {
         run.feed(InputKind::Plain, false)?;
         run.wait(run.stuck_ms(), |run| !run.is_sending())?;
@@ -224,6 +238,7 @@ fn learn(run: &CheckRun) -> Result<Specification, LearningError> {
     {
         return Ok(all);
     }
+
     Specification::learn(&samples(run), |topic| match &run.options.output {
         OutputSource::Command(_, named) => {
             topic == NO_TOPIC || named.iter().any(|name| name == topic)
@@ -241,9 +256,11 @@ fn wait_for_outputs(
     let mut progress_ms = run.now_ms();
     loop {
         run.run_for(DELAY_MS)?;
-        if std::mem::replace(&mut count, run.ledger.output_count) != count {
+        if run.ledger.output_count != count {
+            count = run.ledger.output_count;
             progress_ms = run.now_ms();
         }
+
         let learned = learn(run);
         let quiet_ms = run.now_ms() - progress_ms;
         let traffic = run.traffic();
@@ -251,6 +268,7 @@ fn wait_for_outputs(
             .iter()
             .all(|record| record.is_finished || record.commit(&traffic).is_some());
         drop(traffic);
+
         let has_all_topics = |known: &Specification| {
             run.options.named_outputs().iter().all(|it| known.checked.contains(it))
         };
@@ -260,14 +278,15 @@ fn wait_for_outputs(
             Ok(_) if is_processed => COMMIT_INTERVAL_MS,
             _ => u64::MAX,
         };
+
         if quiet_ms >= wait_ms.min(run.stuck_ms()) || keeps_exiting(run) {
             let is_blocked = keeps_exiting(run)
                 || (!run.traffic().input_topics.is_empty() && unfetched_count(run) > 0);
             let without_output = samples(run).iter().filter(|record| !record.is_finished).count();
-            return Ok(learned.and_then(|known| match is_blocked && without_output > 0 {
-                true => Err(LearningError::Irregular { without_output }),
-                false => Ok(known),
-            }));
+            if learned.is_ok() && is_blocked && without_output > 0 {
+                return Ok(Err(LearningError::Irregular { without_output }));
+            }
+            return Ok(learned);
         }
     }
 }
@@ -278,8 +297,11 @@ fn describe_failure(run: &CheckRun, error: Option<LearningError>) -> String {
         Interruption::Exited(status) => Some(format!("; it ended with {status}")),
         _ => None,
     });
-    error.map_or_else(|| describe_start(run), |error| describe_outputs(run, error))
-        + &exit.unwrap_or_default()
+    let failure = match error {
+        Some(error) => describe_outputs(run, error),
+        None => describe_start(run),
+    };
+    failure + &exit.unwrap_or_default()
 }
 
 fn list<'a>(topics: impl IntoIterator<Item = &'a String>) -> String {
@@ -287,6 +309,7 @@ fn list<'a>(topics: impl IntoIterator<Item = &'a String>) -> String {
     if topics.is_empty() { "nothing".to_owned() } else { topics.join(", ") }
 }
 
+/// How far a service that never became ready has come, and which option helps.
 fn describe_start(run: &CheckRun) -> String {
     const ADDRESS: &str =
         "pass $KAFKA_BOOTSTRAP_SERVERS or {bootstrap} to the service, or use --port";
@@ -295,6 +318,7 @@ fn describe_start(run: &CheckRun) -> String {
     let unread = list(
         run.options.named_inputs().iter().filter(|topic| !traffic.fetched.contains_key(*topic)),
     );
+
     match &run.options.source {
         InputSource::Command(_) => {
             format!("the command of --send has not succeeded within {seconds} s (--stuck-after)")
@@ -328,6 +352,7 @@ fn describe_start(run: &CheckRun) -> String {
     }
 }
 
+/// Why nothing could be learned from the outputs of a running service, and which option helps.
 fn describe_outputs(run: &CheckRun, error: LearningError) -> String {
     let unfetched = unfetched_count(run);
     let all = samples(run).len();
@@ -337,12 +362,14 @@ fn describe_outputs(run: &CheckRun, error: LearningError) -> String {
         (false, true) => "it reads but commits nothing",
         (false, false) => "it reads and commits",
     };
+
     let named = run.options.named_outputs();
     let written = written_topics(&traffic);
     let has_database = matches!(run.options.output, OutputSource::Command(..));
     let is_checked = |topic: &String| {
         if has_database { topic == NO_TOPIC } else { named.is_empty() || named.contains(topic) }
     };
+
     match (error, run.ledger.unmatched.iter().find(|(topic, _)| is_checked(topic))) {
         (LearningError::Irregular { .. }, _)
             if unfetched > 0 && !traffic.input_topics.is_empty() =>

@@ -1,7 +1,9 @@
 //! The scenarios in which brokers die.
 
 use super::{COMMIT_INTERVAL_MS, DELAY_MS, FAULT_MS, RequestFilter, StepResult};
-use super::{has_all_outputs, hold_under_load, is_output, no_trigger, wait_for_output};
+use super::{
+    has_all_outputs, hold_under_load, is_output, no_trigger, wait_for_output, wait_for_work,
+};
 use crate::options::CheckError;
 use crate::run::CheckRun;
 use crate::traffic::{RequestKind, ServiceRequest, WriteOutcome};
@@ -25,6 +27,7 @@ fn wait_for_new_leaders(run: &mut CheckRun, dead: BrokerId) -> Result<(), CheckE
 pub(super) fn kill_leaders(run: &mut CheckRun) -> StepResult {
     let applied = kill_leader(run)?;
     let is_weak = run.traffic().output_writes().any(|write| write.acks >= 0);
+
     for _ in 1..LEADER_KILLS_MAX {
         if applied.is_err()
             || !is_weak
@@ -42,17 +45,21 @@ pub(super) fn kill_leaders(run: &mut CheckRun) -> StepResult {
     Ok(applied)
 }
 
+/// Cuts a leader off from its followers, lets it take a write of the service, and kills it. It
+/// starts again when other brokers lead its partitions.
 fn kill_leader(run: &mut CheckRun) -> StepResult {
     let Some(ServiceRequest { broker, at_ms, .. }) =
         hold_under_load(run, is_output, run.stuck_ms())?
     else {
         return no_trigger();
     };
+
     let followers: Vec<String> =
         BROKERS.iter().filter(|id| **id != broker).map(ToString::to_string).collect();
     let link = format!("{broker} {}", followers.join(","));
     run.execute(&format!("link cut {link}"))?;
     run.clear_rule();
+
     // With acks=all there is no acknowledgement.
     run.wait(FAULT_MS, |run| {
         let traffic = run.traffic();
@@ -61,6 +68,7 @@ fn kill_leader(run: &mut CheckRun) -> StepResult {
     })?;
     // The acknowledgement has to arrive before the connection's reset.
     run.run_for(DELAY_MS)?;
+
     run.execute(&format!("kill {broker}"))?;
     run.execute(&format!("link heal {link}"))?;
     wait_for_new_leaders(run, broker)?;
@@ -68,6 +76,8 @@ fn kill_leader(run: &mut CheckRun) -> StepResult {
     Ok(Ok(()))
 }
 
+/// Kills the group coordinator and then the transaction coordinator, each while it holds a request
+/// of the service. One that the service does not use is left out.
 pub(super) fn kill_coordinators(run: &mut CheckRun) -> StepResult {
     let of_group = |request: &ServiceRequest| {
         matches!(request.kind, RequestKind::Commit | RequestKind::Heartbeat)
@@ -79,6 +89,7 @@ pub(super) fn kill_coordinators(run: &mut CheckRun) -> StepResult {
         (traffic.uses_transactions(), of_transaction),
     ];
     drop(traffic);
+
     let mut applied = Err("the service uses no coordinator".to_owned());
     for (_, is_trigger) in coordinators.into_iter().filter(|(is_used, _)| *is_used) {
         run.wait_for_replicas()?;
@@ -87,6 +98,7 @@ pub(super) fn kill_coordinators(run: &mut CheckRun) -> StepResult {
         else {
             continue;
         };
+
         run.execute(&format!("kill {broker}"))?;
         run.clear_rule();
         run.run_for(FAULT_MS)?;
@@ -101,6 +113,7 @@ pub(super) fn restart_brokers(run: &mut CheckRun) -> StepResult {
     if !run.sources.is_empty() && !wait_for_output(run, run.stuck_ms())? {
         return no_trigger();
     }
+
     for broker in BROKERS {
         run.execute(&format!("restart {broker}"))?;
         run.wait_for_replicas()?;
@@ -110,21 +123,20 @@ pub(super) fn restart_brokers(run: &mut CheckRun) -> StepResult {
 
 /// Kills all brokers while the service writes, and starts them again.
 pub(super) fn stop_cluster(run: &mut CheckRun) -> StepResult {
-    let is_triggered = match run.writes_topics() {
-        true => hold_under_load(run, is_output, run.stuck_ms())?.is_some(),
-        false => wait_for_output(run, run.stuck_ms())?,
-    };
-    if !is_triggered {
+    if !wait_for_work(run, is_output)? {
         return no_trigger();
     }
+
     run.run_for(DELAY_MS)?;
     run.is_cluster_down = true;
     BROKERS.iter().try_for_each(|broker| run.execute(&format!("kill {broker}")))?;
     run.clear_rule();
     run.run_for(OUTAGE_MS)?;
+
     run.execute("heal")?;
     run.wait_for_replicas()?;
     run.is_cluster_down = false;
+
     // The timeout for a stuck service begins when its client has connected again.
     let started_ms = run.now_ms();
     let mut is_working = false;

@@ -31,6 +31,7 @@ pub(super) fn repeat_input(run: &mut CheckRun) -> StepResult {
     if !run.wait(run.stuck_ms(), |run| is_finished(run) && !run.is_sending())? {
         return no_trigger();
     }
+
     indexes.iter().try_for_each(|index| run.send(*index))?;
     run.wait(run.stuck_ms(), |run| !run.is_sending())?;
     Ok(Ok(()))
@@ -43,11 +44,13 @@ pub(super) fn add_partition(run: &mut CheckRun) -> StepResult {
     let count =
         run.partitions().iter().filter(|partition| *partition.topic == *topic).count() as i32;
     run.execute(&format!("topic alter --partitions {} -- {}", count + 1, quote_word(&topic)))?;
+
     let added = TopicPartition::new(&topic, count);
     run.wait(run.stuck_ms(), |run| !run.is_sending())?;
     run.restart_producer();
     run.feed_one(&added, InputKind::Plain, true)?;
     run.wait(run.stuck_ms(), |run| !run.is_sending())?;
+
     run.kill(0);
     let is_fetched = |run: &mut CheckRun| {
         run.traffic().fetched.get(&topic).is_some_and(|it| it.contains(&count))

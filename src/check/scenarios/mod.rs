@@ -51,6 +51,7 @@ pub fn run_check(
     let mut run = CheckRun::new(cluster, api, options, cancel)?;
     let mut records: Vec<ScenarioRecord> = Vec::new();
     let mut is_interrupted = false;
+
     for scenario in select_scenarios(options) {
         let mut record = ScenarioRecord::new(scenario, run.now_ms());
         record.skipped = if is_interrupted {
@@ -58,6 +59,7 @@ pub fn run_check(
         } else {
             reason_to_skip(&run, scenario, &records)
         };
+
         if record.skipped.is_none() {
             on_progress(Some(scenario));
             run.begin(scenario);
@@ -78,9 +80,11 @@ pub fn run_check(
             }
             record.exception = run.log.take_exception();
         }
+
         record.end_ms = run.now_ms();
         records.push(record);
     }
+
     // A duplicate in another partition can become readable after the last record.
     match wait_for_late_outputs(&mut run, &records, on_progress)
         .and_then(|()| run.run_for(FAULT_MS))
@@ -88,14 +92,19 @@ pub fn run_check(
         Err(CheckError::Interrupted) => {}
         result => result?,
     }
+
     // A consumer that has started late was taken for a service that only produces.
     let has_missed_input = run.sources.is_empty()
         && options.source != InputSource::None
         && !run.traffic().joins.is_empty();
+
     // An input command that still runs has promised nothing.
     let in_flight =
         run.ledger.records.iter_mut().filter(|record| record.delivery == Delivery::InFlight);
-    in_flight.for_each(|record| record.delivery = Delivery::Refused);
+    for record in in_flight {
+        record.delivery = Delivery::Refused;
+    }
+
     let mut evidence = Evidence::collect(run, records);
     evidence.needs_all |= is_interrupted || has_missed_input;
     Ok(diagnosis::build_report(&evidence))
@@ -109,7 +118,9 @@ fn abandon(run: &mut CheckRun, record: &mut ScenarioRecord) {
         .records
         .iter_mut()
         .filter(|input| input.scenario == record.scenario && input.lacks_output());
-    open.for_each(|input| input.delivery = Delivery::Refused);
+    for input in open {
+        input.delivery = Delivery::Refused;
+    }
 }
 
 /// Injects a fault, and waits until the service has recovered. A stuck service is restarted.
@@ -119,18 +130,22 @@ fn play(run: &mut CheckRun, record: &mut ScenarioRecord) -> Result<(), CheckErro
         record.skipped = baseline::run_without_faults(run)?.err();
         return Ok(());
     }
+
     run.wait_for_replicas()?;
     if (Scenario::FinalError..=Scenario::Zombie).contains(&scenario) || scenario >= Scenario::Outage
     {
         wait_for_first_commits(run)?;
     }
+
     let sources = run.sources.clone();
     record.skipped = inject(run, scenario)?.err();
     run.clear_rule();
+
     let settle =
         |run: &mut CheckRun| if scenario.only_warns() { inputs::settle(run) } else { run.settle() };
     let is_working = settle(run)?;
     run.sources = sources;
+
     if !is_working {
         let keys = run.ledger.missing(scenario).map(|record| record.key.clone()).collect();
         let at_ms = run.now_ms();
@@ -141,6 +156,8 @@ fn play(run: &mut CheckRun, record: &mut ScenarioRecord) -> Result<(), CheckErro
         }
         record.stall = Some(Stall { at_ms, keys, has_recovered });
     }
+
+    // A service that only produces has no inputs to miss, so the cluster counts its losses.
     if run.sources.is_empty() {
         run.wait_for_partitions(|partition| partition.leader.is_some())?;
         let ledgers = run.api.topic_ledgers().unwrap_or_default();
@@ -171,6 +188,7 @@ fn wait_for_late_outputs(
             record.is_stuck() || run.now_ms() >= record.end_ms + run.stuck_ms()
         })
     };
+
     if !is_decided(run) {
         on_progress(None);
         run.wait(run.stuck_ms(), is_decided)?;
@@ -188,6 +206,8 @@ fn select_scenarios(options: &CheckOptions) -> impl Iterator<Item = Scenario> {
     })
 }
 
+/// Why a scenario does not apply to the service, or cannot run after the `earlier` ones, of which
+/// the first is the run without faults.
 fn reason_to_skip(
     run: &CheckRun,
     scenario: Scenario,
@@ -198,6 +218,7 @@ fn reason_to_skip(
         RetriableError,
     };
     use Scenario::{RepeatedInput, RollingRestart, SecondInstance, Sigterm, Zombie};
+
     let is_about_writes =
         matches!(scenario, LeaderDies | LostResponse | RetriableError | FinalError);
     let needs_no_input =
@@ -205,6 +226,7 @@ fn reason_to_skip(
     let needs_no_topic =
         needs_no_input || matches!(scenario, KillAfterCommit | Sigterm | RepeatedInput);
     let has_input_command = matches!(run.options.source, InputSource::Command(_));
+
     let reason = match scenario {
         Scenario::NoFaults => return None,
         _ if earlier[0].skipped.is_some() => "the run without faults has failed",
@@ -232,6 +254,7 @@ fn reason_to_skip(
     Some(reason.to_owned())
 }
 
+/// Runs the steps of a scenario. The inner error is the reason why its fault could not be applied.
 fn inject(run: &mut CheckRun, scenario: Scenario) -> StepResult {
     match scenario {
         Scenario::NoFaults => Ok(Ok(())),
@@ -272,6 +295,7 @@ impl OutputTarget {
         let of_topic =
             || partitions.iter().filter(|(partition, _)| *partition.topic == *self.topic);
         let partition = of_topic().next()?.0.partition;
+
         let records = of_topic().map(|(_, count)| count).sum();
         let left = self.passes.checked_sub(records);
         self.passes = left.unwrap_or(0);
@@ -288,7 +312,9 @@ fn output_targets(run: &CheckRun) -> Vec<OutputTarget> {
         let outputs =
             run.ledger.specification.as_ref().map_or(1, |known| known.most_outputs(&topic));
         targets.push(OutputTarget { topic: topic.clone(), passes: 0 });
-        targets.extend((outputs > 1).then(|| OutputTarget { topic, passes: outputs - 1 }));
+        if outputs > 1 {
+            targets.push(OutputTarget { topic, passes: outputs - 1 });
+        }
     }
     targets
 }
@@ -321,6 +347,7 @@ fn wait_for_first_commits(run: &mut CheckRun) -> Result<(), CheckError> {
         .map(|output| output.at_ms)
         .min();
     let left_ms = (first_ms.unwrap_or(0) + COMMIT_INTERVAL_MS).saturating_sub(run.now_ms());
+
     let has_commits = |run: &mut CheckRun| {
         let traffic = run.traffic();
         traffic.input_topics.is_empty()
@@ -361,6 +388,17 @@ fn wait_for_output(run: &mut CheckRun, limit_ms: u64) -> Result<bool, CheckError
     let finished = run.ledger.finished_count();
     run.start_load();
     run.wait(limit_ms, |run| run.ledger.finished_count() > finished)
+}
+
+/// Starts the load, and waits until the service is at work: until a request is held, or without
+/// output topics until it has a new output. Returns false after the timeout.
+fn wait_for_work(run: &mut CheckRun, is_held: RequestFilter) -> Result<bool, CheckError> {
+    if run.writes_topics() {
+        let trigger = hold_under_load(run, is_held, run.stuck_ms())?;
+        Ok(trigger.is_some())
+    } else {
+        wait_for_output(run, run.stuck_ms())
+    }
 }
 
 /// Whether the service has committed a record of this scenario that lacks an output.

@@ -3,7 +3,7 @@
 use super::{COMMIT_INTERVAL_MS, DELAY_MS, FAULT_MS, OutputTarget, StepResult};
 use super::{
     has_committed_unfinished, hold_if, hold_under_load, is_output, no_trigger, output_targets,
-    publishes_output, wait_for_output,
+    publishes_output, wait_for_output, wait_for_work,
 };
 use crate::options::CheckError;
 use crate::run::{CheckRun, Interruption};
@@ -33,15 +33,16 @@ pub(super) fn kill_with_output_held(run: &mut CheckRun, mut target: OutputTarget
     let mut held: Option<TopicPartition> = None;
     run.set_rule(move |request| match &request.kind {
         RequestKind::Output { partitions, is_transactional: false, .. } => {
-            held = held.take().or_else(|| {
-                target
-                    .partition_in(request)
-                    .map(|number| TopicPartition::new(&target.topic, number))
-            });
+            if held.is_none()
+                && let Some(number) = target.partition_in(request)
+            {
+                held = Some(TopicPartition::new(&target.topic, number));
+            }
             hold_if(partitions.iter().any(|(partition, _)| held.as_ref() == Some(partition)))
         }
         kind => hold_if(*kind == RequestKind::EndTransaction),
     });
+
     run.start_load();
     if !run.wait(run.stuck_ms(), |run| {
         has_committed_unfinished(run) || run.traffic().trigger.is_some()
@@ -79,26 +80,24 @@ pub(super) fn kill_with_output_held(run: &mut CheckRun, mut target: OutputTarget
 /// Writes to a database cannot be held, but the process can.
 pub(super) fn kill_at_commit(run: &mut CheckRun) -> StepResult {
     let commit_count = |run: &CheckRun| run.traffic().commits.values().map(Vec::len).sum::<usize>();
-    if hold_under_load(run, |request| request.kind == RequestKind::Commit, COMMIT_INTERVAL_MS)?
-        .is_some()
-    {
+    let held_commit =
+        hold_under_load(run, |request| request.kind == RequestKind::Commit, COMMIT_INTERVAL_MS)?;
+    if held_commit.is_some() {
         let commits = commit_count(run);
         run.signal(0, Signal::STOP);
         run.clear_rule();
         run.wait(FAULT_MS, |run| commit_count(run) > commits)?;
     }
+
     run.kill(0);
     Ok(Ok(()))
 }
 
 pub(super) fn terminate_under_load(run: &mut CheckRun) -> StepResult {
-    let is_triggered = match run.writes_topics() {
-        true => hold_under_load(run, publishes_output, run.stuck_ms())?.is_some(),
-        false => wait_for_output(run, run.stuck_ms())?,
-    };
-    if !is_triggered {
+    if !wait_for_work(run, publishes_output)? {
         return no_trigger();
     }
+
     run.run_for(DELAY_MS)?;
     run.signal(0, Signal::TERM);
     // A service that flushes waits for the brokers.
@@ -111,6 +110,7 @@ pub(super) fn kill_before_commit(run: &mut CheckRun) -> StepResult {
     let finished = run.ledger.finished_count();
     run.set_rule(|request| hold_if(request.kind == RequestKind::Commit));
     run.start_load();
+
     // A service that commits first writes nothing while its commit is held.
     let is_triggered = run.wait(run.stuck_ms(), |run| {
         let now_ms = run.now_ms();
@@ -120,6 +120,7 @@ pub(super) fn kill_before_commit(run: &mut CheckRun) -> StepResult {
     if !is_triggered {
         return no_trigger();
     }
+
     run.kill(0);
     Ok(Ok(()))
 }
@@ -147,12 +148,14 @@ fn start_second_instance(
         }
         hold_if(keeps(request))
     });
+
     run.start_instance(false)?;
     let mut request = None;
     run.wait(run.startup_ms + run.stuck_ms().max(run.startup_ms + TAKEOVER_MS), |run| {
         request = requests.try_recv().ok();
         request.is_some() || run.instances[1].process.is_none()
     })?;
+
     let reason = match request {
         Some(RequestKind::ReusesId(setting, id)) => {
             format!("two instances have the {setting} {id}: use {{instance}}")
@@ -161,6 +164,7 @@ fn start_second_instance(
         None => describe_second_exit(run)
             .unwrap_or_else(|| "a second instance does not join the group".to_owned()),
     };
+
     run.kill(1);
     run.run_for(DELAY_MS)?;
     run.remove_instance();
@@ -178,12 +182,14 @@ fn describe_second_exit(run: &CheckRun) -> Option<String> {
 fn stop_second_instance(run: &mut CheckRun) -> Result<(), CheckError> {
     run.clear_rule();
     run.settle()?;
+
     run.instances[1].restarts = false;
     if run.instances[1].process.is_some() {
         run.signal(1, Signal::TERM);
         run.wait_for_shutdown(1)?;
     }
     run.remove_instance();
+
     // The first instance works on while it learns of the rebalance.
     run.start_load();
     run.run_for(DELAY_MS)
@@ -194,31 +200,33 @@ pub(super) fn add_second_instance(run: &mut CheckRun) -> StepResult {
     if let Err(reason) = start_second_instance(run, |_| false)? {
         return Ok(Err(reason));
     }
+
     // The rebalance meets records that are processed and not committed.
     wait_for_output(run, COMMIT_INTERVAL_MS)?;
     run.clear_rule();
     run.wait(TAKEOVER_MS, |run| {
         !run.traffic().input_readers.is_subset(&first) || run.instances[1].process.is_none()
     })?;
+
     let applied = describe_second_exit(run).map_or(Ok(()), Err);
     run.instances[1].restarts = applied.is_ok();
     stop_second_instance(run)?;
     Ok(applied)
 }
 
+/// Suspends the first instance in the middle of its work, lets a second one take over its
+/// partitions, and resumes the first one as a zombie.
 pub(super) fn suspend_instance(run: &mut CheckRun) -> StepResult {
     let is_write = |request: &ServiceRequest| {
         is_output(request) || request.kind == RequestKind::AddToTransaction
     };
-    let is_triggered = match run.writes_topics() {
-        true => hold_under_load(run, is_write, run.stuck_ms())?.is_some(),
-        false => wait_for_output(run, run.stuck_ms())?,
-    };
-    if !is_triggered {
+    if !wait_for_work(run, is_write)? {
         return no_trigger();
     }
+
     run.signal(0, Signal::STOP);
     run.run_for(DELAY_MS)?;
+
     // Its requests in flight arrive when it returns.
     let suspended: BTreeSet<ConnectionId> = run.traffic().connections.clone();
     let of_zombie = move |request: &ServiceRequest| suspended.contains(&request.connection);
@@ -234,6 +242,7 @@ pub(super) fn suspend_instance(run: &mut CheckRun) -> StepResult {
                 .all(|it| it.scenario != run.scenario || !it.lacks_output())
         })?;
     }
+
     let joins = run.traffic().joins.len();
     let interruptions = run.interruptions.len();
     run.add_note("instance 1 continues");

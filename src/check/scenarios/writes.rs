@@ -33,11 +33,18 @@ fn apply_once(
     fault: Action,
 ) -> StepResult {
     run.run_for(DELAY_MS)?;
+
     let mut fault = Some(fault);
-    run.set_rule(move |request| fault.take_if(|_| is_target(request)).unwrap_or(Action::Execute));
+    run.set_rule(move |request| {
+        if fault.is_none() || !is_target(request) {
+            return Action::Execute;
+        }
+        fault.take().unwrap_or(Action::Execute)
+    });
     if run.wait_for_trigger(run.stuck_ms())?.is_none() {
         return no_trigger();
     }
+
     // Further records lead to a commit, and so to the loss of a record whose error was ignored.
     run.run_for(DELAY_MS).map(Ok)
 }
@@ -49,8 +56,11 @@ pub(super) fn fail_with_retriable_error(run: &mut CheckRun, target: OutputTarget
     if let Err(reason) = fail_once(run, &target, ERROR)? {
         return Ok(Err(reason));
     }
+
     fail_for(run, target, ERROR, RETRIABLE_ERROR_MS)?;
     run.clear_rule();
+
+    // A service that only produces gets time to send the refused records again.
     if run.sources.is_empty() {
         let has_exited = run.interruptions.iter().any(|(at_ms, _)| *at_ms >= started_ms);
         let until = run.now_ms() + run.stuck_ms();
@@ -74,9 +84,11 @@ pub(super) fn fail_with_final_error(run: &mut CheckRun, target: OutputTarget) ->
     } else {
         ErrorCode::UnknownServerError
     };
+
     if let Err(reason) = fail_once(run, &target, error)? {
         return Ok(Err(reason));
     }
+
     run.clear_rule();
     if run.settle_unless(|run, idle_ms| idle_ms >= FINAL_ERROR_MS + run.startup_ms)?
         && has_all_outputs(run)
@@ -95,6 +107,7 @@ fn fail_retry_topics(run: &mut CheckRun, target: OutputTarget) -> Result<(), Che
     if retry_topics.is_empty() || !run.settle()? || !has_all_outputs(run) {
         return Ok(());
     }
+
     run.traffic().output_topics.extend(retry_topics.clone());
     run.traffic().faulted_retry_topics.extend(retry_topics.clone());
     let interruptions = run.interruptions.len();
@@ -105,6 +118,7 @@ fn fail_retry_topics(run: &mut CheckRun, target: OutputTarget) -> Result<(), Che
             .find(|topic| *topic == target.topic || retry_topics.contains(topic))
             .map_or(Action::Execute, |topic| Action::Fail(ErrorCode::UnknownServerError, topic))
     });
+
     run.start_load();
     let waited = run.wait(FINAL_ERROR_MS, |run| run.interruptions.len() > interruptions);
     run.traffic().output_topics = outputs;
@@ -119,6 +133,7 @@ fn fail_once(run: &mut CheckRun, target: &OutputTarget, error: ErrorCode) -> Ste
     if run.wait_for_trigger(run.stuck_ms())?.is_none() {
         return no_trigger();
     }
+
     apply_once(
         run,
         move |request| failed.partition_in(request).is_some(),
@@ -139,10 +154,12 @@ fn fail_for(
         Some(_) => Action::Fail(error, target.topic.clone()),
         None => Action::Execute,
     });
+
     run.start_load();
     if run.wait_for_trigger(run.stuck_ms().min(duration_ms + run.startup_ms))?.is_none() {
         return Ok(());
     }
+
     run.wait(duration_ms, |run| {
         let traffic = run.traffic();
         let now_ms = run.now_ms();
