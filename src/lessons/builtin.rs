@@ -83,6 +83,7 @@ pub fn parse_builtin(name: &str) -> Option<Lesson> {
             .find(|(known, _)| *known == name)
             .map(|(_, source)| (format!("{folder}/{name}.md"), *source))
     };
+
     let (file, source) =
         find("demos", BUILTIN_LESSONS).or_else(|| find("demos/incidents", BUILTIN_INCIDENTS))?;
     Some(crate::parse_lesson(&file, source).unwrap_or_else(|error| panic!("{error}")))
@@ -125,13 +126,11 @@ pub fn lesson(name: &str) -> Option<&'static Arc<Lesson>> {
 
 /// The built-in lesson that a mistyped name probably means.
 pub fn nearest_lesson_name(typed: &str) -> Option<&'static str> {
-    let names = || {
-        BUILTIN_LESSONS
-            .iter()
-            .chain(BUILTIN_INCIDENTS)
-            .map(|(name, _)| *name)
-            .filter(|_| (3..100).contains(&typed.len()))
-    };
+    if !(3..100).contains(&typed.len()) {
+        return None;
+    }
+
+    let names = || BUILTIN_LESSONS.iter().chain(BUILTIN_INCIDENTS).map(|(name, _)| *name);
     nearest_name(typed, names()).or_else(|| names().find(|name| name.contains(typed)))
 }
 

@@ -115,19 +115,16 @@ impl CourseItem {
         let CourseItemKind::Lesson { name, question, common_answer } = self.content else {
             return None;
         };
+
         let found = lesson(name).expect("it ships");
-        let mut question_parts =
+        let mut questions =
             found.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
-                LessonSceneElement::Question(question_parts) => Some(question_parts),
+                LessonSceneElement::Question(question) => Some(question),
                 LessonSceneElement::Text(_)
                 | LessonSceneElement::Commands(_)
                 | LessonSceneElement::HiddenCommands(_) => None,
             });
-        Some((
-            found,
-            question_parts.nth(question).expect("the lesson has this question"),
-            common_answer,
-        ))
+        Some((found, questions.nth(question).expect("the lesson has this question"), common_answer))
     }
 }
 

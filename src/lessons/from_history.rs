@@ -43,6 +43,7 @@ fn is_kept(entry: &CommandHistoryEntry) -> bool {
 /// The topics that a command needs or creates.
 fn command_topics(command: &Command) -> Vec<String> {
     let topic = |partition: &PartitionArg| vec![partition.topic.clone()];
+
     match command {
         Command::Stop { who: BrokerSelector::LeaderOf(partition) }
         | Command::Kill { who: BrokerSelector::LeaderOf(partition) }
@@ -85,6 +86,19 @@ fn external_topic_create_commands(
         TopicCommand::Create { name, .. } => Some(name.clone()),
         _ => None,
     };
+    let create_command = |name: String| {
+        let found = existing.iter().find(|one| name_of(one).as_ref() == Some(&name));
+        found.cloned().unwrap_or(TopicCommand::Create {
+            name,
+            partitions: None,
+            replicas: None,
+            assignment: None,
+            config: Vec::new(),
+            if_not_exists: false,
+        })
+    };
+
+    // A topic that a command names before any command has created it is another client's.
     let mut known = BTreeSet::new();
     let mut needed = Vec::new();
     for command in entries.iter().map(|entry| &entry.command) {
@@ -97,24 +111,17 @@ fn external_topic_create_commands(
                     .filter(|name| !kafkarium_protocol::topic_names::is_internal(name))
                 {
                     if known.insert(name.clone()) {
-                        let create_command =
-                            existing.iter().find(|one| name_of(one).as_ref() == Some(&name));
-                        needed.push(create_command.cloned().unwrap_or(TopicCommand::Create {
-                            name,
-                            partitions: None,
-                            replicas: None,
-                            assignment: None,
-                            config: Vec::new(),
-                            if_not_exists: false,
-                        }));
+                        needed.push(create_command(name));
                     }
                 }
             }
         }
     }
+
     let others =
         existing.iter().filter(|one| name_of(one).is_some_and(|name| !known.contains(&name)));
     needed.extend(others.take(OTHER_TOPICS_MAX).cloned());
+
     let entry = |command| CommandHistoryEntry {
         started_at: Duration::ZERO,
         ended_at: Duration::ZERO,
@@ -148,7 +155,10 @@ fn insert_external_topic(
     else {
         return;
     };
-    let Some(placement) = assignment else { return set_up.insert(0, create) };
+    let Some(placement) = assignment else {
+        set_up.insert(0, create);
+        return;
+    };
 
     let before_use =
         set_up.iter().take_while(|entry| !command_topics(&entry.command).contains(name));
@@ -157,7 +167,8 @@ fn insert_external_topic(
     let first_possible =
         positions.zip(initial_brokers..).find(|(_, brokers)| is_assignable(placement, *brokers));
     if let Some((index, _)) = first_possible {
-        return set_up.insert(index, create);
+        set_up.insert(index, create);
+        return;
     }
 
     let factor = placement.0.iter().map(Vec::len).fold(initial_brokers, usize::min);
@@ -243,12 +254,13 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
     let (before, since) = all.split_at(begin);
     let first =
         since.iter().position(|entry| entry.command.role() == CommandRole::Fault).unwrap_or(0);
+
     let mut set_up: Vec<CommandHistoryEntry> =
         before.iter().filter(|entry| entry.command.role() == CommandRole::Setup).cloned().collect();
-
     set_up.extend(
         since[..first].iter().filter(|entry| entry.command.role() == CommandRole::Setup).cloned(),
     );
+
     let done: Vec<&CommandHistoryEntry> =
         since[first..].iter().filter(|entry| is_kept(entry)).collect();
     let included: Vec<&CommandHistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
@@ -259,6 +271,7 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
     let lines: Vec<String> = done.iter().map(|entry| entry.command.to_string()).take(3).collect();
     let mut text = format_lesson_header(history, name, &lines.join(", "));
     write_setup_commands(&mut text, &set_up, done[0].started_at);
+
     let mut until = done[0].started_at;
     for entry in &done {
         write_history_entry(
@@ -269,6 +282,7 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
         );
         until = entry.ended_at;
     }
+
     if let Some(line) = format_run_line(history.now.saturating_sub(until)) {
         write!(text, "\n## Afterwards\n\nThe cluster continues.\n\n```kafkarium\n{line}\n```\n")
             .expect("a string takes it");
@@ -280,6 +294,7 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
 pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
     let all = &history.entries;
     let since = &all[lesson_start_index(all).unwrap_or(0)..];
+
     let mut duration = Duration::ZERO;
     let mut until = None;
     let from_fault = since.iter().skip_while(|entry| entry.command.role() != CommandRole::Fault);
@@ -300,6 +315,7 @@ fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str
         0 => String::new(),
         count => format!("dedicated-controllers: {count}\n"),
     };
+
     format!(
         "---\ntitle: {title}\nteaches: how a cluster reacts to {lines}\nneeds: \
          {brokers}\n{controllers}seed: {seed}\n{live}---\nA cluster of {brokers} starts.\n"
@@ -308,10 +324,14 @@ fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str
 
 /// A user's text, so that Markdown shows it as it is.
 fn escape_markdown(text: &str) -> String {
-    let needs_escape = |letter: &char| "\\`*_[]<>&#!".contains(*letter);
-    text.chars()
-        .flat_map(|letter| needs_escape(&letter).then_some('\\').into_iter().chain([letter]))
-        .collect()
+    let mut escaped = String::new();
+    for letter in text.chars() {
+        if "\\`*_[]<>&#!".contains(letter) {
+            escaped.push('\\');
+        }
+        escaped.push(letter);
+    }
+    escaped
 }
 
 /// Writes the commands before the first fault, at most two seconds apart.
@@ -319,6 +339,7 @@ fn write_setup_commands(text: &mut String, set_up: &[CommandHistoryEntry], end: 
     if set_up.is_empty() {
         return;
     }
+
     text.push_str("\n```kafkarium\n");
     let next = set_up.iter().skip(1).map(|entry| entry.started_at).chain([end]);
     for (entry, next) in set_up.iter().zip(next) {
@@ -332,6 +353,7 @@ fn write_setup_commands(text: &mut String, set_up: &[CommandHistoryEntry], end: 
     text.push_str("```\n");
 }
 
+/// Writes the pause `after` the previous command, and then a scene with this one.
 fn write_history_entry(
     text: &mut String,
     entry: &CommandHistoryEntry,
@@ -342,6 +364,7 @@ fn write_history_entry(
         writeln!(text, "\nThe cluster continues.\n\n```kafkarium\n{line}\n```")
             .expect("a string takes it");
     }
+
     let title = escape_markdown(&capitalize(&entry.command.to_string()));
     writeln!(
         text,

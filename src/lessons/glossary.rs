@@ -358,6 +358,7 @@ fn find_word(text: &str, word: &str) -> Option<usize> {
     } else {
         (text.to_ascii_lowercase(), word.to_ascii_lowercase())
     };
+
     let is_full_word = |at: &usize| {
         let after = &text[at + word.len()..];
         let after = after.strip_prefix('s').unwrap_or(after);

@@ -12,11 +12,13 @@ pub(crate) fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), S
     if line.is_empty() {
         return Ok(());
     }
+
     let Some((key, value)) = line.split_once(':') else {
         return Err(format!("`{line}` is not a line of a header: write `seed: 7`"));
     };
     let value = value.trim();
     let number = |text: &str| text.parse::<u64>().map_err(|_| format!("`{text}` is not a number"));
+
     match key.trim() {
         "title" => lesson.title = value.to_owned(),
         "teaches" => lesson.teaches = value.to_owned(),

@@ -29,6 +29,7 @@ pub(crate) fn parse_standard_checks(value: &str) -> Result<Vec<StandardCheck>, S
             ));
         }
     };
+
     if let Some(unknown) = waived.iter().find(|word| !names.contains(word)) {
         return Err(format!("`{unknown}` is not a standard check: {}", names.join(", ")));
     }
@@ -42,6 +43,7 @@ pub(crate) fn add_incident_block(
     commands: LessonCommandBlock,
     text: &str,
 ) -> Result<(), String> {
+    // The first comment of a block is its requirement, and the following ones are the consequence.
     let with_comments = |commands| {
         let mut comments =
             text.lines().skip(1).map_while(|line| Some(line.trim().strip_prefix('#')?.trim()));
@@ -50,6 +52,7 @@ pub(crate) fn add_incident_block(
         let consequence = comments.collect::<Vec<_>>().join(" ");
         Ok::<_, String>(IncidentRepairRequirement { requirement, consequence, commands })
     };
+
     match role {
         "setup" => incident.setup.lines.extend(commands.lines),
         "constraint" => incident.constraints.push(with_comments(commands)?),
@@ -74,33 +77,31 @@ pub(crate) fn add_incident_block(
 pub(crate) fn incident_problem(lesson: &Lesson, incident: &Incident) -> Option<String> {
     let is_text = |part: &LessonSceneElement| matches!(part, LessonSceneElement::Text(_));
     let has_symptom = incident.symptom.is_some();
-    let requirements = [
-        (!incident.cause.lines.is_empty(), "a block `kafkarium cause`"),
-        (!incident.question.choices.is_empty(), "a question `> [!CAUSE]`"),
-        (
-            has_symptom || incident.standard_checks.is_empty(),
-            "a block `kafkarium symptom` for its standard checks",
-        ),
-        (
-            has_symptom || !incident.checks.is_empty(),
-            "a block `kafkarium symptom` or `kafkarium check`",
-        ),
-        (!incident.solution.lines.is_empty(), "a block `kafkarium solution`"),
-        (lesson.scenes.len() >= 2, "its symptom, and then a heading with what happened"),
-        (
-            lesson.scenes.iter().flat_map(|scene| &scene.parts).all(is_text),
-            "a second word in every tag, and no [!PREDICT]",
-        ),
-    ];
-    requirements
-        .into_iter()
-        .find(|(is_met, _)| !is_met)
-        .map(|(_, what)| format!("an incident needs {what}"))
+
+    let missing = if incident.cause.lines.is_empty() {
+        "a block `kafkarium cause`"
+    } else if incident.question.choices.is_empty() {
+        "a question `> [!CAUSE]`"
+    } else if !has_symptom && !incident.standard_checks.is_empty() {
+        "a block `kafkarium symptom` for its standard checks"
+    } else if !has_symptom && incident.checks.is_empty() {
+        "a block `kafkarium symptom` or `kafkarium check`"
+    } else if incident.solution.lines.is_empty() {
+        "a block `kafkarium solution`"
+    } else if lesson.scenes.len() < 2 {
+        "its symptom, and then a heading with what happened"
+    } else if !lesson.scenes.iter().flat_map(|scene| &scene.parts).all(is_text) {
+        "a second word in every tag, and no [!PREDICT]"
+    } else {
+        return None;
+    };
+    Some(format!("an incident needs {missing}"))
 }
 
 /// The partitions, groups and clients that a command creates.
 fn created_by(command: &Command) -> Vec<(EvidenceKind, String)> {
     let group = |group: &Option<String>| group.clone().map(|name| (EvidenceKind::Group, name));
+
     match command {
         Command::Topic(TopicCommand::Create { name, partitions, assignment, .. }) => {
             let assigned = assignment.as_ref().map(|assignment| assignment.0.len());
@@ -133,6 +134,7 @@ pub(crate) fn list_evidence_subjects(
     controllers: u8,
 ) -> Result<(), (usize, String)> {
     let Some(evidence) = &mut incident.evidence else { return Ok(()) };
+
     // Sorted by name, so that the order of the file gives nothing away.
     let mut all: BTreeSet<_> =
         (1..=brokers).map(|id| (EvidenceKind::Broker, id.to_string())).collect();
@@ -146,12 +148,15 @@ pub(crate) fn list_evidence_subjects(
             all.extend(created_by(command));
         }
     }
+
     let subject = |(kind, name): (EvidenceKind, String)| EvidenceSubject {
         kind,
         label: format!("{} {name}", kind.name()),
         is_right: false,
     };
     evidence.subjects = all.into_iter().map(subject).collect();
+
+    // The right subjects are those that the text of the evidence names in code spans.
     let error = |reason: String| Err((evidence.text.line, reason));
     for span in &evidence.text.spans {
         let LessonTextSpan::Code(code) = span else { continue };
@@ -165,6 +170,7 @@ pub(crate) fn list_evidence_subjects(
             None => {}
         }
     }
+
     if evidence
         .subjects
         .chunk_by(|one, next| one.kind == next.kind)

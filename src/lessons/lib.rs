@@ -1,4 +1,5 @@
-//! Lessons as texts: the parser, the lessons that ship, their terms, and courses made of them.
+//! Lessons and incidents as texts: their Markdown, its parser and variables, the lessons that ship,
+//! their terms, and courses made of them.
 //!
 //! Invariant: a lesson is parsed completely before it starts, and errors have their line
 //! ([`parse_lesson`]).

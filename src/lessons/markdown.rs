@@ -24,8 +24,11 @@ const MARKERS: [&str; 5] = ["PREDICT", "CAUSE", "HINT", "REPAIR", "EVIDENCE"];
 const QUESTION_MARKERS: [&str; 2] = ["PREDICT", "CAUSE"];
 /// GitHub's alerts, which are shown with their name: `[!NOTE]`.
 const ALERTS: [&str; 5] = ["Note", "Tip", "Important", "Warning", "Caution"];
-/// The beginning of a task, and of one that is done.
-pub(crate) const TASK_PREFIXES: [&str; 2] = ["[ ] ", "[x] "];
+/// The beginning of a task that is not done.
+const OPEN_TASK_PREFIX: &str = "[ ] ";
+/// The beginning of a task that is done, which marks the right choice of a question.
+pub(crate) const DONE_TASK_PREFIX: &str = "[x] ";
+pub(crate) const TASK_PREFIXES: [&str; 2] = [OPEN_TASK_PREFIX, DONE_TASK_PREFIX];
 /// The most lists and quotes inside each other.
 const DEPTH_MAX: usize = 10;
 
@@ -95,9 +98,12 @@ impl MarkdownReader {
         line: usize,
     ) -> Result<(), ErrorAtLine> {
         self.line = line;
-        if let (Some(link), false) = (self.links.last_mut(), matches!(event, Event::End(_))) {
+        if let Some(link) = self.links.last_mut()
+            && !matches!(event, Event::End(_))
+        {
             link.has_text = true;
         }
+
         match event {
             Event::Start(Tag::CodeBlock(CodeBlockKind::Indented))
                 if begins_with_commands(&source[range.clone()]) =>
@@ -109,6 +115,7 @@ impl MarkdownReader {
                 ));
             }
             Event::Start(tag) => self.start_tag(tag)?,
+
             Event::End(TagEnd::TableCell) => {
                 self.cell_end = range.end;
                 self.push_span(LessonTextSpan::CellBreak);
@@ -128,6 +135,7 @@ impl MarkdownReader {
                 self.push_span(LessonTextSpan::LineBreak);
             }
             Event::End(tag) => self.end_tag(tag)?,
+
             Event::Text(text) | Event::Html(text) => match &mut self.raw_text {
                 Some(raw_text) => raw_text.push_str(&text),
                 None => self.push_text(&text),
@@ -140,6 +148,7 @@ impl MarkdownReader {
                 }
                 Err(_) => LessonTextSpan::Code(code.to_string()),
             }),
+
             // The lines after the first one of a choice are its explanation.
             Event::SoftBreak | Event::HardBreak if self.is_in_choice() => self.end_paragraph()?,
             // A marker after other text of its quote gets its error as a paragraph of its own.
@@ -152,7 +161,9 @@ impl MarkdownReader {
             }
             Event::SoftBreak => self.push_text(" "),
             Event::HardBreak => self.push_span(LessonTextSpan::LineBreak),
-            Event::TaskListMarker(is_done) => self.push_text(TASK_PREFIXES[usize::from(is_done)]),
+
+            Event::TaskListMarker(true) => self.push_text(DONE_TASK_PREFIX),
+            Event::TaskListMarker(false) => self.push_text(OPEN_TASK_PREFIX),
             Event::Rule => {
                 self.start_block(ParagraphKind::Rule)?;
                 self.end_paragraph()?;
@@ -163,12 +174,14 @@ impl MarkdownReader {
         Ok(())
     }
 
+    /// Opens the block, container or inline element that a tag begins.
     fn start_tag(&mut self, tag: Tag<'_>) -> Result<(), ErrorAtLine> {
         match tag {
             Tag::Heading { .. } => {
                 self.start_block(ParagraphKind::Prose)?;
                 self.emphasis_depth += 1;
             }
+
             Tag::BlockQuote(_) => self.start_container(ParagraphContainer::Quote)?,
             Tag::List(first_number) => self.list_numbers.push(first_number),
             Tag::Item => {
@@ -178,6 +191,7 @@ impl MarkdownReader {
                 self.start_container(ParagraphContainer::Item(number))?;
                 self.open_paragraph().is_item = true;
             }
+
             Tag::CodeBlock(kind) => {
                 if let CodeBlockKind::Fenced(tag) = kind {
                     check_code_tag(&tag).map_err(|reason| (self.line, reason))?;
@@ -199,6 +213,7 @@ impl MarkdownReader {
                     columns.into_iter().map(alignment).collect(),
                 ))?;
             }
+
             Tag::Emphasis | Tag::Strong => self.emphasis_depth += 1,
             Tag::Link { link_type, dest_url, title, .. } => {
                 let is_text = matches!(link_type, LinkType::Autolink | LinkType::Email);
@@ -218,29 +233,31 @@ impl MarkdownReader {
         Ok(())
     }
 
+    /// Closes what a tag has begun. The end of a block also ends the open paragraph, and the end of
+    /// an inline element does not.
     fn end_tag(&mut self, tag: TagEnd) -> Result<(), ErrorAtLine> {
         match tag {
             TagEnd::Heading(_) => {
                 self.emphasis_depth = 0;
-                let is_scene = !self.is_in_quote();
-                let title = self
-                    .paragraph
-                    .take_if(|_| is_scene)
-                    .map(|heading| heading.text().replace('\n', " "));
-                self.blocks.extend(title.map(MarkdownBlock::Heading));
+                if !self.is_in_quote()
+                    && let Some(heading) = self.paragraph.take()
+                {
+                    self.blocks.push(MarkdownBlock::Heading(heading.text().replace('\n', " ")));
+                }
             }
             TagEnd::BlockQuote(_) | TagEnd::Item => {
                 self.end_paragraph()?;
-                let quote = self.marked_quote.take_if(|quote| quote.depth == self.containers.len());
-                self.blocks.extend(
-                    quote.map(|quote| MarkdownBlock::MarkedQuote(quote.marker, quote.paragraphs)),
-                );
+                let depth = self.containers.len();
+                if let Some(quote) = self.marked_quote.take_if(|quote| quote.depth == depth) {
+                    self.blocks.push(MarkdownBlock::MarkedQuote(quote.marker, quote.paragraphs));
+                }
                 self.containers.pop();
                 self.is_quote_new = false;
             }
             TagEnd::List(_) => {
                 self.list_numbers.pop();
             }
+
             TagEnd::CodeBlock => {
                 let code = self.raw_text.take().unwrap_or_default().replace('\t', "    ");
                 for line in code.lines() {
@@ -252,6 +269,7 @@ impl MarkdownReader {
                 let html = self.raw_text.take().unwrap_or_default();
                 self.read_html_block(&html, self.line)?;
             }
+
             TagEnd::Emphasis | TagEnd::Strong => {
                 self.emphasis_depth = self.emphasis_depth.saturating_sub(1);
                 return Ok(());
@@ -262,6 +280,7 @@ impl MarkdownReader {
             }
             _ => {}
         }
+
         self.end_paragraph()
     }
 
@@ -271,6 +290,7 @@ impl MarkdownReader {
         if !has_text {
             self.push_text(&address);
         }
+
         let last_span = self.open_paragraph().spans.last();
         let is_shown = is_image
             || last_span.is_some_and(|span| span.text().rsplit(' ').next() == Some(&*address));
@@ -309,6 +329,7 @@ impl MarkdownReader {
             text.push_str(&rest[..start]);
             rest = after;
         }
+
         text.push_str(rest);
         self.push_text(&text.split_whitespace().collect::<Vec<_>>().join(" "));
         Ok(())
@@ -322,6 +343,7 @@ impl MarkdownReader {
                 format!("lists and quotes are nested more than {DEPTH_MAX} levels deep"),
             ));
         }
+
         self.containers.push(container);
         self.is_quote_new = container == ParagraphContainer::Quote;
         Ok(())
@@ -388,6 +410,7 @@ impl MarkdownReader {
         {
             return Ok(());
         }
+
         self.read_marker(&mut paragraph).map_err(|reason| (paragraph.line, reason))?;
         fit_claims(&mut paragraph.spans);
         match &mut self.marked_quote {
@@ -408,22 +431,33 @@ impl MarkdownReader {
         else {
             return Ok(());
         };
+
         let word = text.trim_start_matches(['[', '!', ' ']);
         let opening = &text[..text.len() - word.len()];
         if !(opening.contains("[!") || (begins_quote && opening.contains(['[', '!']))) {
             return Ok(());
         }
+
         let name = word.split(|letter: char| !letter.is_alphanumeric()).next().unwrap_or_default();
         let rest = text.strip_prefix(&format!("[!{name}]")).map(str::to_owned);
         let alert = ALERTS.into_iter().find(|alert| alert.eq_ignore_ascii_case(name));
-        if let (Some(alert), Some(rest), true) = (alert, &rest, begins_quote) {
+        if begins_quote
+            && let Some(alert) = alert
+            && let Some(rest) = &rest
+        {
             text.clone_from(rest);
             paragraph.spans.insert(0, LessonTextSpan::Strong(format!("{alert}:")));
         } else if let Some(marker) = MARKERS.into_iter().find(|marker| is_near(name, marker)) {
-            let Some(rest) = rest.filter(|_| name == marker) else {
-                let written = text.split_inclusive(']').next().unwrap_or_default();
-                return Err(format!("`{written}` is not a marker: did you mean `[!{marker}]`?"));
+            let rest = match rest {
+                Some(rest) if name == marker => rest,
+                _ => {
+                    let written = text.split_inclusive(']').next().unwrap_or_default();
+                    return Err(format!(
+                        "`{written}` is not a marker: did you mean `[!{marker}]`?"
+                    ));
+                }
             };
+
             let quotes =
                 self.containers.iter().filter(|container| **container == ParagraphContainer::Quote);
             if !begins_quote || quotes.count() > 1 {
@@ -432,6 +466,7 @@ impl MarkdownReader {
                      empty line"
                 ));
             }
+
             *text = rest;
             self.marked_quote = Some(OpenMarkedQuote {
                 marker,

@@ -43,8 +43,9 @@ const PLAN_BLOCK_TAG: &str = "plan";
 const OUTPUT_SEPARATOR: &str = "----";
 /// The prefix of a command that has to be refused.
 const MUST_FAIL_PREFIX: &str = "! ";
-/// The beginning and end of hidden commands.
-const HIDDEN_BLOCK_MARKERS: (&str, &str) = ("<!-- kafkarium", "-->");
+/// The first line of a comment with hidden commands.
+const HIDDEN_BLOCK_START: &str = "<!-- kafkarium";
+const HIDDEN_BLOCK_END: &str = "-->";
 
 /// An error in a lesson, with its line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -94,14 +95,10 @@ pub fn reseed_incident(incident: &Lesson, seed: u64) -> Result<Lesson, LessonPar
     )
 }
 
-fn parse_with_seed(
-    file: &str,
-    source: &str,
-    read_plan: FaultPlanValidator,
-    seed: Option<u64>,
-) -> Result<Lesson, LessonParseError> {
+/// A lesson without content, with the defaults of its header.
+fn empty_lesson(file: &str, source: &str) -> Lesson {
     let name = file.rsplit(['/', '\\']).next().unwrap_or(file);
-    let lesson = Lesson {
+    Lesson {
         name: name.strip_suffix(".md").unwrap_or(name).to_owned(),
         file: file.to_owned(),
         title: String::new(),
@@ -120,8 +117,22 @@ fn parse_with_seed(
         scenes: Vec::new(),
         incident: None,
         source: source.to_owned(),
-    };
+    }
+}
+
+/// Parses a lesson or an incident. `seed` replaces that of an incident's header, and decides the
+/// values of its variables and the order of its choices.
+fn parse_with_seed(
+    file: &str,
+    source: &str,
+    read_plan: FaultPlanValidator,
+    seed: Option<u64>,
+) -> Result<Lesson, LessonParseError> {
+    let lesson = empty_lesson(file, source);
     let error_at = |line, reason| LessonParseError { file: file.to_owned(), line, reason };
+
+    // Variables are replaced before the Markdown is parsed, so their fields are read as plain
+    // lines.
     let header = || {
         source
             .lines()
@@ -133,6 +144,7 @@ fn parse_with_seed(
         header()
             .filter_map(move |(line, number)| Some((line.trim().strip_prefix(key)?.trim(), number)))
     };
+
     let seed = seed.or_else(|| field("seed:").last()?.0.parse().ok());
     let mut random = Prng::new(seed.unwrap_or(lesson.seed));
     let mut variables = Vec::new();
@@ -141,11 +153,13 @@ fn parse_with_seed(
             .extend(draw_variables(line, &mut random).map_err(|reason| error_at(number, reason))?);
     }
     let text = replace_variables(source, &variables);
+
     let options = Options::ENABLE_TABLES | Options::ENABLE_TASKLISTS;
     let events = Parser::new_ext(&text, options).into_offset_iter().peekable();
     let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
     let mut reader = LessonParser { source: &text, line_ends, events, read_plan, lesson };
     reader.parse().map_err(|(at, reason)| error_at(reader.line_number_at(at), reason))?;
+
     let mut lesson = reader.lesson;
     match (&mut lesson.incident, field("vary:").next()) {
         (Some(incident), _) => {
@@ -184,11 +198,13 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         (line.checked_sub(2).map_or(0, |previous| self.line_ends[previous] + 1), reason)
     }
 
+    /// Fills the lesson from its header and its text, and checks that it is complete.
     fn parse(&mut self) -> Result<(), ParseErrorAtOffset> {
         self.parse_header()?;
         if self.lesson.title.is_empty() {
             self.lesson.title.clone_from(&self.lesson.name);
         }
+
         self.lesson
             .scenes
             .push(LessonScene { title: self.lesson.title.clone(), parts: Vec::new() });
@@ -197,25 +213,26 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             self.parse_event(event, range, &mut text)?;
         }
         self.remove_empty_scenes();
-        let (problem, teaches) = match &self.lesson.incident {
-            Some(incident) => (
-                incident_problem(&self.lesson, incident),
-                "to find the cause of an incident, and to repair it",
-            ),
-            None => {
-                let is_empty = self.lesson.command_lines().next().is_none();
-                (
-                    is_empty.then(|| {
-                        format!("nothing happens: no block is tagged `{COMMAND_BLOCK_TAG}`")
-                    }),
-                    "what these commands do",
-                )
-            }
-        };
+
         if self.lesson.teaches.is_empty() {
+            let teaches = match self.lesson.incident {
+                Some(_) => "to find the cause of an incident, and to repair it",
+                None => "what these commands do",
+            };
             teaches.clone_into(&mut self.lesson.teaches);
         }
-        problem.map_or(Ok(()), |reason| Err((self.source.len(), reason)))
+
+        let problem = match &self.lesson.incident {
+            Some(incident) => incident_problem(&self.lesson, incident),
+            None if self.lesson.command_lines().next().is_none() => {
+                Some(format!("nothing happens: no block is tagged `{COMMAND_BLOCK_TAG}`"))
+            }
+            None => None,
+        };
+        match problem {
+            Some(reason) => Err((self.source.len(), reason)),
+            None => Ok(()),
+        }
     }
 
     /// Parses the block that begins with this event if it runs, and passes any other event to the
@@ -239,11 +256,13 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         let role = opening
             .strip_prefix(COMMAND_BLOCK_TAG)
             .filter(|role| role.is_empty() || role.starts_with([' ', '\t']));
-        let is_hidden = opening == HIDDEN_BLOCK_MARKERS.0 && event == Event::Start(Tag::HtmlBlock);
+        let is_hidden = opening == HIDDEN_BLOCK_START && event == Event::Start(Tag::HtmlBlock);
+
         if role.is_none() && !is_hidden && opening != PLAN_BLOCK_TAG {
             let result = text.read(event, source, range, line);
             return self.take_text(result, text);
         }
+
         self.take_text(text.end_paragraph(), text)?;
         match role {
             Some("") => {
@@ -254,8 +273,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             None if is_hidden => {
                 let block = self.parse_hidden_block(&range)?;
                 self.push_scene_element(LessonSceneElement::HiddenCommands(block));
+
+                // Text can follow the comment in its last line.
                 let after = source[range.clone()]
-                    .split_once(HIDDEN_BLOCK_MARKERS.1)
+                    .split_once(HIDDEN_BLOCK_END)
                     .map_or("", |(_, after)| after);
                 self.take_text(
                     text.read_html_block(after, self.line_number_at(range.end - 1)),
@@ -276,6 +297,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         text: &mut MarkdownReader,
     ) -> Result<(), ParseErrorAtOffset> {
         result.map_err(|error| self.error_at_offset(error))?;
+
         for block in text.blocks.drain(..) {
             match block {
                 MarkdownBlock::Heading(title) => {
@@ -322,7 +344,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             .map_err(|reason| (range.start, reason))
     }
 
-    /// Parses a question, or a hint.
+    /// Adds a quote with a marker to the lesson: as a question, a hint, or an incident's evidence.
     fn parse_quote(&mut self, marker: &str, paragraphs: Vec<Paragraph>) -> Result<(), ErrorAtLine> {
         match marker {
             "PREDICT" => {
@@ -331,18 +353,14 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             "CAUSE" => {
                 self.lesson.incident.get_or_insert_default().question = parse_question(paragraphs)?
             }
-            "HINT" => self
-                .lesson
-                .incident
-                .get_or_insert_default()
-                .hints
-                .push(join_paragraphs(&paragraphs)),
-            "REPAIR" => self
-                .lesson
-                .incident
-                .get_or_insert_default()
-                .repair_hints
-                .push(join_paragraphs(&paragraphs)),
+            "HINT" => {
+                let incident = self.lesson.incident.get_or_insert_default();
+                incident.hints.push(join_paragraphs(&paragraphs));
+            }
+            "REPAIR" => {
+                let incident = self.lesson.incident.get_or_insert_default();
+                incident.repair_hints.push(join_paragraphs(&paragraphs));
+            }
             "EVIDENCE" => {
                 let evidence =
                     IncidentEvidence { text: join_paragraphs(&paragraphs), subjects: Vec::new() };
@@ -367,7 +385,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         else {
             return Ok(());
         };
+
+        // The main parser takes the header for text, so its events are skipped.
         while self.events.next_if(|(_, range)| range.start < header.end).is_some() {}
+
         for (event, range) in events {
             match event {
                 Event::Text(text) => {
@@ -394,9 +415,11 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 _ => break,
             }
         }
+
         if self.lesson.is_live {
             return Err("the run of a seed is simulated: it cannot be `live: true`".to_owned());
         }
+
         (self.lesson.seed, self.lesson.brokers) = (self.read_plan)(&text)?;
         self.lesson.plan = Some(text.into());
         Ok(())
@@ -417,7 +440,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         self.parse_commands(outer.start..end)
     }
 
-    /// Parses hidden commands.
+    /// Parses the commands in a comment. Lines that only direct the display are refused there.
     fn parse_hidden_block(
         &mut self,
         outer: &Range<usize>,
@@ -427,19 +450,22 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 break;
             }
         }
-        let end = HIDDEN_BLOCK_MARKERS.1;
+
+        let end = HIDDEN_BLOCK_END;
         let Some(length) = self.source[outer.clone()].find(end) else {
             return Err((outer.start, format!("the comment has no end: write `{end}`")));
         };
         let block = self.parse_commands(outer.start..outer.start + length)?;
-        match block.lines.iter().find(|line| {
+
+        let needs_reader = |line: &&LessonScriptLine| {
             !matches!(
                 line.action,
                 LessonScriptAction::Command(_)
                     | LessonScriptAction::Advance(_)
                     | LessonScriptAction::ExpectBroken(_)
             )
-        }) {
+        };
+        match block.lines.iter().find(needs_reader) {
             Some(line) => Err((outer.start, format!("`{}`: an aside has no reader", line.text))),
             None => Ok(block),
         }
@@ -455,10 +481,12 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         let end = outer.end;
         let opened = &self.source[outer.clone()];
         let mut at = outer.start + opened.find('\n').map_or(opened.len(), |newline| newline + 1);
+
         while at < end {
             let rest = &self.source[at..end];
             let length = rest.find('\n').map_or(rest.len(), |newline| newline + 1);
             let text = rest[..length].trim();
+
             if text == OUTPUT_SEPARATOR {
                 let range = at + length..end;
                 // In a list, the output is indented like the separator.
@@ -472,6 +500,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 });
                 break;
             }
+
             if !text.is_empty() && !text.starts_with('#') {
                 let refused = text.strip_prefix(MUST_FAIL_PREFIX);
                 let action =
@@ -489,6 +518,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             }
             at += length;
         }
+
         if block.lines.is_empty() {
             return Err((outer.start, "a block without commands".to_owned()));
         }
@@ -522,6 +552,7 @@ fn parse_screenshot(arguments: &str) -> Result<LessonScreenshot, String> {
 fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
     let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
     let rest = rest.trim();
+
     match verb {
         // A lesson's time passes only while a command runs, so `run until` is the same as `wait`.
         "run" if !rest.is_empty() && !rest.starts_with("until") => {
@@ -541,17 +572,17 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
         "mark" if !rest.is_empty() => Ok(LessonScriptAction::Mark(rest.to_owned())),
         "mark" => Err("`mark` needs a name".to_owned()),
         _ => {
-            let line = rest
-                .strip_prefix("until ")
-                .filter(|_| verb == "run")
-                .map(|what| format!("wait {what}"));
-            let command =
-                parse_line(line.as_deref().unwrap_or(text)).map_err(|error| match error {
-                    CommandParseError::Usage { reason, usage } if !usage.is_empty() => {
-                        format!("{reason} ({usage})")
-                    }
-                    error => error.to_string(),
-                })?;
+            let parsed = match rest.strip_prefix("until ") {
+                Some(condition) if verb == "run" => parse_line(&format!("wait {condition}")),
+                _ => parse_line(text),
+            };
+            let command = parsed.map_err(|error| match error {
+                CommandParseError::Usage { reason, usage } if !usage.is_empty() => {
+                    format!("{reason} ({usage})")
+                }
+                error => error.to_string(),
+            })?;
+
             if command.is_console_local() {
                 return Err(format!("`{verb}` is about a console, not about a cluster"));
             }

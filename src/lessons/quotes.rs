@@ -4,7 +4,7 @@
 //!
 //! Not here: finding the marker (`markdown`).
 
-use crate::markdown::{ErrorAtLine, TASK_PREFIXES};
+use crate::markdown::{DONE_TASK_PREFIX, ErrorAtLine, TASK_PREFIXES};
 use kafkarium_view::lesson_model::{
     LessonTextSpan, Paragraph, ParagraphKind, QuizChoice, QuizQuestion,
 };
@@ -16,6 +16,7 @@ pub(crate) fn join_paragraphs(paragraphs: &[Paragraph]) -> Paragraph {
         let (first, rest) = paragraph.margins("- ", "> ");
         let margin =
             |text: &str| (!text.is_empty()).then(|| LessonTextSpan::Plain(text.to_owned()));
+
         if !spans.is_empty() {
             spans.push(LessonTextSpan::LineBreak);
         }
@@ -25,9 +26,12 @@ pub(crate) fn join_paragraphs(paragraphs: &[Paragraph]) -> Paragraph {
         }
         for span in &paragraph.spans {
             spans.push(span.clone());
-            spans.extend(margin(&rest).filter(|_| *span == LessonTextSpan::LineBreak));
+            if *span == LessonTextSpan::LineBreak {
+                spans.extend(margin(&rest));
+            }
         }
     }
+
     Paragraph {
         line: paragraphs.first().map_or(0, |first| first.line),
         spans,
@@ -40,26 +44,32 @@ pub(crate) fn parse_question(paragraphs: Vec<Paragraph>) -> Result<QuizQuestion,
     let line = paragraphs.first().map_or(0, |first| first.line);
     let text_of = |paragraphs: &[Paragraph]| join_paragraphs(paragraphs).text().trim().to_owned();
     let starts_item = |paragraph: &Paragraph| paragraph.is_item && paragraph.containers.len() == 1;
+
     let mut text = Vec::<Paragraph>::new();
     let mut choices = Vec::new();
     let mut paragraphs = paragraphs.into_iter().peekable();
     while let Some(paragraph) = paragraphs.next() {
         let words = paragraph.text();
         let task = TASK_PREFIXES
-            .iter()
-            .position(|prefix| starts_item(&paragraph) && words.starts_with(prefix));
+            .into_iter()
+            .find(|prefix| starts_item(&paragraph) && words.starts_with(prefix));
+
         // A bullet among the choices is a choice that lacks its brackets.
         let unmarked = match task {
             Some(_) => text.last().filter(|last| last.containers == paragraph.containers),
-            None => Some(&paragraph).filter(|_| !choices.is_empty()),
+            None if choices.is_empty() => None,
+            None => Some(&paragraph),
         };
         if let Some(item) = unmarked.filter(|item| starts_item(item)) {
             return Err((item.line, "a choice begins with `[ ]` or `[x]`".to_owned()));
         }
+
         let Some(task) = task else {
             text.push(paragraph);
             continue;
         };
+
+        // The further paragraphs of its item explain a choice.
         let mut explanation = Vec::new();
         while let Some(mut next) = paragraphs.next_if(|next| {
             next.containers.starts_with(&paragraph.containers) && !starts_item(next)
@@ -67,9 +77,13 @@ pub(crate) fn parse_question(paragraphs: Vec<Paragraph>) -> Result<QuizQuestion,
             next.containers.remove(0);
             explanation.push(next);
         }
-        let answer = words[TASK_PREFIXES[task].len()..].trim().to_owned();
-        let choice =
-            QuizChoice { text: answer, is_right: task == 1, explanation: text_of(&explanation) };
+
+        let answer = words[task.len()..].trim().to_owned();
+        let choice = QuizChoice {
+            text: answer,
+            is_right: task == DONE_TASK_PREFIX,
+            explanation: text_of(&explanation),
+        };
         if !choice.is_right && choice.explanation.is_empty() {
             return Err((
                 paragraph.line,
@@ -78,6 +92,7 @@ pub(crate) fn parse_question(paragraphs: Vec<Paragraph>) -> Result<QuizQuestion,
         }
         choices.push(choice);
     }
+
     let question = QuizQuestion { line, text: text_of(&text), choices };
     let right = question.choices.iter().filter(|choice| choice.is_right).count();
     if question.text.is_empty() || right != 1 || question.choices.len() < 2 {

@@ -35,10 +35,12 @@ pub fn takeaway(lesson: &Lesson) -> Option<String> {
         | LessonSceneElement::Commands(_)
         | LessonSceneElement::HiddenCommands(_) => None,
     })?;
+
     let remembered = last.strip_prefix(TAKEAWAY_PREFIX)?;
     let end = remembered.find(". ").map_or(remembered.len(), |at| at + 1);
     let mut letters = remembered[..end].chars();
     let first = letters.next()?;
+
     // Settings keep Kafka's spelling.
     let is_word =
         letters.clone().next().is_some_and(|letter| letter.is_lowercase() || letter == ' ');

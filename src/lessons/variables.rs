@@ -23,6 +23,7 @@ pub(crate) fn draw_variables(
     if values.iter().any(|value| value.len() > VALUE_BYTES_MAX) {
         return Err(format!("a value of vary has at most {VALUE_BYTES_MAX} bytes"));
     }
+
     random.shuffle(&mut values);
     Ok(names
         .iter()

@@ -189,12 +189,14 @@ pub struct NodeName {
 
 impl fmt::Display for NodeName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nouns = if self.is_dedicated_controller {
-            ["controller", "Controller"]
-        } else {
-            ["broker", "Broker"]
+        let is_capitalized = f.alternate();
+        let noun = match (self.is_dedicated_controller, is_capitalized) {
+            (true, false) => "controller",
+            (true, true) => "Controller",
+            (false, false) => "broker",
+            (false, true) => "Broker",
         };
-        write!(f, "{} {}", nouns[usize::from(f.alternate())], self.id)
+        write!(f, "{noun} {}", self.id)
     }
 }
 

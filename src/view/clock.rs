@@ -73,6 +73,7 @@ pub fn format_time_range(from: i64, until: i64) -> String {
     if from == until {
         return format!("at {hour:02}:{minute:02}:{second:02}");
     }
+
     let [to_hour, to_minute, to_second] = hour_minute_second(until);
     let until = match (hour, minute) == (to_hour, to_minute) {
         true => format!(":{to_second:02}"),

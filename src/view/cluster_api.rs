@@ -424,6 +424,7 @@ impl ClusterReport {
         let count = |partitions: &[PartitionReport], counts: fn(&PartitionReport) -> bool| {
             u32::try_from(partitions.iter().filter(|one| counts(one)).count()).unwrap_or(u32::MAX)
         };
+
         let topic = |partitions: &[PartitionReport]| TopicReport {
             name: Arc::clone(&partitions[0].topic),
             internal: is_internal(&partitions[0].topic),
@@ -432,13 +433,14 @@ impl ClusterReport {
                 .iter()
                 .map(|one| one.replicas.len())
                 .min()
-                .and_then(|few| u32::try_from(few).ok())
+                .and_then(|fewest| u32::try_from(fewest).ok())
                 .unwrap_or(0),
             leaderless: count(partitions, |one| one.leader.is_none()),
             under_replicated: count(partitions, |one| one.under_replicated),
             records: partitions.iter().map(PartitionReport::record_count).sum(),
             bytes: partitions.iter().map(PartitionReport::size_bytes).sum(),
         };
+
         of_topic.map(topic).collect()
     }
 }

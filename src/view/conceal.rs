@@ -42,26 +42,32 @@ impl ClusterView {
     pub fn conceal_causes(&mut self, explain: Option<&ExplanationSubject>) {
         self.faults = Vec::new();
         self.link = None;
-        self.brokers.iter_mut().chain(&mut self.controllers).for_each(|card| card.faults.clear());
+        for card in self.brokers.iter_mut().chain(&mut self.controllers) {
+            card.faults.clear();
+        }
         self.own_clients = Vec::new();
+
         self.health.failover = None;
         self.health.diagnoses = Vec::new();
         self.health.lagging = Vec::new();
         self.health.throttled = None;
         self.health.stale_leader = None;
-        self.scene.iter_mut().for_each(|topic| topic.old_leaders.clear());
+        if let Some(topic) = &mut self.scene {
+            topic.old_leaders.clear();
+        }
         for group in self.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows) {
             group.cause = None;
             group.trend = group.trend.max(GroupLagTrend::Grows);
         }
+
         // A member's throttle time stays on the Groups screen, where the learner has to find it.
-        self.pipelines
-            .iter_mut()
-            .flat_map(|graph| &mut graph.applications)
-            .for_each(|one| one.throttle_ms = 0);
+        for application in self.pipelines.iter_mut().flat_map(|graph| &mut graph.applications) {
+            application.throttle_ms = 0;
+        }
         self.timeline.events.retain(|event| {
             !event.kind.is_intervention() && event.kind != TimelineEventKind::Throttled
         });
+
         self.host.can = HostCapabilities {
             faults: false,
             rewind: false,
@@ -69,6 +75,7 @@ impl ClusterView {
             demo: false,
             ..self.host.can
         };
+
         let text = "That is yours to find out. On screen 9, i gives a hint.".to_owned();
         let step = CausalExplanationStep {
             at_ms: self.at_ms,

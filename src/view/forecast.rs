@@ -86,12 +86,14 @@ impl PredictedOutcome {
         }
     }
 
+    /// The outcome as a sentence for the user who is about to run the command.
     fn sentence(&self) -> String {
         let brokers = |ids: &[BrokerId]| {
             format_nodes(&Vec::from_iter(
                 ids.iter().map(|&id| NodeName { id, is_dedicated_controller: false }),
             ))
         };
+
         match self {
             Self::QuorumLost { left, voters } => {
                 format!("Leaves {left} of {voters} voters: no controller.")

@@ -315,6 +315,7 @@ impl GroupMember {
         if let Some(instance) = &self.instance {
             return instance.to_string();
         }
+
         let is_of_broker =
             self.id.strip_prefix(&*self.client).is_some_and(|id| id.starts_with('-'));
         // A member that chooses its own id takes a UUID, or a name.
@@ -335,15 +336,21 @@ fn short_member_id(id: &str) -> String {
 pub fn shorten_member_ids(text: &str) -> String {
     /// A client's name is followed by `-` and a UUID.
     const UUID: usize = 36;
+
     let shortened = |word: &str| {
         let (client, id) = word.split_at_checked(word.len().checked_sub(UUID)?)?;
         let is_id = id.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
-        if client.is_empty() && is_id {
+        if !is_id {
+            return None;
+        }
+
+        if client.is_empty() {
             // The ids of members in KIP-848 do not contain the client id.
             return Some(format!("member {}", short_member_id(id)));
         }
-        Some(format!("{} {}", client.strip_suffix('-').filter(|_| is_id)?, short_member_id(id)))
+        Some(format!("{} {}", client.strip_suffix('-')?, short_member_id(id)))
     };
+
     let words = text.split(' ').map(|word| shortened(word).unwrap_or_else(|| word.to_owned()));
     words.collect::<Vec<_>>().join(" ")
 }
@@ -406,8 +413,12 @@ impl GroupDetail {
 
     /// The partitions without progress, if there are any.
     pub fn stuck_summary(&self, now_ms: u64) -> Option<StuckGroup> {
+        if self.state != GroupState::Stable {
+            return None;
+        }
+
         let stalled = self.stalled_partitions(now_ms);
-        let worst = stalled.first().filter(|_| self.state == GroupState::Stable)?;
+        let worst = stalled.first()?;
         Some(StuckGroup {
             name: Arc::clone(&self.name),
             partition: worst.name.clone(),

@@ -49,21 +49,23 @@ impl ClusterInventory {
     ) -> ClusterInventory {
         let lost = cluster.cluster_metric(ClusterMetric::Lost).unwrap_or(0);
         let mut inventory = ClusterInventory { lost, faults, ..ClusterInventory::default() };
+
         for partition in workload.audit.partitions() {
             let named =
                 PartitionArg { topic: partition.topic.clone(), partition: partition.partition };
-            let replicas = cluster.replica_list(ReplicaListKind::Replicas, &named);
-            inventory
-                .replica_counts
-                .extend(replicas.map(|replicas| (partition.clone(), replicas.len())));
-            inventory.configs.extend(
-                cluster
-                    .topic_config(&partition.topic)
-                    .map(|config| (partition.topic.clone(), config)),
-            );
-            let log_start = cluster.partition_metric(PartitionMetric::LogStartOffset, &named, None);
-            inventory.log_starts.extend(log_start.map(|offset| (partition.clone(), offset)));
+            if let Some(replicas) = cluster.replica_list(ReplicaListKind::Replicas, &named) {
+                inventory.replica_counts.insert(partition.clone(), replicas.len());
+            }
+            if let Some(config) = cluster.topic_config(&partition.topic) {
+                inventory.configs.insert(partition.topic.clone(), config);
+            }
+            if let Some(offset) =
+                cluster.partition_metric(PartitionMetric::LogStartOffset, &named, None)
+            {
+                inventory.log_starts.insert(partition.clone(), offset);
+            }
         }
+
         let mut groups = workload.audit.groups();
         groups.extend(
             workload
@@ -79,6 +81,7 @@ impl ClusterInventory {
             });
             inventory.committed.insert(group.to_owned(), offsets.collect());
         }
+
         ClusterInventory { workload, ..inventory }
     }
 }

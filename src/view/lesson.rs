@@ -90,6 +90,7 @@ impl LessonView {
     /// The line of the lesson that runs now.
     pub fn running_line(&self) -> Option<&LessonScriptLine> {
         let LessonState::Running(text) = &self.state else { return None };
+
         let played = self
             .pages
             .iter()

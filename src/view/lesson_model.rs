@@ -222,20 +222,20 @@ impl Paragraph {
     /// The texts before its first row and before its other rows, with these marks for an item and a
     /// quote.
     pub fn margins(&self, bullet: &str, quote: &str) -> (String, String) {
+        let is_lone_item = self.is_item && self.containers.is_empty();
+        let containers =
+            if is_lone_item { &[ParagraphContainer::Item(None)] } else { &self.containers[..] };
+
         let mut first = String::new();
         let mut rest = String::new();
-        let is_lone_item = self.is_item && self.containers.is_empty();
-        for container in self
-            .containers
-            .iter()
-            .copied()
-            .chain(is_lone_item.then_some(ParagraphContainer::Item(None)))
-        {
+        for &container in containers {
             let mark = match container {
                 ParagraphContainer::Quote => quote.to_owned(),
                 ParagraphContainer::Item(None) => bullet.to_owned(),
                 ParagraphContainer::Item(Some(number)) => format!("{number}. "),
             };
+
+            // The mark of a quote is repeated in every row, and that of an item becomes spaces.
             first = format!("{rest}{mark}");
             rest += &if container == ParagraphContainer::Quote {
                 mark
@@ -243,6 +243,7 @@ impl Paragraph {
                 " ".repeat(mark.chars().count())
             };
         }
+
         (if self.is_item { first } else { rest.clone() }, rest)
     }
 }
@@ -382,6 +383,7 @@ impl FromStr for LessonFocus {
             let (topic, partition) = object.rsplit_once('-')?;
             Some(LessonFocus::Partition(PartitionName::new(topic, partition.parse().ok()?)))
         };
+
         match screen {
             "cluster" if object.is_empty() => Ok(LessonFocus::Cluster),
             "quorum" if object.is_empty() => Ok(LessonFocus::Quorum),

@@ -1,5 +1,7 @@
-//! What the console draws: an immutable snapshot of the cluster, and the interface that returns it
-//! ([`ConsoleBackend`]).
+//! The types that hosts return: an immutable snapshot of the cluster, reports, lessons, and the
+//! ledger of records. The console gets them through [`ConsoleBackend`], and programs through
+//! `ClusterApi`. `event_buffer.rs` describes the stream of events, and `measured.rs` has the type
+//! of a number that may be a bound, old or unknown.
 //!
 //! Invariants: everything in a [`ClusterView`] is of the same moment (`at_ms`). Its size depends on
 //! the [`ViewRequest`] and the number of brokers, never on the number of partitions. Counts are

@@ -88,6 +88,7 @@ impl Measured {
     /// A total is known no better than its parts. An unknown part can only raise it.
     fn combine(self, other: Measured, total: fn(u64, u64) -> u64) -> Measured {
         use Measured::{AtLeast, AtMost, Awaited, Current, Old, Unknown};
+
         match (self, other) {
             (Awaited, _) | (_, Awaited) => Awaited,
             (Current(one), Current(other)) => Current(total(one, other)),

@@ -165,6 +165,7 @@ impl NetworkMessagesView {
                 _ => {}
             }
         }
+
         let messages = &self.messages;
         self.detail.take_if(|detail| messages.iter().all(|message| message.id != detail.id));
     }

@@ -224,6 +224,7 @@ pub fn labeled_client_metrics(measured: &ClientMetrics) -> Vec<(&'static str, St
         ..10_000 => format!("{}.{} ms", us / 1_000, us / 100 % 10),
         _ => format_duration(us / 1_000),
     };
+
     let metrics = [
         ("sends take", measured.request_latency_us.map(time)),
         ("queued for", measured.queue_time_us.map(time)),

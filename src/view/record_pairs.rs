@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// How much the clocks of two producers may differ, in milliseconds.
 const SKEW_MS: i64 = 1_000;
@@ -141,8 +142,9 @@ fn matchable_fields(record: &SampledPipelineRecord) -> BTreeSet<String> {
     headers.chain(fields).collect()
 }
 
-/// Finds the input record of each output record. `behind_ms`: the age of records when the
-/// application reads them.
+/// Finds the input record of each output record: among those with its key, the one that shares
+/// the most fields with it, and then the nearest in time. `behind_ms` is the age of records when
+/// the application reads them.
 pub fn pair_records(
     mut read: Vec<SampledPipelineRecord>,
     written: &[SampledPipelineRecord],
@@ -152,24 +154,15 @@ pub fn pair_records(
     read.retain(|record| record.key.is_some());
     read.sort_by(|one, other| (&one.key, one.timestamp).cmp(&(&other.key, other.timestamp)));
     let describe = |record: &SampledPipelineRecord| {
-        record.key.as_ref().filter(|key| keys.contains(*key)).map(|_| matchable_fields(record))
+        let is_candidate = keys.contains(record.key.as_ref()?);
+        is_candidate.then(|| matchable_fields(record))
     };
     let input_features: Vec<Option<BTreeSet<String>>> = read.iter().map(describe).collect();
+
     let mut used: BTreeSet<usize> = BTreeSet::new();
     let mut pairs = InputOutputRecordPairing::default();
     for after in written.iter().filter(|record| record.key.is_some()) {
-        let until = |ms: i64| {
-            let record_id = (&after.key, after.timestamp.saturating_add(ms));
-            read.partition_point(|record| (&record.key, record.timestamp) <= record_id)
-        };
-        let first = read.partition_point(|record| record.key < after.key);
-        // Clocks differ: if there is no earlier record, a slightly later one is taken.
-        let end = if until(0) > first { until(0) } else { until(SKEW_MS) };
-        let nearest = read[first..end]
-            .partition_point(|record| record.timestamp <= after.timestamp - behind_ms)
-            + first;
-        let near = nearest.saturating_sub(COMPARE_WINDOW).max(first)
-            ..nearest.saturating_add(COMPARE_WINDOW).min(end);
+        let near = candidate_inputs(&read, after, behind_ms);
         let own = matchable_fields(after);
         let alike = |at: usize| {
             input_features[at].as_ref().map_or(0, |features| own.intersection(features).count())
@@ -177,6 +170,7 @@ pub fn pair_records(
         let distance = |at: usize| (after.timestamp - behind_ms).abs_diff(read[at].timestamp);
         let found = near.map(|at| (alike(at), Reverse(distance(at)), at)).max();
         let Some((alike, _, at)) = found else { continue };
+
         used.insert(at);
         pairs.similarity += alike;
         pairs.pairs.push(PipelineRecordPair {
@@ -184,23 +178,55 @@ pub fn pair_records(
             after: Some(after.clone()),
         });
     }
-    // A partition is read in order: a record between two that have an output will not get one any
-    // more.
+
+    pairs.unpaired = skipped_inputs(&read, &used);
+    pairs
+}
+
+/// The indexes of the inputs with the key of `output` around the time at which its input is
+/// expected. `read` is sorted by key and timestamp.
+fn candidate_inputs(
+    read: &[SampledPipelineRecord],
+    output: &SampledPipelineRecord,
+    behind_ms: i64,
+) -> Range<usize> {
+    let until = |ms: i64| {
+        let record_id = (&output.key, output.timestamp.saturating_add(ms));
+        read.partition_point(|record| (&record.key, record.timestamp) <= record_id)
+    };
+    let first = read.partition_point(|record| record.key < output.key);
+    // Clocks differ: if there is no earlier record, a slightly later one is taken.
+    let end = if until(0) > first { until(0) } else { until(SKEW_MS) };
+
+    let nearest = first
+        + read[first..end]
+            .partition_point(|record| record.timestamp <= output.timestamp - behind_ms);
+    nearest.saturating_sub(COMPARE_WINDOW).max(first)
+        ..nearest.saturating_add(COMPARE_WINDOW).min(end)
+}
+
+/// The inputs that will not get an output any more. A partition is read in order, so these are the
+/// records between two that have one. `used` has the indexes of the inputs with an output.
+fn skipped_inputs(
+    read: &[SampledPipelineRecord],
+    used: &BTreeSet<usize>,
+) -> Vec<SampledPipelineRecord> {
     let mut between: BTreeMap<(&str, i32), (i64, i64)> = BTreeMap::new();
     for record in used.iter().map(|at| &read[*at]) {
-        let range = between
+        let (first, last) = between
             .entry((&record.topic, record.partition))
             .or_insert((record.offset, record.offset));
-        *range = (range.0.min(record.offset), range.1.max(record.offset));
+        *first = record.offset.min(*first);
+        *last = record.offset.max(*last);
     }
+
     let is_over = |record: &SampledPipelineRecord| {
         let range = between.get(&(record.topic.as_str(), record.partition));
         range.is_some_and(|(first, last)| (*first..*last).contains(&record.offset))
     };
     let without =
         read.iter().enumerate().filter(|(at, record)| !used.contains(at) && is_over(record));
-    pairs.unpaired = without.map(|(_, record)| record.clone()).collect();
-    pairs
+    without.map(|(_, record)| record.clone()).collect()
 }
 
 #[cfg(test)]

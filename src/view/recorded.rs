@@ -33,16 +33,19 @@ pub struct RecordedTimeRange {
 /// If the file exists already, or cannot be written.
 pub fn write_recording_file(path: &Path, recording: &[u8]) -> Result<String, String> {
     let shown = path.display();
-    // A partial file would block the next attempt.
-    let write = |mut file: File| {
-        file.write_all(recording).inspect_err(|_| drop(std::fs::remove_file(path)))
-    };
-    let written = File::create_new(path).and_then(write);
-    match written {
-        Ok(()) => Ok(format!("Wrote {shown}; kafkarium open {shown} shows it.")),
+    let failed = |error| format!("cannot write {shown}: {error}");
+    let mut file = match File::create_new(path) {
+        Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-            Err(format!("{shown} is there already"))
+            return Err(format!("{shown} is there already"));
         }
-        Err(error) => Err(format!("cannot write {shown}: {error}")),
+        Err(error) => return Err(failed(error)),
+    };
+
+    if let Err(error) = file.write_all(recording) {
+        // A partial file would block the next attempt.
+        let _ = std::fs::remove_file(path);
+        return Err(failed(error));
     }
+    Ok(format!("Wrote {shown}; kafkarium open {shown} shows it."))
 }

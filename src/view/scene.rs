@@ -48,7 +48,10 @@ impl ClusterView {
     /// Cluster screen. That scene depends on the free rows of a terminal, and the findings and the
     /// headline must not.
     pub fn pipelines_for_findings(&self) -> Option<&PipelineGraph> {
-        self.pipelines.as_deref().filter(|_| self.scene.is_none() || self.group_summaries.is_none())
+        if self.scene.is_some() && self.group_summaries.is_some() {
+            return None;
+        }
+        self.pipelines.as_deref()
     }
 }
 

@@ -43,10 +43,16 @@ pub fn topics_to_expand(
 ) -> Vec<usize> {
     let mut indexes: Vec<usize> = (0..topics.len()).collect();
     indexes.sort_by_key(|index| topics[*index].0);
-    indexes.retain(|index| {
-        spare_rows.checked_sub(topics[*index].1).map(|rest| spare_rows = rest).is_some()
-    });
-    indexes
+
+    let mut expanded = Vec::new();
+    for index in indexes {
+        let (_, partition_count) = topics[index];
+        if partition_count <= spare_rows {
+            spare_rows -= partition_count;
+            expanded.push(index);
+        }
+    }
+    expanded
 }
 
 impl PartitionHealthCounts {
@@ -84,7 +90,11 @@ impl PartitionCount {
     pub fn of<'a>(names: impl IntoIterator<Item = &'a PartitionName>) -> PartitionCount {
         let mut count = PartitionCount::default();
         for name in names {
-            *(if name.is_internal() { &mut count.internal } else { &mut count.user }) += 1;
+            if name.is_internal() {
+                count.internal += 1;
+            } else {
+                count.user += 1;
+            }
         }
         count
     }

@@ -55,6 +55,7 @@ impl WallClockHistory {
         let ViewTimeMode::Live { speed_permille } = now.clock else { return };
         let present = WallClockAnchor { at_ms: now.at_ms, wall_ms: now.wall_ms, speed_permille };
         let at_ms = now.at_ms.max(previous_ms + 1);
+
         if self.anchors.len() == ANCHORS_MAX {
             self.anchors.remove(0);
         }

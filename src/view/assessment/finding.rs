@@ -154,6 +154,7 @@ impl From<Problem> for Finding {
             remedy: Remedy::None,
             awaited_brokers: Vec::new(),
         };
+
         let is_certain = finding.level() != FindingLevel::Unknown
             && finding.any_diagnosis().is_none_or(|one| one.is_certain);
         Finding { is_certain, ..finding }
@@ -220,18 +221,22 @@ impl Finding {
     /// How much it affects clients. It sets the colour wherever the finding is shown.
     pub fn level(&self) -> FindingLevel {
         use DiagnosisCause as Cause;
+
         let is_alarm = match &self.problem {
             Problem::CommitIntervalUnknown { .. } | Problem::NotObserved(_) => {
                 return FindingLevel::Unknown;
             }
+
             Problem::NoResponse
             | Problem::NoBroker { .. }
             | Problem::RuleBroken(_)
-            | Problem::RecordsLost(_) => true,
-            Problem::NoController { .. } | Problem::NoLeader { .. } | Problem::StaleLeader(_) => {
-                true
-            }
-            Problem::ControllerCannotCommit(_) | Problem::NoCoordinator(_) => true,
+            | Problem::RecordsLost(_)
+            | Problem::NoController { .. }
+            | Problem::NoLeader { .. }
+            | Problem::StaleLeader(_)
+            | Problem::ControllerCannotCommit(_)
+            | Problem::NoCoordinator(_) => true,
+
             Problem::DiskLoss(loss) => loss.is_permanent,
             Problem::UncleanElection(election) => election.lost_offsets > 0,
             Problem::Diagnosed(diagnosis) => !matches!(
@@ -245,18 +250,22 @@ impl Finding {
                     | Cause::Unknown
             ),
             Problem::GroupLag(lagging) => lagging.diagnosis.cause == Cause::RecordsDeleted,
+
             Problem::NodeDown { .. }
             | Problem::NotServing { .. }
             | Problem::CatchingUp(_)
-            | Problem::Stalled { .. } => false,
-            Problem::UnderReplicated { .. } | Problem::Reassigning(_) | Problem::GroupStuck(_) => {
-                false
-            }
-            Problem::UnreadableRecords(_)
+            | Problem::Stalled { .. }
+            | Problem::UnderReplicated { .. }
+            | Problem::Reassigning(_)
+            | Problem::GroupStuck(_)
+            | Problem::UnreadableRecords(_)
             | Problem::CommitBeyondLogEnd(_)
-            | Problem::OpenTransaction(_) => false,
-            Problem::Throttled(_) | Problem::Bottleneck { .. } | Problem::NoSpareVoter(_) => false,
+            | Problem::OpenTransaction(_)
+            | Problem::Throttled(_)
+            | Problem::Bottleneck { .. }
+            | Problem::NoSpareVoter(_) => false,
         };
+
         if is_alarm { FindingLevel::Alarm } else { FindingLevel::Notice }
     }
 

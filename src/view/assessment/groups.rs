@@ -15,7 +15,8 @@ pub struct FindingGroup<'a> {
     pub findings: Vec<&'a Finding>,
 }
 
-/// Groups ranked findings.
+/// Groups ranked findings. A finding joins the group with the same problem, or else that of its
+/// root cause. An alarm never joins a group only because of its root cause.
 pub fn group_findings(findings: &[Finding]) -> Vec<FindingGroup<'_>> {
     let mut groups: Vec<FindingGroup<'_>> = Vec::new();
     let position = |groups: &[FindingGroup<'_>], wanted: &Finding| {
@@ -31,16 +32,20 @@ pub fn group_findings(findings: &[Finding]) -> Vec<FindingGroup<'_>> {
 
         let root = root_cause(finding, findings);
         let group_of_root = root.and_then(|root| position(&groups, root));
-        let joined = position(&groups, finding)
-            .or(group_of_root.filter(|_| finding.level() != FindingLevel::Alarm));
-        let index = joined.unwrap_or_else(|| {
-            groups.push(FindingGroup { findings: Vec::new() });
-            groups.len() - 1
-        });
+        let index = match (position(&groups, finding), group_of_root) {
+            (Some(index), _) => index,
+            (None, Some(index)) if finding.level() != FindingLevel::Alarm => index,
+            (None, _) => {
+                groups.push(FindingGroup { findings: Vec::new() });
+                groups.len() - 1
+            }
+        };
 
         groups[index].findings.push(finding);
         // A root cause joins its worst effect.
-        groups[index].findings.extend(root.filter(|_| group_of_root.is_none()));
+        if group_of_root.is_none() {
+            groups[index].findings.extend(root);
+        }
     }
 
     for group in &mut groups {
@@ -78,6 +83,7 @@ pub fn root_cause<'a>(effect: &Finding, findings: &'a [Finding]) -> Option<&'a F
         }
         _ => false,
     };
+
     find(&node_down).or_else(|| find(&device_fault)).or_else(|| find(&recovery))
 }
 
@@ -197,9 +203,12 @@ impl<'a> FindingGroup<'a> {
                 _ => sentences.extend(finding.remedy_sentence()),
             }
         }
+
         to_start.sort();
         to_start.dedup();
-        sentences.extend((!to_start.is_empty()).then(|| start_sentence(&to_start)));
+        if !to_start.is_empty() {
+            sentences.push(start_sentence(&to_start));
+        }
         sentences
     }
 }

@@ -116,7 +116,8 @@ fn node_problems(view: &ClusterView, no_controller: Option<&Finding>) -> Vec<Fin
         found.extend(nodes_down(view, &view.controllers));
     }
 
-    if let Some(shortage) = view.health.voter_shortage.as_ref().filter(|_| no_controller.is_none())
+    if let Some(shortage) = &view.health.voter_shortage
+        && no_controller.is_none()
     {
         let finding = Finding::from(Problem::NoSpareVoter(shortage.clone()))
             .awaiting(shortage.missing.clone());
@@ -242,6 +243,7 @@ fn no_broker(view: &ClusterView) -> Option<Finding> {
     {
         return None;
     }
+
     let is_starting = |card: &&BrokerCard| card.state == BrokerState::Starting;
     let starting = view.brokers.iter().filter(is_starting).count();
     let last = view
@@ -250,6 +252,7 @@ fn no_broker(view: &ClusterView) -> Option<Finding> {
         .find(is_starting)
         .or_else(|| view.brokers.iter().max_by_key(|card| card.since_ms));
     let problem = Problem::NoBroker { starting, last: last.map(|card| view.node_name(card.id)) };
+
     // An attached console cannot tell a broker that starts from one that it has not asked yet.
     Some(Finding {
         is_certain: view.host.attached.is_none(),
@@ -258,6 +261,7 @@ fn no_broker(view: &ClusterView) -> Option<Finding> {
     })
 }
 
+/// The losses of acknowledged records, on a disk, and in an unclean election.
 fn losses(view: &ClusterView) -> impl Iterator<Item = Finding> {
     let health = &view.health;
     let acknowledged = health.lost.clone().map(|lost| Problem::RecordsLost(lost).into());
@@ -270,6 +274,7 @@ fn losses(view: &ClusterView) -> impl Iterator<Item = Finding> {
         let is_certain = view.host.attached.is_none() || election.lost_offsets > 0;
         Finding { is_certain, ..Problem::UncleanElection(election).into() }
     });
+
     [acknowledged, on_disk, by_election].into_iter().flatten()
 }
 
@@ -280,6 +285,7 @@ fn no_controller(view: &ClusterView) -> Option<Finding> {
     if since_ms.is_none() && election.is_none() {
         return view.health.commit_stall.map(|stall| Problem::ControllerCannotCommit(stall).into());
     }
+
     let voters: Vec<BrokerId> = view
         .nodes()
         .filter(|card| card.quorum != QuorumRoleView::Observer)
@@ -289,6 +295,7 @@ fn no_controller(view: &ClusterView) -> Option<Finding> {
     // A voter whose disk has lost records does not vote, so a majority that runs may not be enough.
     let remedy =
         if down.is_empty() || election.is_none() { Remedy::None } else { Remedy::Start(down) };
+
     Some(Finding {
         is_certain: view.host.attached.is_none(),
         remedy,
@@ -299,30 +306,36 @@ fn no_controller(view: &ClusterView) -> Option<Finding> {
 /// The nodes that are down: first those with a cause that their state does not show, then the one
 /// that failed last.
 fn nodes_down(view: &ClusterView, cards: &[BrokerCard]) -> Vec<Finding> {
-    let finding = |card: &BrokerCard| {
-        let has_returned = matches!(card.state, BrokerState::Starting | BrokerState::Fenced);
-        let outage = view.health.last_outage.clone().filter(|outage| {
+    let mut found: Vec<Finding> = cards.iter().filter_map(|card| node_down(view, card)).collect();
+    found.sort_by_key(|finding| {
+        let has_failed_last = matches!(finding.problem, Problem::NodeDown { outage: Some(_), .. });
+        (finding.plainly_down_node().is_some(), !has_failed_last)
+    });
+    found
+}
+
+/// The finding about a node that is down, shuts down, or has not returned from the last outage.
+fn node_down(view: &ClusterView, card: &BrokerCard) -> Option<Finding> {
+    let has_returned = matches!(card.state, BrokerState::Starting | BrokerState::Fenced);
+    let outage =
+        view.health.last_outage.clone().filter(|outage| {
             outage.broker == card.id && outage.back_at_ms.is_none() && !has_returned
         });
-        if !is_down(card) && card.state != BrokerState::Stopping && outage.is_none() {
-            return None;
-        }
-        let diagnosis = find_diagnosis(view, |one| {
-            matches!(one.cause, Cause::DiskFailed | Cause::BrokerDown | Cause::BrokerUnreachable)
-                && one.involves_broker(card.id)
-        });
-        let is_plain = diagnosis.as_ref().is_none_or(|one| one.cause == Cause::BrokerDown);
-        let rank = (is_plain, outage.is_none());
-        let node = view.node_name(card.id);
-        let is_certain = diagnosis.as_ref().is_none_or(|one| one.is_certain);
-        let remedy =
-            if is_plain && is_down(card) { Remedy::Start(vec![node]) } else { Remedy::None };
-        let problem = Problem::NodeDown { node, state: card.state.clone(), outage };
-        Some((rank, Finding { is_certain, diagnosis, remedy, ..problem.into() }))
-    };
-    let mut found: Vec<_> = cards.iter().filter_map(finding).collect();
-    found.sort_by_key(|(rank, _)| *rank);
-    found.into_iter().map(|(_, finding)| finding).collect()
+    if !is_down(card) && card.state != BrokerState::Stopping && outage.is_none() {
+        return None;
+    }
+
+    let diagnosis = find_diagnosis(view, |one| {
+        matches!(one.cause, Cause::DiskFailed | Cause::BrokerDown | Cause::BrokerUnreachable)
+            && one.involves_broker(card.id)
+    });
+    let is_plain = diagnosis.as_ref().is_none_or(|one| one.cause == Cause::BrokerDown);
+    let is_certain = diagnosis.as_ref().is_none_or(|one| one.is_certain);
+
+    let node = view.node_name(card.id);
+    let remedy = if is_plain && is_down(card) { Remedy::Start(vec![node]) } else { Remedy::None };
+    let problem = Problem::NodeDown { node, state: card.state.clone(), outage };
+    Some(Finding { is_certain, diagnosis, remedy, ..problem.into() })
 }
 
 fn not_serving(view: &ClusterView) -> impl Iterator<Item = Finding> {
@@ -367,6 +380,7 @@ fn leaderless(
         let may_need_others = no_controller.is_some()
             && !down_among(view, &partition.candidates.ineligible).is_empty();
         let is_certain = is_certain && !may_need_others && !view.health.has_uncommitted_elections;
+
         let problem = Problem::NoLeader {
             partition: partition.clone(),
             count: view.partition_count(PartitionSeverity::NoLeader),
@@ -377,6 +391,7 @@ fn leaderless(
             // A leader that is down stays in the ISR until the controller fences it.
             Remedy::Wait | Remedy::None => partition.candidates.eligible.clone(),
         };
+
         let cause = no_controller.cloned().map(Box::new);
         Finding { problem, is_certain, diagnosis: None, cause, remedy, awaited_brokers }
     })
@@ -391,6 +406,7 @@ fn leaderless_remedy(view: &ClusterView, partition: &UnhealthyPartition) -> (Rem
     if candidates.eligible.iter().any(is_running) {
         return (Remedy::Wait, is_hosted);
     }
+
     // A crash ends a replica's eligibility when it registers again, so one of several may not be
     // enough (KIP-966).
     let needed =
@@ -411,6 +427,8 @@ fn leaderless_remedy(view: &ClusterView, partition: &UnhealthyPartition) -> (Rem
         }
         return (Remedy::Start(down), is_hosted && !candidates.eligible.is_empty());
     }
+
+    // None of them is down. If the controller has had time for a clean election, none will come.
     let changed_ms = needed
         .iter()
         .filter_map(|id| view.node(*id))
@@ -437,7 +455,7 @@ fn stalled(view: &ClusterView) -> Option<Finding> {
     let count = all.without(refusing);
 
     let in_sync = [partition.waits_for.as_slice(), &partition.candidates.eligible].concat();
-    let diagnosis = unexplained(view).filter(|_| down_among(view, &in_sync).is_empty());
+    let diagnosis = if down_among(view, &in_sync).is_empty() { unexplained(view) } else { None };
     Some(Finding { diagnosis, ..Problem::Stalled { partition, count }.into() }.awaiting(in_sync))
 }
 
@@ -478,9 +496,10 @@ fn missing_evidence(view: &ClusterView) -> impl Iterator<Item = AttachedClusterD
     let knows_controller = view.host.attached.is_none()
         || view.health.no_controller_since_ms.is_some()
         || view.nodes().any(|card| card.quorum == QuorumRoleView::Controller);
+
     [
-        Some(AttachedClusterDataKind::Topics).filter(|kind| lacks(*kind)),
-        Some(AttachedClusterDataKind::Replicas).filter(|kind| lacks(*kind)),
+        lacks(AttachedClusterDataKind::Topics).then_some(AttachedClusterDataKind::Topics),
+        lacks(AttachedClusterDataKind::Replicas).then_some(AttachedClusterDataKind::Replicas),
         (!knows_controller).then_some(AttachedClusterDataKind::Quorum),
     ]
     .into_iter()

@@ -18,6 +18,7 @@ pub fn check_readiness(findings: &[Finding]) -> Result<(), String> {
     Err(sentences.join(" "))
 }
 
+/// Whether a finding keeps the cluster from being ready. That can depend on the other `findings`.
 fn prevents_writes(finding: &Finding, findings: &[Finding]) -> bool {
     match &finding.problem {
         Problem::NoResponse | Problem::NoBroker { .. } => true,

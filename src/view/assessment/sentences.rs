@@ -118,6 +118,7 @@ impl Finding {
             Problem::RuleBroken(broken) => {
                 format!("{} does not hold: {}.", broken.rule, broken.what)
             }
+
             Problem::RecordsLost(lost) => {
                 format!(
                     "The cluster has lost {}.",
@@ -139,6 +140,7 @@ impl Finding {
             Problem::UncleanElection(election) => {
                 format!("{} lost records in an unclean election.", election.name)
             }
+
             Problem::NoController {
                 election: Some(QuorumOutage { cut_off: Some((leader, _)), .. }),
                 ..
@@ -150,6 +152,7 @@ impl Finding {
             Problem::ControllerCannotCommit(stall) => {
                 format!("Controller {} cannot commit its decisions.", stall.controller)
             }
+
             Problem::NodeDown { node, state: BrokerState::Silent { reason }, .. } => {
                 format!("{node:#} {}.", BrokerState::describe_silence(reason))
             }
@@ -159,6 +162,7 @@ impl Finding {
             Problem::NotServing { node, is_fenced: true } => format!("{node:#} is fenced."),
             Problem::NotServing { node, .. } if self.is_certain => format!("{node:#} is starting."),
             Problem::NotServing { node, .. } => format!("{node:#} has not answered yet."),
+
             Problem::NoLeader { partition, count } => {
                 format!(
                     "{} no leader.",
@@ -203,6 +207,7 @@ impl Finding {
                     format_counted_noun(*count as usize, "partition")
                 )
             }
+
             Problem::Diagnosed(diagnosis) => diagnosis.symptom.clone(),
             Problem::GroupLag(lagging) => lagging.diagnosis.symptom.clone(),
             Problem::GroupStuck(stuck) => format!(
@@ -239,6 +244,7 @@ impl Finding {
                     format_partitions(partition, count)
                 )
             }
+
             Problem::OpenTransaction(long) => match long.transaction_count {
                 0 | 1 => format!(
                     "{} has had a transaction open for {}.",
@@ -267,6 +273,7 @@ impl Finding {
                     if self.is_certain { "is" } else { "seems to be" }
                 )
             }
+
             Problem::NoSpareVoter(VoterShortage { voters, missing }) => {
                 let state =
                     if self.is_certain { "are up and connected" } else { "are known to be up" };
@@ -312,6 +319,7 @@ impl Finding {
             Problem::ControllerCannotCommit(_) => "Its records do not reach a majority of the \
                                                    voters, so no leader or ISR changes."
                 .to_owned(),
+
             Problem::RecordsLost(lost) => {
                 format!(
                     "The first is offset {} of {}: {}.",
@@ -326,6 +334,7 @@ impl Finding {
                 "Its new leader {leader} lacked at least {}.",
                 format_records(*lost_offsets, "committed offset")
             ),
+
             Problem::NotServing { is_fenced: true, .. } => {
                 "It runs, but the controller lets it lead no partition.".to_owned()
             }
@@ -336,6 +345,7 @@ impl Finding {
                                               min.insync.replicas, even for records that were \
                                               acknowledged with acks=1."
                 .to_owned(),
+
             Problem::NoCoordinator(_) => "Members cannot join or commit.".to_owned(),
             Problem::CommitBeyondLogEnd(CommitBeyondLogEnd {
                 partition,
@@ -354,6 +364,7 @@ impl Finding {
                         .to_owned(),
                 ];
             }
+
             Problem::OpenTransaction(long) => {
                 let partitions = format_counted_noun(long.open.partitions, "partition");
                 let timeout = match long.open.timeout_ms.saturating_sub(long.open.for_ms) {
@@ -389,6 +400,7 @@ impl Finding {
                     format!("Its lag in that topic is {}.", format_records(*waits, "record")),
                 ];
             }
+
             Problem::NoSpareVoter(_) => "If one more fails, there is no controller.".to_owned(),
             Problem::CommitIntervalUnknown { .. } => "Its commit interval is not known yet: \
                                                       `status --why --for 2m` observes it."
@@ -398,6 +410,8 @@ impl Finding {
         vec![reason]
     }
 
+    /// Why a partition has no leader, what an unclean election would risk, and the effect on
+    /// groups. `count` is the number of all partitions without a leader.
     fn leaderless_reasons(
         &self,
         partition: &UnhealthyPartition,
@@ -448,9 +462,12 @@ impl Finding {
             reasons.push(format!(
                 "The groups in {name} have no coordinator, so they cannot join or commit."
             ));
-            reasons.extend((replicas.len() == 1).then(|| {
-                "offsets.topic.replication.factor was 1, and `reassign` adds replicas.".to_owned()
-            }));
+            if replicas.len() == 1 {
+                reasons.push(
+                    "offsets.topic.replication.factor was 1, and `reassign` adds replicas."
+                        .to_owned(),
+                );
+            }
         }
         reasons
     }
@@ -494,6 +511,7 @@ impl Serialize for Remedy {
             Remedy::Start(_) => "start",
             Remedy::ElectUnclean(_) => "elect_unclean",
         };
+
         let mut map = serializer.serialize_map(None)?;
         map.serialize_entry("action", action)?;
         match self {

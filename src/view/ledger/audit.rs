@@ -63,6 +63,7 @@ impl RecordAudit {
         let of_topic = self.acked.iter().filter(|(partition, _)| partition.topic == topic);
         self.deleted_with_topics +=
             of_topic.map(|(_, acked)| acked.numbers().count() as u64).sum::<u64>();
+
         self.acked.retain(|partition, _| partition.topic != topic);
         self.reads.retain(|(_, partition), _| partition.topic != topic);
     }
@@ -103,6 +104,8 @@ impl RecordAudit {
         counts_printed: bool,
     ) -> u64 {
         let reads = self.reads.get(&(group.to_owned(), partition.clone()));
+
+        // At a limit, reads are no longer recorded, so a missing one proves nothing.
         let is_incomplete = match reads {
             Some(reads) => {
                 reads.processed.range_count().max(reads.printed.range_count()) >= RANGES_MAX
@@ -112,6 +115,7 @@ impl RecordAudit {
         if is_incomplete {
             return 0;
         }
+
         let is_read = |offset: u64| {
             reads.is_some_and(|reads| {
                 reads.processed.contains(offset)

@@ -133,6 +133,7 @@ impl LedgerReport {
             unacked_found: one.unacked_found + two.unacked_found,
             unknown_since_ms: one.unknown_since_ms.into_iter().chain(two.unknown_since_ms).min(),
         };
+
         for (partition, count) in other.readable_in.iter() {
             *Arc::make_mut(&mut self.readable_in).entry(partition.clone()).or_default() += count;
         }
@@ -214,6 +215,7 @@ impl Ledger {
         let Some((&idlest, _)) = self.loads.iter().min_by_key(|(_, load)| load.last_active) else {
             return;
         };
+
         self.loads.remove(&idlest);
         for tracked in self.partitions.values_mut() {
             tracked.newest.remove(&idlest);
@@ -240,18 +242,26 @@ impl Ledger {
     /// broker had already).
     pub fn on_acked(&mut self, tag: LedgerTag, partition: &TopicPartition, offset: i64) {
         let Some(load) = self.loads.get_mut(&tag.load) else { return };
-        self.counts.unacked_sent += u64::from(load.acks == Acks::None);
-        if load.acks == Acks::None || !load.acked.insert(tag.number) {
+        if load.acks == Acks::None {
+            self.counts.unacked_sent += 1;
             return;
         }
+        if !load.acked.insert(tag.number) {
+            return;
+        }
+
         self.counts.acked += 1;
         load.last_active = self.counts.acked;
         if let Some(audit) = &mut self.audit {
             audit.on_acked(partition, offset);
         }
+
+        // A consumer can read a record before its producer has the acknowledgement.
         if load.consumed.contains(tag.number) {
-            return self.add_readable(partition, 1);
+            self.add_readable(partition, 1);
+            return;
         }
+
         let Some(tracked) = self.partitions.get_mut(partition) else { return };
         if tracked.from.is_none_or(|from| offset < from) {
             return;
@@ -263,8 +273,8 @@ impl Ledger {
             _ => {
                 // Two records were acknowledged at one offset: a new leader has reused it, and the
                 // first is lost.
-                if let Some(dropped) =
-                    tracked.unread.insert(offset, tag).filter(|dropped| *dropped != tag)
+                if let Some(dropped) = tracked.unread.insert(offset, tag)
+                    && dropped != tag
                 {
                     self.mark_lost(dropped, partition.clone(), offset);
                 }
@@ -283,6 +293,7 @@ impl Ledger {
         let tag = tag.filter(|tag| self.loads.contains_key(&tag.load));
         let tracked = self.partitions.entry(partition.clone()).or_default();
         tracked.from.get_or_insert(offset);
+
         if let Some((last, _)) = tracked.window.back()
             && offset <= *last
         {
@@ -300,6 +311,7 @@ impl Ledger {
                 None => {}
             }
         }
+
         self.mark_skipped_as_lost(partition, offset, tag);
         let tracked = self.partitions.get_mut(partition).expect("made above");
         if tracked.window.len() == WINDOW_MAX {
@@ -318,6 +330,7 @@ impl Ledger {
         let index = tracked.window.partition_point(|(known, _)| *known < log_end);
         let dropped: Vec<_> = tracked.window.drain(index..).collect();
         let waiting = tracked.unread.split_off(&log_end);
+
         self.retract_truncated_reads(partition, dropped);
         for (offset, tag) in waiting {
             self.mark_lost(tag, partition.clone(), offset);
@@ -337,6 +350,7 @@ impl Ledger {
         if let Some(audit) = &mut self.audit {
             audit.on_topic_deleted(topic);
         }
+
         self.processed.on_topic_deleted(topic);
         self.partitions.retain(|partition, _| partition.topic != topic);
         Arc::make_mut(&mut self.readable_in).retain(|partition, _| partition.topic != topic);
@@ -360,29 +374,33 @@ impl Ledger {
         let tracked = self.partitions.get_mut(partition).expect("a partition that is read");
         let ahead = tracked.unread.split_off(&(offset + 1));
         let passed = std::mem::replace(&mut tracked.unread, ahead);
-        for (index, waiting) in passed {
+        for (passed_offset, waiting) in passed {
             if Some(waiting) != tag {
-                self.mark_lost(waiting, partition.clone(), index);
+                self.mark_lost(waiting, partition.clone(), passed_offset);
             }
         }
     }
 
+    /// Counts a record that was read at a new offset: as readable, duplicated or reordered.
     fn count_read(&mut self, partition: &TopicPartition, tag: LedgerTag) {
         let load = self.loads.get_mut(&tag.load).expect("only tags of known loads come here");
         if self.lost.remove(&tag).is_some() {
             // It was not lost after all.
             self.counts.lost -= 1;
             load.consumed.insert(tag.number);
-            return self.add_readable(partition, 1);
+            self.add_readable(partition, 1);
+            return;
         }
         if !load.consumed.insert(tag.number) {
             self.counts.duplicated += 1;
             return;
         }
+
         self.counts.unacked_found += u64::from(load.acks == Acks::None);
         if load.acked.contains(tag.number) {
             self.add_readable(partition, 1);
         }
+
         let tracked = self.partitions.get_mut(partition).expect("a partition that is read");
         let newest = tracked.newest.entry(tag.load).or_default();
         if tag.number < *newest {
@@ -398,16 +416,19 @@ impl Ledger {
         dropped: Vec<(i64, Option<LedgerTag>)>,
     ) {
         // If a record was written twice, the other one may still be there.
-        let retained: BTreeSet<LedgerTag> =
-            match self.partitions.get(partition).filter(|_| self.counts.duplicated > 0) {
-                Some(tracked) => tracked.window.iter().filter_map(|(_, tag)| *tag).collect(),
-                None => BTreeSet::new(),
-            };
+        let retained: BTreeSet<LedgerTag> = match self.partitions.get(partition) {
+            Some(tracked) if self.counts.duplicated > 0 => {
+                tracked.window.iter().filter_map(|(_, tag)| *tag).collect()
+            }
+            _ => BTreeSet::new(),
+        };
+
         for (offset, tag) in dropped.into_iter().filter_map(|(offset, tag)| Some((offset, tag?))) {
-            let Some(load) = self.loads.get_mut(&tag.load).filter(|_| !retained.contains(&tag))
-            else {
+            if retained.contains(&tag) {
                 continue;
-            };
+            }
+            let Some(load) = self.loads.get_mut(&tag.load) else { continue };
+
             let was_read = load.consumed.remove(tag.number);
             self.counts.unacked_found -= u64::from(was_read && load.acks == Acks::None);
             if was_read && load.acked.contains(tag.number) {
@@ -415,9 +436,11 @@ impl Ledger {
                 self.mark_lost(tag, partition.clone(), offset);
             }
         }
+
+        // Later records are in order if they follow those that remain.
         let tracked = self.partitions.get_mut(partition).expect("a partition that is read");
         tracked.newest.clear();
-        for (_, tag) in tracked.window.iter().filter_map(|(offset, tag)| Some((offset, (*tag)?))) {
+        for tag in tracked.window.iter().filter_map(|(_, tag)| *tag) {
             let newest = tracked.newest.entry(tag.load).or_default();
             *newest = tag.number.max(*newest);
         }
@@ -428,7 +451,9 @@ impl Ledger {
         let by_partition = Arc::make_mut(&mut self.readable_in);
         match by_partition.get_mut(partition) {
             Some(count) => *count = count.saturating_add_signed(change),
-            None => _ = by_partition.insert(partition.clone(), u64::try_from(change).unwrap_or(0)),
+            None => {
+                by_partition.insert(partition.clone(), u64::try_from(change).unwrap_or(0));
+            }
         }
     }
 
@@ -443,29 +468,25 @@ impl Ledger {
         self.counts
     }
 
+    /// The number of all lost records, with the partition of the first one and the range of the
+    /// lost offsets there.
+    fn first_loss(&self) -> Option<AckedRecordLoss> {
+        let (tag, (partition, _)) = self.lost.first_key_value()?;
+        let in_partition = self.lost.values().filter(|(other, _)| other == partition);
+        let offsets = in_partition.map(|(_, offset)| *offset);
+
+        Some(AckedRecordLoss {
+            count: self.counts.lost,
+            partition: partition.clone(),
+            first_offset: offsets.clone().min()?,
+            last_offset: offsets.max()?,
+            acks: self.loads.get(&tag.load).map_or(Acks::All, |load| load.acks),
+            leader_epoch: None,
+        })
+    }
+
     /// The present counts and losses.
     pub fn report(&self) -> LedgerReport {
-        let lost = self.lost.iter().next().map(|(tag, (partition, _))| {
-            let offsets = self
-                .lost
-                .values()
-                .filter(|(other, _)| other == partition)
-                .map(|(_, offset)| *offset);
-            let (first_offset, last_offset) = offsets
-                .fold((i64::MAX, i64::MIN), |(first, last), offset| {
-                    (first.min(offset), last.max(offset))
-                });
-            let acks = self.loads.get(&tag.load).map_or(Acks::All, |load| load.acks);
-            let count = self.counts.lost;
-            AckedRecordLoss {
-                count,
-                partition: partition.clone(),
-                first_offset,
-                last_offset,
-                acks,
-                leader_epoch: None,
-            }
-        });
         let has_acks_1 = |tag: &&LedgerTag| {
             self.loads.get(&tag.load).is_some_and(|load| load.acks == Acks::Leader)
         };
@@ -482,7 +503,7 @@ impl Ledger {
                 .into_iter()
                 .map(|(topic, count)| (topic.to_owned(), count))
                 .collect(),
-            lost,
+            lost: self.first_loss(),
             lost_with_acks_1,
             readable_in: Arc::clone(&self.readable_in),
             reprocessed: Arc::clone(self.processed.reprocessed()),

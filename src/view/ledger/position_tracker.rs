@@ -40,7 +40,9 @@ impl LedgerConsumerPositionTracker {
         }
     }
 
-    /// Updates a consumer's position after a poll.
+    /// Updates a consumer's position after a poll, and reports to the ledger what a jump of it
+    /// means: forward, that records were deleted, and back, that the log was truncated. `next` is
+    /// `None` while the consumer has no position.
     pub fn update_position(
         &mut self,
         ledger: &mut Ledger,
@@ -58,6 +60,7 @@ impl LedgerConsumerPositionTracker {
             }
             return;
         };
+
         let Some(next) = next else {
             position.is_out_of_range = true;
             return;
@@ -68,6 +71,7 @@ impl LedgerConsumerPositionTracker {
                 ledger.on_log_start_advanced(partition, next);
             }
         }
+
         position.is_rewound |= next < position.next;
         position.next = next;
         if position.is_rewound && (0..=next).contains(&high_watermark) {

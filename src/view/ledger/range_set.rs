@@ -26,8 +26,12 @@ impl RangeSet {
         if self.contains(number) {
             return false;
         }
-        let before = self.ranges.range(..number).next_back().map(|(first, end)| (*first, *end));
-        let first = before.filter(|(_, end)| *end == number).map_or(number, |(first, _)| first);
+
+        // It joins the ranges that end just before it and begin just after it.
+        let first = match self.ranges.range(..number).next_back() {
+            Some((first, end)) if *end == number => *first,
+            _ => number,
+        };
         let end = self.ranges.remove(&(number + 1)).unwrap_or(number + 1);
         self.ranges.insert(first, end);
         true
