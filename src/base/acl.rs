@@ -313,6 +313,7 @@ impl AclIndex {
         let Some(of_kind) = self.by_name.get_mut(&acl.resource) else { return false };
         let Some(of_name) = of_kind.get_mut(&acl.name) else { return false };
         let was_there = of_name.remove(acl);
+
         if of_name.is_empty() {
             of_kind.remove(&acl.name);
         }
@@ -348,9 +349,11 @@ impl AclIndex {
         if config.super_users.contains(subject.principal) {
             return AclDecision::SuperUser;
         }
+
         let mut allows = None;
         let mut is_covered = false;
-        for acl in self.acls_for_resource(resource.0, resource.1) {
+        let (resource_type, name) = resource;
+        for acl in self.acls_for_resource(resource_type, name) {
             is_covered = true;
             if acl.matches(subject, operation) {
                 match acl.permission {
@@ -359,6 +362,7 @@ impl AclIndex {
                 }
             }
         }
+
         match allows {
             Some(acl) => AclDecision::Allowed(acl),
             None if is_covered => AclDecision::NoMatchingAllow,
@@ -375,9 +379,11 @@ impl AclIndex {
         operation: Operation,
         resource: ResourceType,
     ) -> bool {
+        // As in Kafka, a request for an arbitrary name covers super users and wildcards.
         if self.authorize(config, subject, operation, (resource, "hardcode")).is_allowed() {
             return true;
         }
+
         let of_kind = self.iter().filter(|acl| acl.resource == resource);
         // Implied operations do not count here, as in Kafka.
         let names_operation =
@@ -386,6 +392,7 @@ impl AclIndex {
             of_kind.filter(names_operation).filter(|acl| acl.matches(subject, operation)).collect();
         let (allowing, denying): (Vec<&Acl>, Vec<&Acl>) =
             matching.into_iter().partition(|acl| acl.permission == Permission::Allow);
+
         // A denied prefix covers all longer ones, and a denied name only itself.
         let is_overridden = |allowed: &Acl| {
             denying.iter().any(|denied| match denied.pattern {
@@ -423,8 +430,12 @@ impl AclIndex {
                 upto = Some(Bound::Included(common));
             }
         });
-        let any =
-            of_kind.and_then(|acls| acls.get(WILDCARD)).filter(|_| !name.starts_with(WILDCARD));
+
+        // For a name that begins with the wildcard, the prefixes already include its ACLs.
+        let any = match of_kind {
+            Some(acls) if !name.starts_with(WILDCARD) => acls.get(WILDCARD),
+            _ => None,
+        };
         prefixes.chain(any).flat_map(BTreeSet::iter).filter(move |acl| acl.matches_resource(name))
     }
 }

@@ -439,6 +439,8 @@ impl Default for ClusterConfig {
 }
 
 impl ClusterConfig {
+    /// The defaults of a cluster. `timing` chooses between short timeouts and Kafka's, and the
+    /// number of brokers limits the replication factors.
     pub fn for_timing(timing: Timing, cluster_id: &str, brokers: usize) -> ClusterConfig {
         ClusterConfig {
             cluster_id: cluster_id.to_owned(),
@@ -450,6 +452,7 @@ impl ClusterConfig {
             quorum_request_timeout_ms: timing.pick(300, 2_000),
             quorum_fetch_wait_max_ms: timing.pick(100, 500),
             metadata_snapshot_bytes: 20 * 1024 * 1024,
+
             replica_lag_time_max_ms: timing.pick(1_000, 30_000),
             replica_fetch_wait_max_ms: timing.pick(100, 500),
             replica_fetch_max_bytes: 1024 * 1024,
@@ -458,12 +461,14 @@ impl ClusterConfig {
             peer_request_timeout_ms: timing.pick(1_000, 30_000),
             fetch_max_bytes: 55 * 1024 * 1024,
             fetch_session_slots: 1_000,
+
             retention_check_interval_ms: 300_000,
             own_retention_check_interval_ms: timing.pick(1_000, 300_000),
             partitions_per_step: 100,
             log_dirs: 1,
             cleaner_backoff_ms: timing.pick(1_000, 15_000),
             cleaner_enabled: true,
+
             leader_imbalance_check_interval_ms: 300_000,
             auto_leader_rebalance_enable: true,
             elections: LeaderElectionConfig {
@@ -475,6 +480,7 @@ impl ClusterConfig {
             default_replication_factor: i16::try_from(brokers.min(3)).expect("at most three"),
             min_insync_replicas: if brokers >= 3 { 2 } else { 1 },
             producer_id_expiration_ms: 86_400_000,
+
             group_consumer_assignors: vec![ServerSideAssignor::Uniform, ServerSideAssignor::Range],
             group_consumer_heartbeat_interval_ms: timing.pick(500, 5_000),
             group_consumer_max_heartbeat_interval_ms: 15_000,
@@ -488,6 +494,7 @@ impl ClusterConfig {
             group_min_session_timeout_ms: timing.pick(1_000, 6_000),
             group_max_session_timeout_ms: 1_800_000,
             group_max_size: 2_147_483_647,
+
             offset_metadata_max_bytes: 4_096,
             offsets_commit_timeout_ms: 5_000,
             offsets_retention_check_interval_ms: 600_000,
@@ -495,6 +502,7 @@ impl ClusterConfig {
             offsets_topic_num_partitions: 50,
             offsets_topic_replication_factor: i16::try_from(brokers.min(3)).expect("at most three"),
             offsets_topic_segment_bytes: 104_857_600,
+
             transaction_sweep_interval_ms: timing.pick(500, 10_000),
             transaction_max_timeout_ms: 900_000,
             transaction_topic_min_isr: if brokers >= 3 { 2 } else { 1 },
@@ -503,6 +511,7 @@ impl ClusterConfig {
                 .expect("at most three"),
             transaction_topic_segment_bytes: 104_857_600,
             transactional_id_expiration_ms: 604_800_000,
+
             share: ShareGroupConfig::for_timing(timing, brokers),
             streams: StreamsGroupConfig::for_timing(timing),
             clients: BrokerClientHandlingConfig::default(),

@@ -661,10 +661,14 @@ pub fn find_config_def(scope: ConfigScope, name: &str) -> Option<&'static Config
         ConfigScope::Group => GROUP_CONFIGS,
         ConfigScope::ClientMetrics => CLIENT_METRICS_CONFIGS,
     };
+
     let found = |table: &'static [ConfigDef]| {
         table.binary_search_by(|def| def.name.cmp(name)).ok().map(|index| &table[index])
     };
-    found(table).or_else(|| found(IGNORED_CONFIGS).filter(|_| scope == ConfigScope::Broker))
+    match found(table) {
+        None if scope == ConfigScope::Broker => found(IGNORED_CONFIGS),
+        def => def,
+    }
 }
 
 /// The elements of a list value.

@@ -10,6 +10,7 @@ use crate::config_def::{ConfigDef, ConfigType};
 use crate::config_table::split_list;
 use crate::principal_mapping;
 use crate::share_offset_reset::ShareOffsetReset;
+use std::str::FromStr;
 
 /// Longer values cannot be encoded (`ConfigurationControlManager`: `Short.MAX_VALUE`).
 const MAX_VALUE_BYTES: usize = 32_767;
@@ -20,50 +21,60 @@ impl ConfigDef {
     /// # Errors
     /// The reason, with Kafka's message where tools show it.
     pub fn validate(&self, value: &str) -> Result<(), String> {
-        let invalid = |reason: String| {
-            Err(format!("Invalid value {value} for configuration {}: {reason}", self.name))
-        };
         if value.len() > MAX_VALUE_BYTES {
             let reason = "cannot be added because it exceeds the maximum value size of";
             return Err(format!("The configuration value {reason} {MAX_VALUE_BYTES} bytes."));
         }
-        let (low, high, kind) = match self.kind {
+
+        match self.kind {
             ConfigType::Boolean => {
                 let is_bool = value.trim().eq_ignore_ascii_case("true")
                     || value.trim().eq_ignore_ascii_case("false");
                 if !is_bool {
-                    return invalid("Expected value to be either true or false".to_owned());
+                    return Err(
+                        self.invalid_value(value, "Expected value to be either true or false")
+                    );
                 }
-                return self.validate_text(value);
+                self.validate_text(value)
             }
-            ConfigType::Short => (i64::from(i16::MIN), i64::from(i16::MAX), "16-bit"),
-            ConfigType::Int => (i64::from(i32::MIN), i64::from(i32::MAX), "32-bit"),
-            ConfigType::Long => (i64::MIN, i64::MAX, "64-bit"),
+            ConfigType::Short => self.validate_integer::<i16>(value, "16-bit"),
+            ConfigType::Int => self.validate_integer::<i32>(value, "32-bit"),
+            ConfigType::Long => self.validate_integer::<i64>(value, "64-bit"),
             ConfigType::Double => {
-                let is_ratio = || parse_millionths(value).is_some_and(|ratio| ratio <= 1_000_000);
                 let is_valid = if self.validator == Ratio {
-                    is_ratio()
+                    parse_millionths(value).is_some_and(|ratio| ratio <= 1_000_000)
                 } else {
                     value.trim().parse::<f64>().is_ok()
                 };
-                return if is_valid {
-                    Ok(())
-                } else {
-                    invalid("Value must be a number from 0 to 1".to_owned())
-                };
+                if !is_valid {
+                    return Err(self.invalid_value(value, "Value must be a number from 0 to 1"));
+                }
+                Ok(())
             }
             ConfigType::String | ConfigType::List | ConfigType::Class | ConfigType::Password => {
-                return self.validate_text(value);
+                self.validate_text(value)
             }
-        };
-        let Some(number) =
-            value.trim().parse::<i64>().ok().filter(|number| (low..=high).contains(number))
-        else {
+        }
+    }
+
+    fn invalid_value(&self, value: &str, reason: &str) -> String {
+        format!("Invalid value {value} for configuration {}: {reason}", self.name)
+    }
+
+    /// Checks that a value is a `T` within the validator's bounds. `kind` names `T` in the error.
+    fn validate_integer<T: FromStr + Into<i64>>(
+        &self,
+        value: &str,
+        kind: &str,
+    ) -> Result<(), String> {
+        let invalid = |reason: String| Err(self.invalid_value(value, &reason));
+        let Ok(number) = value.trim().parse::<T>() else {
             return invalid(format!("Not a number of type {kind}"));
         };
+
+        let number: i64 = number.into();
         match self.validator {
-            AtLeast(least) if number < least => invalid(format!("Value must be at least {least}")),
-            Between(least, _) if number < least => {
+            AtLeast(least) | Between(least, _) if number < least => {
                 invalid(format!("Value must be at least {least}"))
             }
             Between(_, most) if number > most => {
@@ -76,10 +87,10 @@ impl ConfigDef {
         }
     }
 
+    /// Applies the validators for names, lists and other texts with a syntax.
     fn validate_text(&self, value: &str) -> Result<(), String> {
-        let invalid = |reason: String| {
-            Err(format!("Invalid value {value} for configuration {}: {reason}", self.name))
-        };
+        let invalid = |reason: String| Err(self.invalid_value(value, &reason));
+
         match self.validator {
             OneOf(allowed) if !allowed.contains(&value) => {
                 invalid(format!("String must be one of: {}", allowed.join(", ")))
@@ -121,6 +132,7 @@ fn parse_millionths(value: &str) -> Option<u64> {
     if (integer.is_empty() && fraction.is_empty()) || !is_number(integer) || !is_number(fraction) {
         return None;
     }
+
     let integer: u64 = if integer.is_empty() { 0 } else { integer.parse().ok()? };
     let (millionths, rest) = fraction.split_at(fraction.len().min(6));
     let millionths: u64 = format!("{millionths:0<6}").parse().ok()?;

@@ -14,6 +14,7 @@ pub fn format_duration(milliseconds: u64) -> String {
     if seconds == 0 {
         return format!("{rest} ms");
     }
+
     let fraction = if rest == 0 { String::new() } else { format!(".{rest:03}") };
     let below = |amount: u64, unit: &str| {
         if amount == 0 { String::new() } else { format!(" {amount} {unit}") }
@@ -88,6 +89,7 @@ pub fn format_with_scaled_unit(value: u64, units: [&str; 4]) -> String {
         scale *= 1_000;
         unit += 1;
     }
+
     let tenths = value / (scale / 10);
     if tenths < 1_000 && !(tenths >= 100 && units[0].starts_with(' ')) {
         format!("{}.{}{}", tenths / 10, tenths % 10, units[unit])
@@ -136,6 +138,7 @@ pub fn format_table(heading: &[&str], rows: &[Vec<String>]) -> String {
             .unwrap_or(0)
     };
     let widths: Vec<usize> = (0..heading.len()).map(width).collect();
+
     let line = |cells: Vec<&str>| {
         let padded = cells
             .iter()

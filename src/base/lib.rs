@@ -1,5 +1,6 @@
 //! The vocabulary that the broker shares with the console, the command language and the clients:
-//! time, random numbers, ACLs, settings, and formatting for people.
+//! time, random numbers, ACLs, settings, and the names of planted bugs. `format.rs` formats values
+//! for people, and `spelling.rs` finds the name that a user meant.
 //!
 //! Invariant: the code here is as pure as the engine, which builds on it. It uses no tokio, redb,
 //! files, sockets, threads, wall clocks or order of a hash table.

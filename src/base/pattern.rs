@@ -41,6 +41,7 @@ fn escape_literal_sections(expression: &str) -> String {
             rest = &escaped[length..];
         }
     }
+
     result.push_str(rest);
     result
 }

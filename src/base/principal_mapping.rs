@@ -56,8 +56,7 @@ fn parse_rules(rules: &str) -> Result<Vec<PrincipalMappingRule<'_>>, String> {
     let mut found = Vec::new();
     let mut rest = rules.trim();
     while !rest.is_empty() {
-        let rule;
-        (rule, rest) = if let Some(behind) = rest.strip_prefix("DEFAULT") {
+        let (rule, after_rule) = if let Some(behind) = rest.strip_prefix("DEFAULT") {
             (PrincipalMappingRule::Default, behind)
         } else if let Some(behind) = rest.strip_prefix("RULE:") {
             parse_replacement(behind).ok_or_else(|| format!("Invalid rule: {rest}"))?
@@ -65,7 +64,8 @@ fn parse_rules(rules: &str) -> Result<Vec<PrincipalMappingRule<'_>>, String> {
             return Err(format!("Invalid rule: {rest}"));
         };
         found.push(rule);
-        rest = rest.trim_start();
+
+        rest = after_rule.trim_start();
         rest = match rest.strip_prefix(',') {
             Some(behind) => behind.trim_start(),
             None if rest.is_empty() => rest,
@@ -90,12 +90,13 @@ fn parse_replacement(text: &str) -> Option<(PrincipalMappingRule<'_>, &str)> {
 /// Splits a text at the next slash without a backslash before it.
 fn split_at_slash(text: &str) -> Option<(&str, &str)> {
     let mut is_escaped = false;
-    let at = text.bytes().position(|byte| {
-        let is_end = byte == b'/' && !is_escaped;
+    for (at, byte) in text.bytes().enumerate() {
+        if byte == b'/' && !is_escaped {
+            return Some((&text[..at], &text[at + 1..]));
+        }
         is_escaped = byte == b'\\' && !is_escaped;
-        is_end
-    })?;
-    Some((&text[..at], &text[at + 1..]))
+    }
+    None
 }
 
 /// Inserts the groups of a match: `$1` is the first. A number without a group stays as text. A
@@ -106,12 +107,14 @@ fn expand_captures(replacement: &str, captures: &Captures) -> String {
     while let Some(at) = rest.find(['$', '\\']) {
         name.push_str(&rest[..at]);
         let behind = &rest[at + 1..];
+
         if rest[at..].starts_with('\\') {
             let mut characters = behind.chars();
             name.extend(characters.next());
             rest = characters.as_str();
             continue;
         }
+
         let digits = behind.bytes().take_while(u8::is_ascii_digit).count();
         // Uses as many digits as form a group's number: with two groups, `$12` is the first group
         // and a 2.
@@ -124,6 +127,7 @@ fn expand_captures(replacement: &str, captures: &Captures) -> String {
             rest = behind;
             continue;
         };
+
         name.push_str(captures.get(number).map_or("", |group| group.as_str()));
         rest = &behind[length..];
     }

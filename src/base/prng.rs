@@ -70,7 +70,10 @@ impl Prng {
     /// A random element of a slice; `None` if it is empty.
     pub fn choose<'a, T>(&mut self, from: &'a [T]) -> Option<&'a T> {
         let length = u64::try_from(from.len()).expect("a length fits 64 bits");
-        (length > 0).then(|| &from[usize::try_from(self.next_below(length)).expect("an index")])
+        if length == 0 {
+            return None;
+        }
+        Some(&from[usize::try_from(self.next_below(length)).expect("an index")])
     }
 
     /// Brings a slice into a random order.

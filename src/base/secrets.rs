@@ -41,6 +41,7 @@ pub fn strip_secrets(request: &Request) -> Option<Request> {
         }
         is_exposed
     };
+
     let mut has_any = false;
     let request = match request {
         Request::IncrementalAlterConfigs(request) => {
@@ -63,6 +64,7 @@ pub fn strip_secrets(request: &Request) -> Option<Request> {
         }
         _ => return None,
     };
+
     has_any.then_some(request)
 }
 
@@ -113,7 +115,9 @@ pub fn redact_response(response: &Response) -> Option<Response> {
         }
         Response::DescribeDelegationToken(described) => {
             let mut described = described.clone();
-            described.tokens.iter_mut().for_each(|token| token.hmac = hidden_bytes());
+            for token in &mut described.tokens {
+                token.hmac = hidden_bytes();
+            }
             Some(Response::DescribeDelegationToken(described))
         }
         _ => None,

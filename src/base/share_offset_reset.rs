@@ -29,31 +29,35 @@ impl ShareOffsetReset {
 fn parse_iso_duration_ms(text: &str) -> Option<u64> {
     let text = text.to_ascii_uppercase();
     let (days, times) = text.strip_prefix('P')?.split_once('T').unwrap_or((&text[1..], ""));
+    if days.is_empty() && times.is_empty() {
+        return None;
+    }
+
+    let days_ms = parse_amounts_ms(days, &[('D', 86_400_000)])?;
+    let times_ms = parse_amounts_ms(times, &[('H', 3_600_000), ('M', 60_000), ('S', 1_000)])?;
+    days_ms.checked_add(times_ms)
+}
+
+/// The sum of amounts such as `2H30M`, in milliseconds. `units` has the allowed letters in their
+/// order, each with its milliseconds. Only seconds can have a fraction.
+fn parse_amounts_ms(mut rest: &str, units: &[(char, u64)]) -> Option<u64> {
     let mut total = 0_u64;
-    let mut is_any = false;
-    for (mut rest, units) in [
-        (days, &[('D', 86_400_000_u64)][..]),
-        (times, &[('H', 3_600_000), ('M', 60_000), ('S', 1_000)]),
-    ] {
-        for (unit, unit_ms) in units {
-            let Some((number, after)) = rest.split_once(*unit) else { continue };
-            let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
-            let integer: u64 = integer.parse().ok()?;
-            total = total.checked_add(integer.checked_mul(*unit_ms)?)?;
-            if !fraction.is_empty() {
-                if *unit != 'S' || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
-                    return None;
-                }
-                total = total.checked_add(format!("{fraction:0<3}")[..3].parse().ok()?)?;
+    for &(unit, unit_ms) in units {
+        let Some((number, after)) = rest.split_once(unit) else { continue };
+        rest = after;
+
+        let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
+        let integer: u64 = integer.parse().ok()?;
+        total = total.checked_add(integer.checked_mul(unit_ms)?)?;
+
+        if !fraction.is_empty() {
+            if unit != 'S' || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
+                return None;
             }
-            rest = after;
-            is_any = true;
-        }
-        if !rest.is_empty() {
-            return None;
+            total = total.checked_add(format!("{fraction:0<3}")[..3].parse().ok()?)?;
         }
     }
-    is_any.then_some(total)
+    rest.is_empty().then_some(total)
 }
 
 #[cfg(test)]

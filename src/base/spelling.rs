@@ -31,8 +31,12 @@ pub fn nearest_within<'a>(
 /// The number of edits that turn `typed` into `name`, if there are at most `edits_max`.
 pub fn edits_within(typed: &str, name: &str, edits_max: usize) -> Option<usize> {
     // The lengths rule out most names, and every name for a long pasted text.
-    let may_be_near = typed.chars().count().abs_diff(name.chars().count()) <= edits_max;
-    may_be_near.then(|| strsim::osa_distance(typed, name)).filter(|edits| *edits <= edits_max)
+    if typed.chars().count().abs_diff(name.chars().count()) > edits_max {
+        return None;
+    }
+
+    let edits = strsim::osa_distance(typed, name);
+    (edits <= edits_max).then_some(edits)
 }
 
 /// The most similar name, where a common beginning counts most, so that `order` finds `orders-v2`.

@@ -296,15 +296,18 @@ pub fn set_static_config(
         let nearest = synonym.map(|synonym| synonym.name).or_else(|| nearest_config_name(name));
         return Err(StaticConfigError::UnknownName { name: name.to_owned(), nearest });
     };
+
     if RESERVED_NAMES.contains(&def.name) {
         return Err(StaticConfigError::Reserved { name: def.name });
     }
     // Accepting a certificate or a limit would suggest that it works.
-    if IGNORED_CONFIGS.iter().any(|idle| idle.name == def.name) {
+    if IGNORED_CONFIGS.iter().any(|ignored| ignored.name == def.name) {
         return Err(StaticConfigError::NoEffect { name: def.name });
     }
+
     let value = value.trim();
     def.validate(value).map_err(StaticConfigError::InvalidValue)?;
+
     if let Some(text_field) = find_text_field(def.name) {
         (text_field.set)(config, value);
         return Ok(());
@@ -345,6 +348,7 @@ pub fn static_value(config: &ClusterConfig, name: &str) -> Option<String> {
             .unwrap_or_default();
         return Some((text_field.get)(config)).filter(|value| value != default);
     }
+
     let Some(field) = find_number_field(name) else { return config.properties.get(name).cloned() };
     let def = config_table::find_config_def(ConfigScope::Broker, name)
         .expect("every field is in the table");

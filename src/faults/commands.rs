@@ -37,6 +37,7 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
         Command::ClientFault(ClientFaultCommand::Fail(args)) => {
             Some(vec![Set(Fault::FailRequests(args.clone()))])
         }
+
         Command::Disk(command) => match command {
             DiskFaultCommand::Slow { who, by } => {
                 per_broker(who, |id| Set(Fault::Disk(id, DiskFault::Slow(*by))))
@@ -55,6 +56,7 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
                 per_broker(&args.brokers, |id| Set(Fault::ClockSkew(id, args.skew.millis)))
             }
         },
+
         Command::Cert(command) => match command {
             CertCommand::Expire { who } => per_broker(who, |id| Set(Fault::CertExpired(id))),
             CertCommand::Renew { who } => per_broker(who, |id| Heal(FaultTarget::Certificate(id))),
@@ -68,6 +70,7 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
             UserLoginFaultCommand::Restore { name } => Heal(FaultTarget::User(name)),
             UserLoginFaultCommand::Scram(_) => return None,
         }]),
+
         Command::Consume(ConsumeCommand::Pause { name }) => {
             Some(vec![Set(Fault::Consumer(name.clone(), ConsumerFault::Paused))])
         }
@@ -77,6 +80,7 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
         Command::Consume(ConsumeCommand::Resume { name }) => {
             Some(vec![Heal(FaultTarget::Consumer(name.clone()))])
         }
+
         Command::Stop { .. }
         | Command::Kill { .. }
         | Command::Powerloss { .. }
@@ -189,11 +193,13 @@ impl Fault {
                 Command::Powerloss { who: only(id), lose_unsynced: false }
             }
             Fault::Suspended(id) => Command::Suspend { who: only(id) },
+
             Fault::Link(link, fault) => fault.command(one_way(link)),
             Fault::DropMessages { traffic, broker, count } => {
                 Command::Drop(DropMessageCommand::Next { traffic, broker: broker.map(only), count })
             }
             Fault::FailRequests(args) => Command::ClientFault(ClientFaultCommand::Fail(args)),
+
             Fault::Disk(id, DiskFault::Slow(by)) => {
                 Command::Disk(DiskFaultCommand::Slow { who: only(id), by })
             }
@@ -207,6 +213,7 @@ impl Fault {
                 brokers: only(id),
                 skew: SkewMillis { millis },
             })),
+
             Fault::CertExpired(id) => Command::Cert(CertCommand::Expire { who: only(id) }),
             Fault::Login(name, LoginFault::Locked) => {
                 Command::User(UserLoginFaultCommand::Lock { name })
@@ -214,6 +221,7 @@ impl Fault {
             Fault::Login(name, LoginFault::PasswordChanged) => {
                 Command::User(UserLoginFaultCommand::Password { name })
             }
+
             Fault::Consumer(name, ConsumerFault::Paused) => {
                 Command::Consume(ConsumeCommand::Pause { name })
             }

@@ -1,6 +1,7 @@
 //! Faults as values. A command becomes [`FaultEdit`]s, the edits change a [`FaultSet`], and a host
 //! applies the set to each changed [`FaultTarget`]. The live and the simulated host share
-//! everything but that last step.
+//! everything but that last step. `undo.rs` reverts changes, and `links.rs` decides what a faulty
+//! link does with a message.
 //!
 //! Invariants: the text, badge, explanation, event and command of a [`Fault`] come from exhaustive
 //! matches. No code decides by a fault's text. The crate has no clock and no random numbers of its

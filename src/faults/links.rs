@@ -98,16 +98,24 @@ impl LinkFaults {
     /// How often the next packet is lost before it arrives.
     fn sample_losses(&self, rng: &mut Prng) -> u32 {
         let share = u64::from(self.loss_per_million);
-        (0..MAX_LOSSES)
-            .find(|_| share == 0 || rng.next_below(1_000_000) >= share)
-            .unwrap_or(MAX_LOSSES)
+        if share == 0 {
+            return 0;
+        }
+
+        let mut losses = 0;
+        while losses < MAX_LOSSES && rng.next_below(1_000_000) < share {
+            losses += 1;
+        }
+        losses
     }
 
     /// The extra delay of the next message if later ones overtake it.
     fn sample_reorder_delay(&self, rng: &mut Prng) -> Option<Duration> {
         let share = u64::from(self.reordered_per_million);
-        let is_one = share > 0 && rng.next_below(1_000_000) < share;
-        is_one.then(|| Duration::from_millis(rng.next_between(OVERTAKEN_MS_MIN, OVERTAKEN_MS_MAX)))
+        if share == 0 || rng.next_below(1_000_000) >= share {
+            return None;
+        }
+        Some(Duration::from_millis(rng.next_between(OVERTAKEN_MS_MIN, OVERTAKEN_MS_MAX)))
     }
 }
 
@@ -195,6 +203,7 @@ impl LinkFaultTable {
         let Some(state) = self.states.get_mut(&link).filter(|state| !state.faults.is_cut) else {
             return Vec::new();
         };
+
         let awaited = state
             .unacknowledged
             .drain(..)
@@ -240,6 +249,8 @@ impl LinkFaultTable {
             return LinkDeliveryDecision::Now(message);
         };
         let faults = state.faults;
+
+        // The newest messages are kept, to be sent again when the cut ends.
         if faults.is_cut {
             if state.unacknowledged.len() == HELD_MAX {
                 state.unacknowledged.pop_front();
@@ -248,6 +259,7 @@ impl LinkFaultTable {
             state.lost += 1;
             return LinkDeliveryDecision::Lost;
         }
+
         if faults.is_held {
             if state.held.len() == HELD_MAX {
                 state.held.pop_front();
@@ -256,6 +268,7 @@ impl LinkFaultTable {
             state.held.push_back(message);
             return LinkDeliveryDecision::Held;
         }
+
         if let Some(late) = faults.sample_reorder_delay(rng) {
             return LinkDeliveryDecision::Overtaken(now + late, message);
         }

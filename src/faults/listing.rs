@@ -58,12 +58,14 @@ impl ActiveFault {
 }
 
 impl FaultSet {
-    /// The active faults, the newest first. `links` has the numbers of held messages.
+    /// The active faults, the newest first. The two directions of a link share their rows if they
+    /// have the same faults. `links` has the numbers of held messages.
     pub fn list(&self, links: &LinkFaultTable, now: Instant) -> Vec<ActiveFault> {
         let mut counts: BTreeMap<FaultTarget, usize> = BTreeMap::new();
         for entry in self.active(now) {
             *counts.entry(entry.fault.target()).or_default() += 1;
         }
+
         let mut rows = Vec::new();
         for entry in self.active(now) {
             let mut row = FaultRow { entry, reverse: None, held: 0 };
@@ -83,12 +85,14 @@ impl FaultSet {
                         .find(|other| !other.is_observed && other.fault == reverse);
                 }
             }
+
             // Dropped messages have no narrower command than `heal`.
             let target = entry.fault.target();
             let is_alone =
                 counts[&target] == 1 && (target != FaultTarget::Messages || counts.len() == 1);
             rows.push(row.to_active_fault(is_alone));
         }
+
         rows.sort_by_key(|row| Reverse((row.since_ms, row.ids[0])));
         rows
     }
@@ -104,7 +108,8 @@ struct FaultRow<'a> {
 }
 
 impl FaultRow<'_> {
-    /// `is_alone`: healing the fault's target ends no other fault.
+    /// The row with its texts, and the command that ends it. `is_alone` means that healing the
+    /// fault's target ends no other fault.
     fn to_active_fault(&self, is_alone: bool) -> ActiveFault {
         let fault = &self.entry.fault;
         let (inject, heal, links) = match fault {
@@ -115,6 +120,7 @@ impl FaultRow<'_> {
             }
             other => (other.command(), other.heal_command(), Vec::new()),
         };
+
         let label = self.label();
         let subject = self.subject();
         let predicate = if fault.kind() == FaultKind::LinkLoss {
@@ -122,6 +128,7 @@ impl FaultRow<'_> {
         } else {
             label.clone()
         };
+
         let since =
             self.reverse.map_or(self.entry.since, |reverse| reverse.since.max(self.entry.since));
         ActiveFault {
@@ -146,6 +153,7 @@ impl FaultRow<'_> {
     fn subject(&self) -> String {
         let at =
             |broker: &Option<BrokerId>| broker.map(|id| format!(" at {id}")).unwrap_or_default();
+
         match &self.entry.fault {
             Fault::Down(id, _) | Fault::Suspended(id) => format!("broker {id}"),
             Fault::Link((from, to), _) => {
@@ -179,15 +187,18 @@ impl FaultRow<'_> {
         }
     }
 
+    /// The state or value of the fault without its target: `killed`, `cut`, `5 %`.
     fn label(&self) -> String {
         let percent = |share: &Percentage| f64::from(share.per_million) / 10_000.0;
         let signed = |ms: i64| format_signed_duration(ms).replace('-', "−");
+
         match &self.entry.fault {
             Fault::Down(_, BrokerExit::Stopped) => "stopped".to_owned(),
             Fault::Down(_, BrokerExit::Killed) => "killed".to_owned(),
             Fault::Down(_, BrokerExit::PowerLost) => "without power".to_owned(),
             Fault::Down(_, BrokerExit::Crashed) => "crashed".to_owned(),
             Fault::Suspended(_) => "suspended".to_owned(),
+
             Fault::Link(_, LinkFault::Cut) => "cut".to_owned(),
             Fault::Link(_, LinkFault::Delay { by, .. }) => format!("+{}", format_duration_arg(*by)),
             Fault::Link(_, LinkFault::Lose(share)) => format!("{} %", percent(share)),
@@ -204,12 +215,14 @@ impl FaultRow<'_> {
                     self.entry.remaining.map(|count| format!(", {count} more")).unwrap_or_default();
                 format!("fails with {}{share}{more}", args.error)
             }
+
             Fault::Disk(_, DiskFault::Slow(by)) => {
                 signed(i64::try_from(by.as_millis()).unwrap_or(i64::MAX))
             }
             Fault::Disk(_, DiskFault::Full) => "full".to_owned(),
             Fault::Disk(_, DiskFault::Failing) => "failing".to_owned(),
             Fault::ClockSkew(_, skew_ms) => signed(*skew_ms),
+
             Fault::CertExpired(_) => "expired".to_owned(),
             Fault::Login(_, LoginFault::Locked) => "locked".to_owned(),
             Fault::Login(_, LoginFault::PasswordChanged) => "has another password".to_owned(),
@@ -236,9 +249,11 @@ fn badges(fault: &Fault, text: &str, held: usize) -> Vec<(BrokerId, String)> {
                 .filter(|(end, _)| *end != CLIENTS)
                 .collect()
         }
+
         Fault::Disk(id, _) => vec![(id, format!("disk {text}"))],
         Fault::ClockSkew(id, _) => vec![(id, format!("clock {text}"))],
         Fault::CertExpired(id) => vec![(id, format!("certificate {text}"))],
+
         // The card shows the state of the process.
         Fault::Down(..) | Fault::Suspended(_) => Vec::new(),
         Fault::DropMessages { .. }

@@ -61,6 +61,7 @@ impl FaultSet {
         if !matches!(api, ApiKey::Fetch | ApiKey::ShareFetch) {
             return Vec::new();
         }
+
         let errors = self.active(now).filter_map(|entry| match &entry.fault {
             Fault::FailRequests(args)
                 if args.api == api && args.broker_id().is_none_or(|id| id == broker) =>
@@ -81,11 +82,12 @@ impl FaultSet {
         now: Instant,
         rng: &mut Prng,
     ) -> Option<ChosenError> {
-        self.entries.iter_mut().find_map(|entry| {
-            let Fault::FailRequests(args) = &entry.fault else { return None };
+        for entry in &mut self.entries {
+            let Fault::FailRequests(args) = &entry.fault else { continue };
             if args.api != header.api || !entry.is_active(now) {
-                return None;
+                continue;
             }
+
             let injected = ChosenError { error: args.error, topic: args.topic.clone() };
             let client_id = header.client_id.as_deref().unwrap_or("");
             let fails = args.broker_id().is_none_or(|id| id == broker)
@@ -94,8 +96,13 @@ impl FaultSet {
                 && args
                     .share
                     .is_none_or(|share| rng.next_below(1_000_000) < u64::from(share.per_million));
-            entry.remaining = entry.remaining.map(|remaining| remaining - u32::from(fails));
-            fails.then_some(injected)
-        })
+            if fails {
+                if let Some(remaining) = &mut entry.remaining {
+                    *remaining -= 1;
+                }
+                return Some(injected);
+            }
+        }
+        None
     }
 }

@@ -152,7 +152,8 @@ impl FaultSet {
             .entries
             .iter()
             .position(|entry| !entry.is_observed && fault.replaces(&entry.fault));
-        if let Some(previous) = index.map(|index| self.entries.remove(index)) {
+        if let Some(index) = index {
+            let previous = self.entries.remove(index);
             if previous.fault == *fault {
                 // A repeated fault is no change. It keeps its id, and becomes the newest.
                 self.entries.push(previous);
@@ -211,6 +212,7 @@ impl FaultSet {
             _ => (None, None),
         };
         let until = lasts.map(|lasts| now + lasts);
+
         FaultEntry {
             id: FaultId(self.last_id),
             fault,

@@ -106,6 +106,7 @@ impl BatchHeader {
         fn at<const N: usize>(head: &[u8; HEADER_SIZE], from: usize) -> [u8; N] {
             head[from..from + N].try_into().expect("a field within the header")
         }
+
         BatchHeader {
             base_offset: i64::from_be_bytes(at(head, 0)),
             length: i32::from_be_bytes(at(head, 8)),
@@ -270,6 +271,7 @@ impl Batch {
             }
             return Err(BatchError::Truncated);
         }
+
         let header_bytes: &[u8; HEADER_SIZE] =
             rest[..HEADER_SIZE].try_into().expect("as long as a header");
         let header = BatchHeader::parse(header_bytes);
@@ -278,6 +280,7 @@ impl Batch {
         if rest.len() < size {
             return Err(BatchError::Truncated);
         }
+
         let header_bytes = bytes.slice(at..at + HEADER_SIZE);
         let body = bytes.slice(at + HEADER_SIZE..at + size);
         Ok(Batch { header, header_bytes, body, crc: CachedCrc(None) })
@@ -311,6 +314,7 @@ impl Batch {
             BatchError::BadCount if !has_valid_crc(&bytes[..size]) => BatchError::BadCrc,
             error => error,
         })?;
+
         match next_batch_size(&bytes[batch.size()..])? {
             None => Ok(batch),
             Some(_) => Err(BatchError::MultipleBatches),
@@ -340,6 +344,7 @@ impl Batch {
         header.magic = 2;
         header.length =
             i32::try_from(HEADER_SIZE - LENGTH_OVERHEAD + body.len()).expect("a batch below 2 GiB");
+
         let mut batch = Batch { header, header_bytes: header.encode(), body, crc: CachedCrc(None) };
         batch.header.crc = batch.compute_crc();
         batch.crc = CachedCrc(Some(batch.header.crc));
@@ -464,10 +469,12 @@ fn next_batch_size(rest: &[u8]) -> Result<Option<usize>, BatchError> {
     if length < LENGTH_MIN {
         return Err(BatchError::BadLength);
     }
+
     let Some(&magic) = rest.get(MAGIC_OFFSET) else { return Ok(None) };
     if magic > 2 {
         return Err(BatchError::UnsupportedMagic(i8::from_be_bytes([magic])));
     }
+
     let size = usize::try_from(length).expect("checked") + LENGTH_OVERHEAD;
     Ok((size <= rest.len()).then_some(size))
 }

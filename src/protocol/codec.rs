@@ -73,23 +73,28 @@ pub struct EncodedKafkaFrame {
 }
 
 impl EncodedKafkaFrame {
+    /// Puts the length and the header before the pieces of a body. Large pieces are not copied.
     fn new(head: BytesMut, body: Vec<Bytes>) -> EncodedKafkaFrame {
+        const JOINED_BYTES_MAX: usize = 4096;
+
         let size = head.len() + body.iter().map(Bytes::len).sum::<usize>();
         let mut first =
             BytesMut::with_capacity(head.len() + 4 + body.first().map_or(0, Bytes::len));
         first.put_i32(i32::try_from(size).expect("a frame below 2 GiB"));
         first.put_slice(&head);
+
         let mut body = body.into_iter();
         // Joins the first piece, which is small unless it has records, to save a write.
         let mut chunks = Vec::with_capacity(body.len() + 1);
         match body.next() {
-            Some(chunk) if chunk.len() <= 4096 => first.put_slice(&chunk),
+            Some(chunk) if chunk.len() <= JOINED_BYTES_MAX => first.put_slice(&chunk),
             Some(chunk) => {
                 chunks.push(first.split().freeze());
                 chunks.push(chunk);
             }
             None => {}
         }
+
         if !first.is_empty() {
             chunks.push(first.freeze());
         }
@@ -257,12 +262,14 @@ pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), Requ
     let api = header.api;
     let version = header.version;
     let malformed = |reason: String| RequestDecodeError::Malformed { what: api.name(), reason };
+
     match walk::validate(&frame, schema::request(api), version, walk::MAX_REQUEST_ELEMENTS) {
         // Kafka ignores bytes after the last field. librdkafka depends on that: it adds three bytes
         // to a request for the metadata of all topics.
         Ok(()) | Err(walk::WireDecodeError::TrailingBytes(_)) => {}
         Err(error) => return Err(malformed(error.to_string())),
     }
+
     let (mut body, library_version) =
         downgrade_to_decodable_version(api, version, schema::request(api), frame)
             .map_err(malformed)?;
@@ -284,6 +291,7 @@ fn downgrade_to_decodable_version(
             library_version,
         ));
     }
+
     if !topic_ids::needs_id_conversion(api, version) {
         return Ok((body, version));
     }
@@ -300,22 +308,17 @@ fn encode_versioned(
     encode: impl Fn(i16) -> Result<Vec<Bytes>, String>,
 ) -> Result<Vec<Bytes>, String> {
     if let Some(library_version) = newer_versions::fallback_version(api, version) {
-        return Ok(vec![
-            newer_versions::from_fallback_version(
-                &encode(library_version)?.concat(),
-                schema,
-                library_version,
-            )
-            .map_err(|error| error.to_string())?,
-        ]);
+        let fallback = encode(library_version)?.concat();
+        let body = newer_versions::from_fallback_version(&fallback, schema, library_version)
+            .map_err(|error| error.to_string())?;
+        return Ok(vec![body]);
     }
+
     if !topic_ids::needs_id_conversion(api, version) {
         return encode(version);
     }
-    Ok(vec![topic_ids::placeholders_to_ids(
-        &encode(topic_ids::TOPIC_NAMES_UPTO)?.concat(),
-        schema,
-    )?])
+    let named = encode(topic_ids::TOPIC_NAMES_UPTO)?.concat();
+    Ok(vec![topic_ids::placeholders_to_ids(&named, schema)?])
 }
 
 /// Reads a request's header, and returns where its body starts.
@@ -327,15 +330,19 @@ pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), Reque
         what: "request header",
         reason: reason.to_owned(),
     };
+
     let mut rest = frame;
     let truncated = |_| malformed("cut short");
     let key = rest.try_get_i16().map_err(truncated)?;
     let version = rest.try_get_i16().map_err(truncated)?;
     let correlation_id = rest.try_get_i32().map_err(truncated)?;
+
     let api = ApiKey::from_key(key).ok_or(RequestDecodeError::UnknownApi(key))?;
     if !api.supports_version(version) {
         return Err(RequestDecodeError::UnsupportedVersion { api, version, correlation_id });
     }
+
+    // A negative length stands for null.
     let length = rest.try_get_i16().map_err(truncated)?;
     let client_id = match usize::try_from(length) {
         Err(_) => None,
@@ -347,6 +354,7 @@ pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), Reque
             Some(text.to_owned())
         }
     };
+
     if request_header_version(api, version) >= 2 {
         skip_tagged_fields(&mut rest).ok_or_else(|| malformed("bad tagged fields"))?;
     }
@@ -360,7 +368,7 @@ fn skip_tagged_fields(rest: &mut &[u8]) -> Option<()> {
     let take_varint = |rest: &mut &[u8]| varint::take_u64(rest, varint::MAX_BYTES_32).ok();
     let count = take_varint(rest)?;
     for _ in 0..count {
-        take_varint(rest)?;
+        let _tag = take_varint(rest)?;
         let size = usize::try_from(take_varint(rest)?).ok()?;
         rest.split_off(..size)?;
     }
@@ -382,15 +390,19 @@ pub fn encode_response(
     if header.api != response.api() {
         return Err(encode_error(format!("it is one of {}", response.api().name())));
     }
+
     let mut head = BytesMut::with_capacity(5);
     head.put_i32(header.correlation_id);
     if response_header_version(header.api, header.version) >= 1 {
+        // No tagged fields.
         head.put_u8(0);
     }
+
     let schema = schema::response(header.api);
     let body =
         encode_versioned(header.api, header.version, schema, |version| response.encode(version))
             .map_err(encode_error)?;
+
     // `kafka-protocol` also writes null in fields that are not nullable. Fetch has our own encoder,
     // and is large.
     if !matches!(response, Response::Fetch(_)) {
@@ -399,6 +411,7 @@ pub fn encode_response(
             walked.map_err(|error| encode_error(error.to_string()))?;
         }
     }
+
     Ok(EncodedKafkaFrame::new(head, body))
 }
 
@@ -412,6 +425,7 @@ pub fn encode_request(
 ) -> Result<EncodedKafkaFrame, RequestDecodeError> {
     let malformed =
         |reason: String| RequestDecodeError::Malformed { what: header.api.name(), reason };
+
     let mut head = BytesMut::with_capacity(32);
     head.put_i16(header.api.key());
     head.put_i16(header.version);
@@ -427,8 +441,10 @@ pub fn encode_request(
         None => head.put_i16(-1),
     }
     if request_header_version(header.api, header.version) >= 2 {
+        // No tagged fields.
         head.put_u8(0);
     }
+
     let schema = schema::request(header.api);
     let body =
         encode_versioned(header.api, header.version, schema, |version| request.encode(version))
@@ -452,9 +468,11 @@ pub fn decode_response(
 ) -> Result<(i32, Response), RequestDecodeError> {
     let (correlation_id, body_at) = read_response_header(api, version, &frame)?;
     frame.advance(body_at);
+
     let malformed = |reason: String| RequestDecodeError::Malformed { what: api.name(), reason };
     walk::validate(&frame, schema::response(api), version, walk::MAX_RESPONSE_ELEMENTS)
         .map_err(|error| malformed(error.to_string()))?;
+
     let (mut body, library_version) =
         downgrade_to_decodable_version(api, version, schema::response(api), frame)
             .map_err(malformed)?;
@@ -474,6 +492,7 @@ pub(crate) fn read_response_header(
         what: "response header",
         reason: "cut short".to_owned(),
     };
+
     let mut rest = frame;
     let correlation_id = rest.try_get_i32().map_err(|_| malformed())?;
     if response_header_version(api, version) >= 1 {

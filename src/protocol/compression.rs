@@ -139,10 +139,12 @@ impl Compression {
         if self == Compression::None {
             return Ok(visit(compressed));
         }
+
         let mut buffer = SCRATCH_BUFFER.take();
         let result = self
             .decompress_into(compressed, &mut buffer, MAX_DECOMPRESSED_BYTES)
             .map(|()| visit(&buffer));
+
         buffer.clear();
         buffer.shrink_to(RETAINED_BUFFER_BYTES);
         SCRATCH_BUFFER.set(buffer);
@@ -208,12 +210,14 @@ fn decompress_snappy(
     if !compressed.starts_with(XERIAL_MAGIC) {
         return decompress_snappy_block(compressed, plain, limit);
     }
+
     let (header, mut rest) =
         compressed.split_at_checked(XERIAL_HEADER_SIZE).ok_or(BatchBodyError::Malformed)?;
     let version = header[XERIAL_MAGIC.len()..].first_chunk().expect("as long as the header");
     if i32::from_be_bytes(*version) < 1 {
         return Err(BatchBodyError::Malformed);
     }
+
     while !rest.is_empty() {
         let (length, after) = rest.split_first_chunk::<4>().ok_or(BatchBodyError::Malformed)?;
         let length =
@@ -240,6 +244,7 @@ fn decompress_snappy_block(
     if claimed > block.len().saturating_mul(32) {
         return Err(BatchBodyError::Malformed);
     }
+
     let start = plain.len();
     plain.resize(start + claimed, 0);
     snap::raw::Decoder::new().decompress(block, &mut plain[start..]).map_err(corrupt_error)?;

@@ -32,7 +32,10 @@ pub fn encode_subscription(subscription: &ConsumerSubscription) -> Bytes {
     let mut to = BytesMut::new();
     to.put_i16(VERSION);
     put_length(&mut to, subscription.topics.len());
-    subscription.topics.iter().for_each(|topic| put_string(&mut to, topic));
+    for topic in &subscription.topics {
+        put_string(&mut to, topic);
+    }
+
     // No user data.
     to.put_i32(-1);
     put_partitions(&mut to, &subscription.owned);
@@ -49,6 +52,7 @@ pub fn decode_subscription(mut from: Bytes) -> Option<ConsumerSubscription> {
     for _ in 0..from.try_get_i32().ok()? {
         topics.push(take_string(&mut from)?);
     }
+
     skip_user_data(&mut from)?;
     let owned = if version >= 1 { take_partitions(&mut from)? } else { Vec::new() };
     let generation = if version >= 2 { from.try_get_i32().ok()? } else { -1 };
@@ -97,11 +101,14 @@ fn put_partitions(to: &mut BytesMut, partitions: &TopicPartitionList) {
     for (topic, partition) in partitions {
         topics.entry(topic).or_default().push(*partition);
     }
+
     put_length(to, topics.len());
     for (topic, partitions) in topics {
         put_string(to, topic);
         put_length(to, partitions.len());
-        partitions.into_iter().for_each(|partition| to.put_i32(partition));
+        for partition in partitions {
+            to.put_i32(partition);
+        }
     }
 }
 
@@ -113,7 +120,11 @@ fn take_string(from: &mut Bytes) -> Option<String> {
 
 fn skip_user_data(from: &mut Bytes) -> Option<()> {
     let length = usize::try_from(from.try_get_i32().ok()?).unwrap_or(0);
-    (length <= from.len()).then(|| from.advance(length))
+    if length > from.len() {
+        return None;
+    }
+    from.advance(length);
+    Some(())
 }
 
 fn take_partitions(from: &mut Bytes) -> Option<TopicPartitionList> {

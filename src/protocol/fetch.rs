@@ -75,13 +75,14 @@ pub struct FetchReplyPartition {
 impl FetchReplyPartition {
     /// An error without records.
     pub fn from_error(partition: i32, error: ErrorCode) -> FetchReplyPartition {
-        let is_error = matches!(
+        let is_before_replica_access = matches!(
             error,
             ErrorCode::UnknownTopicOrPartition
                 | ErrorCode::UnknownTopicId
                 | ErrorCode::TopicAuthorizationFailed
                 | ErrorCode::InvalidRequest
         );
+
         FetchReplyPartition {
             partition,
             error,
@@ -90,7 +91,7 @@ impl FetchReplyPartition {
             log_start_offset: -1,
             // Kafka has an empty list for errors before it accesses a replica
             // (`FetchResponse.partitionResponse`).
-            aborted: is_error.then(Vec::new),
+            aborted: is_before_replica_access.then(Vec::new),
             preferred_read_replica: None,
             records: Vec::new(),
             parse_error: None,
@@ -179,6 +180,7 @@ impl FetchReplyWriter {
 /// # Panics
 /// If the response is larger than 2 GiB, or a name than 32 KiB.
 pub(crate) fn encode_response_body(reply: &ClientFetchResponse, version: i16) -> Vec<Bytes> {
+    // The buffer is sized for everything but the bodies of the batches.
     let mut partitions = 0;
     let mut batches = 0;
     for partition in reply.topics.iter().flat_map(|topic| &topic.partitions) {
@@ -191,11 +193,13 @@ pub(crate) fn encode_response_body(reply: &ClientFetchResponse, version: i16) ->
         current: BytesMut::with_capacity(fields),
         flexible: version >= FLEXIBLE_FROM,
     };
+
     to.current.put_i32(reply.throttle_time_ms);
     if version >= 7 {
         to.current.put_i16(reply.error.code());
         to.current.put_i32(reply.session_id);
     }
+
     to.put_length(reply.topics.len());
     for topic in &reply.topics {
         if version >= 13 {
@@ -208,18 +212,22 @@ pub(crate) fn encode_response_body(reply: &ClientFetchResponse, version: i16) ->
             encode_partition(&mut to, partition, version);
         }
         if to.flexible {
+            // No tagged fields.
             to.put_varint(0);
         }
     }
+
     if to.flexible {
         encode_endpoints(&mut to, &reply.node_endpoints, version);
     }
+
     if !to.current.is_empty() {
         to.chunks.push(to.current.freeze());
     }
     to.chunks
 }
 
+/// Writes the fields of a partition that a version has, and its batches.
 fn encode_partition(to: &mut FetchReplyWriter, partition: &FetchReplyPartition, version: i16) {
     to.current.put_i32(partition.partition);
     to.current.put_i16(partition.error.code());
@@ -228,6 +236,7 @@ fn encode_partition(to: &mut FetchReplyWriter, partition: &FetchReplyPartition, 
     if version >= 5 {
         to.current.put_i64(partition.log_start_offset);
     }
+
     match &partition.aborted {
         Some(aborted) => {
             to.put_length(aborted.len());
@@ -235,31 +244,40 @@ fn encode_partition(to: &mut FetchReplyWriter, partition: &FetchReplyPartition, 
                 to.current.put_i64(transaction.producer_id);
                 to.current.put_i64(transaction.first_offset);
                 if to.flexible {
+                    // No tagged fields.
                     to.put_varint(0);
                 }
             }
         }
+
+        // A null array.
         None if to.flexible => to.put_varint(0),
         None => to.current.put_i32(-1),
     }
+
     if version >= 11 {
         to.current.put_i32(partition.preferred_read_replica.map_or(-1, |broker| broker.0));
     }
+
     to.put_length(partition.records_size());
     for batch in &partition.records {
         to.current.put_slice(batch.header_bytes());
         to.put_records(batch.body());
     }
+
     if to.flexible {
         encode_partition_tags(to, partition);
     }
 }
 
+/// Writes the tagged fields of a partition. Each is a structure that ends with its own count of
+/// tagged fields, 0.
 fn encode_partition_tags(to: &mut FetchReplyWriter, partition: &FetchReplyPartition) {
     to.put_varint(
         usize::from(partition.diverging_epoch.is_some())
             + usize::from(partition.current_leader.is_some()),
     );
+
     if let Some(end) = partition.diverging_epoch {
         let mut body = BytesMut::with_capacity(13);
         body.put_i32(end.epoch);
@@ -267,6 +285,7 @@ fn encode_partition_tags(to: &mut FetchReplyWriter, partition: &FetchReplyPartit
         body.put_u8(0);
         to.put_tagged_field(0, &body);
     }
+
     if let Some(leader) = partition.current_leader {
         let mut body = BytesMut::with_capacity(9);
         body.put_i32(leader.broker.map_or(-1, |broker| broker.0));
@@ -276,10 +295,13 @@ fn encode_partition_tags(to: &mut FetchReplyWriter, partition: &FetchReplyPartit
     }
 }
 
+/// Writes the tagged fields of the response. The only one has the addresses of brokers.
 fn encode_endpoints(to: &mut FetchReplyWriter, endpoints: &[NodeEndpoint], version: i16) {
     if version < 16 || endpoints.is_empty() {
-        return to.put_varint(0);
+        to.put_varint(0);
+        return;
     }
+
     let mut inner =
         FetchReplyWriter { chunks: Vec::new(), current: BytesMut::new(), flexible: true };
     inner.put_length(endpoints.len());
@@ -293,6 +315,7 @@ fn encode_endpoints(to: &mut FetchReplyWriter, endpoints: &[NodeEndpoint], versi
         }
         inner.put_varint(0);
     }
+
     to.put_varint(1);
     to.put_tagged_field(0, &inner.current);
 }
@@ -310,12 +333,14 @@ pub(crate) fn response_from_wire(
             partitions,
         });
     }
+
     let endpoint = |node: kafka_protocol::messages::fetch_response::NodeEndpoint| NodeEndpoint {
         broker: BrokerId(node.node_id.0),
         host: node.host.to_string(),
         port: u16::try_from(node.port).unwrap_or(0),
         rack: node.rack.map(|rack| rack.to_string()),
     };
+
     ClientFetchResponse {
         throttle_time_ms: response.throttle_time_ms,
         error: ErrorCode::from_code(response.error_code),

@@ -45,11 +45,11 @@ impl DecodedKafkaMessageField {
         let Some(bytes) = self.content.clone().and_then(|range| frame.get(range)) else {
             return "null".to_owned();
         };
+
         match self.kind {
             FieldType::Struct(_) | FieldType::Array(_) => String::new(),
             FieldType::Bool => bytes.iter().any(|byte| *byte != 0).to_string(),
-            FieldType::Int8 => format_big_endian(bytes, true),
-            FieldType::Int16 | FieldType::Int32 | FieldType::Int64 => {
+            FieldType::Int8 | FieldType::Int16 | FieldType::Int32 | FieldType::Int64 => {
                 format_big_endian(bytes, true)
             }
             FieldType::Uint16 | FieldType::Uint32 => format_big_endian(bytes, false),
@@ -86,9 +86,11 @@ pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, Re
     ] {
         builder.visit_value(name, None, kind, range.clone(), Some(range));
     }
+
     let client_id = header.client_id.map(|id| 10..10 + id.len());
     let end = client_id.as_ref().map_or(10, |range| range.end);
     builder.visit_value("ClientId", None, FieldType::String, 8..end, client_id);
+
     Ok(builder.build(
         frame,
         body_at,
@@ -156,6 +158,7 @@ impl FieldTreeBuilder {
             self.omitted += 1;
             return None;
         }
+
         self.nodes.push(DecodedKafkaMessageField {
             name,
             index,

@@ -208,31 +208,59 @@ impl TaggedFieldRewriter<'_> {
         open.insert_positions.extend(follow.map(|added| (*added, at)));
     }
 
-    /// Handles the end of a structure: moves its later fields.
+    /// Handles the end of a structure: moves the fields that a newer version has added.
     fn on_struct_end(&mut self, open: UnclosedStructOrArray, end: usize) {
         let mut rest = &self.body[open.untagged_end..end];
         let Ok(count) = take_u32(&mut rest) else { return };
+
         if self.to_tags {
-            if open.added_fields.is_empty() {
-                return;
-            }
-            let mut tags = BytesMut::new();
-            put_varint(&mut tags, count + u32::try_from(open.added_fields.len()).expect("a few"));
-            tags.put_slice(rest);
-            for (added, range) in open.added_fields {
-                put_varint(&mut tags, added.tag.unsigned_abs());
-                put_varint(&mut tags, u32::try_from(range.len()).expect("a few"));
-                tags.put_slice(&self.body[range.clone()]);
-                self.edits.push((range, Vec::new()));
-            }
-            self.edits.push((open.untagged_end..end, tags.to_vec()));
+            self.move_fields_to_tags(open, end, count, rest);
+        } else {
+            self.move_tags_to_fields(open, end, count, rest);
+        }
+    }
+
+    /// Removes the added fields of a structure that ends at `end`, and appends them to its `count`
+    /// tagged fields, which are in `tagged`.
+    fn move_fields_to_tags(
+        &mut self,
+        open: UnclosedStructOrArray,
+        end: usize,
+        count: u32,
+        tagged: &[u8],
+    ) {
+        if open.added_fields.is_empty() {
             return;
         }
+
+        let mut tags = BytesMut::new();
+        put_varint(&mut tags, count + u32::try_from(open.added_fields.len()).expect("a few"));
+        tags.put_slice(tagged);
+
+        for (added, range) in open.added_fields {
+            put_varint(&mut tags, added.tag.unsigned_abs());
+            put_varint(&mut tags, u32::try_from(range.len()).expect("a few"));
+            tags.put_slice(&self.body[range.clone()]);
+            self.edits.push((range, Vec::new()));
+        }
+        self.edits.push((open.untagged_end..end, tags.to_vec()));
+    }
+
+    /// Takes the added fields of a structure that ends at `end` out of its `count` tagged fields,
+    /// which are in `rest`, and inserts each at its position.
+    fn move_tags_to_fields(
+        &mut self,
+        open: UnclosedStructOrArray,
+        end: usize,
+        count: u32,
+        mut rest: &[u8],
+    ) {
         if open.insert_positions.is_empty() {
             return;
         }
+
         let mut other_tags = BytesMut::new();
-        let mut left = 0;
+        let mut other_count = 0;
         let mut values: TaggedFields = TaggedFields::new();
         for _ in 0..count {
             let field_start = rest;
@@ -241,22 +269,27 @@ impl TaggedFieldRewriter<'_> {
             else {
                 return;
             };
+
             let tag = i32::try_from(tag).unwrap_or(-1);
             if open.insert_positions.iter().any(|(added, _)| added.tag == tag) {
                 values.insert(tag, Bytes::copy_from_slice(content));
             } else {
                 other_tags.put_slice(&field_start[..field_start.len() - rest.len()]);
-                left += 1;
+                other_count += 1;
             }
         }
+
+        // A field that is missing, or has the wrong size, gets its default.
         for (added, at) in open.insert_positions {
-            let content =
-                values.get(&added.tag).filter(|values| values.len() == added.default.len());
-            self.edits
-                .push((at..at, content.map_or(added.default, |content| &content[..]).to_vec()));
+            let content = match values.get(&added.tag) {
+                Some(value) if value.len() == added.default.len() => &value[..],
+                _ => added.default,
+            };
+            self.edits.push((at..at, content.to_vec()));
         }
+
         let mut tags = BytesMut::new();
-        put_varint(&mut tags, left);
+        put_varint(&mut tags, other_count);
         tags.put_slice(&other_tags);
         self.edits.push((open.untagged_end..end, tags.to_vec()));
     }
@@ -264,6 +297,7 @@ impl TaggedFieldRewriter<'_> {
     fn apply_edits(mut self) -> Bytes {
         // Fields with the same position keep their order.
         self.edits.sort_by_key(|(range, _)| range.start);
+
         let mut to = BytesMut::with_capacity(self.body.len() + 16 * self.edits.len());
         let mut at = 0;
         for (range, with) in &self.edits {
@@ -306,6 +340,7 @@ impl KafkaMessageFieldVisitor for TaggedFieldRewriter<'_> {
         if field == "unknown tagged field" {
             return;
         }
+
         let depth = self.depth();
         let added = self
             .fields
@@ -318,6 +353,8 @@ impl KafkaMessageFieldVisitor for TaggedFieldRewriter<'_> {
     }
 }
 
+/// A copy of a body in which the fields of newer versions have become tagged fields, or the reverse
+/// without `to_tags`.
 fn rewrite_fields(
     body: &[u8],
     schema: &Schema,
@@ -329,6 +366,7 @@ fn rewrite_fields(
     if fields.is_empty() {
         return Ok(Bytes::copy_from_slice(body));
     }
+
     let root = UnclosedStructOrArray { is_structure: true, ..UnclosedStructOrArray::default() };
     let mut rewriter =
         TaggedFieldRewriter { body, fields, to_tags, open: vec![root], edits: Vec::new() };
@@ -338,6 +376,7 @@ fn rewrite_fields(
         Err(walk::WireDecodeError::TrailingBytes(rest)) => body.len() - rest,
         Err(error) => return Err(error),
     };
+
     if let Some(root) = rewriter.open.pop() {
         rewriter.on_struct_end(root, end);
     }

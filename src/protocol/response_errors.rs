@@ -25,48 +25,57 @@ pub fn for_each_failed_topic(
     mut on_error: impl FnMut(&str, TopicId, Option<i32>, i16),
 ) {
     match response {
-        Response::Produce(body) => body.responses.iter().for_each(|topic| {
-            if let Some(failed) =
-                topic.partition_responses.iter().find(|one| is_error(one.error_code))
-            {
-                on_error(
-                    &topic.name,
-                    TopicId(topic.topic_id),
-                    Some(failed.index),
-                    failed.error_code,
-                );
+        Response::Produce(body) => {
+            for topic in &body.responses {
+                if let Some(failed) =
+                    topic.partition_responses.iter().find(|one| is_error(one.error_code))
+                {
+                    on_error(
+                        &topic.name,
+                        TopicId(topic.topic_id),
+                        Some(failed.index),
+                        failed.error_code,
+                    );
+                }
             }
-        }),
-        Response::Fetch(body) => body.topics.iter().for_each(|topic| {
-            if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error.code())) {
-                on_error(&topic.name, topic.id, Some(failed.partition), failed.error.code());
+        }
+        Response::Fetch(body) => {
+            for topic in &body.topics {
+                if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error.code()))
+                {
+                    on_error(&topic.name, topic.id, Some(failed.partition), failed.error.code());
+                }
             }
-        }),
-        Response::ShareFetch(body) => body.responses.iter().for_each(|topic| {
-            if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error_code)) {
-                on_error(
-                    "",
-                    TopicId(topic.topic_id),
-                    Some(failed.partition_index),
-                    failed.error_code,
-                );
+        }
+        Response::ShareFetch(body) => {
+            for topic in &body.responses {
+                if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error_code)) {
+                    on_error(
+                        "",
+                        TopicId(topic.topic_id),
+                        Some(failed.partition_index),
+                        failed.error_code,
+                    );
+                }
             }
-        }),
-        Response::ListOffsets(body) => body.topics.iter().for_each(|topic| {
-            if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error_code)) {
-                on_error(
-                    &topic.name,
-                    TopicId::NONE,
-                    Some(failed.partition_index),
-                    failed.error_code,
-                );
+        }
+        Response::ListOffsets(body) => {
+            for topic in &body.topics {
+                if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error_code)) {
+                    on_error(
+                        &topic.name,
+                        TopicId::NONE,
+                        Some(failed.partition_index),
+                        failed.error_code,
+                    );
+                }
             }
-        }),
+        }
         Response::Metadata(body) => {
-            body.topics.iter().filter(|topic| is_error(topic.error_code)).for_each(|topic| {
+            for topic in body.topics.iter().filter(|topic| is_error(topic.error_code)) {
                 let name = topic.name.as_ref().map_or("", |name| name.as_str());
                 on_error(name, TopicId(topic.topic_id), None, topic.error_code);
-            })
+            }
         }
         _ => {}
     }

@@ -100,6 +100,7 @@ impl ClientMetrics {
         let plain = codec
             .decompress_up_to(compressed, MAX_DECOMPRESSED_BYTES)
             .map_err(|error| ClientTelemetryDecodeError(error.to_string()))?;
+
         let mut metrics = ClientMetrics::default();
         // MetricsData contains resources, these contain scopes, and these the metrics.
         for_each_message(&plain, 1, &mut |resource| {
@@ -110,15 +111,20 @@ impl ClientMetrics {
         Ok(metrics)
     }
 
+    /// Reads a metric of OpenTelemetry, and keeps its newest value if it is one of [`METRICS`].
     fn add_metric(&mut self, metric: &[u8]) -> Result<(), ClientTelemetryDecodeError> {
+        const NAME_FIELD: u64 = 1;
+        const GAUGE_FIELD: u64 = 5;
+        const SUM_FIELD: u64 = 7;
+
         let mut name = &[][..];
         let mut value = None;
         let mut fields = TelemetryProtobufReader(metric);
         while let Some((number, field)) = fields.next_field()? {
             match (number, field) {
-                (1, TelemetryProtobufFieldValue::Bytes(text)) => name = text,
+                (NAME_FIELD, TelemetryProtobufFieldValue::Bytes(text)) => name = text,
                 // Gauges and sums both have their points in field 1. The last point is the newest.
-                (5 | 7, TelemetryProtobufFieldValue::Bytes(points)) => {
+                (GAUGE_FIELD | SUM_FIELD, TelemetryProtobufFieldValue::Bytes(points)) => {
                     for_each_message(points, 1, &mut |point| {
                         value = data_point_value(point)?.or(value);
                         Ok(())
@@ -127,9 +133,10 @@ impl ClientMetrics {
                 _ => {}
             }
         }
+
         let name = name.strip_prefix(PREFIX.as_bytes()).unwrap_or_default();
-        if let (Some(def), Some(value)) =
-            (METRICS.iter().find(|def| def.name.as_bytes() == name), value)
+        if let Some(value) = value
+            && let Some(def) = METRICS.iter().find(|def| def.name.as_bytes() == name)
         {
             let scaled = value * def.factor;
             let is_measured = scaled > 0.0 || (scaled == 0.0 && !def.is_mean);
@@ -170,7 +177,7 @@ impl ClientMetrics {
     }
 }
 
-/// The value of a data point.
+/// The value of a data point: a double in field 4, or an integer in field 6.
 fn data_point_value(point: &[u8]) -> Result<Option<f64>, ClientTelemetryDecodeError> {
     let mut value = None;
     let mut fields = TelemetryProtobufReader(point);
@@ -220,6 +227,8 @@ impl<'a> TelemetryProtobufReader<'a> {
         if self.0.is_empty() {
             return Ok(None);
         }
+
+        // A tag has the wire type in its three lowest bits, and the field's number above them.
         let tag = self.read_varint()?;
         let field = match tag & 7 {
             0 => self.read_varint().map(|_| TelemetryProtobufFieldValue::Other)?,

@@ -84,6 +84,7 @@ pub(super) fn ids_to_placeholders(
     version: i16,
 ) -> Result<Bytes, walk::WireDecodeError> {
     let positions = FieldByteRanges::find("TopicId", body, schema, version)?;
+
     let mut to = BytesMut::with_capacity(body.len() + 32 * positions.ranges.len());
     let mut at = 0;
     for (all, content) in positions.ranges {
@@ -94,6 +95,7 @@ pub(super) fn ids_to_placeholders(
         to.put_slice(id.as_bytes());
         at = all.end;
     }
+
     to.put_slice(&body[at..]);
     Ok(to.freeze())
 }
@@ -105,6 +107,7 @@ pub(super) fn ids_to_placeholders(
 pub(super) fn placeholders_to_ids(body: &[u8], schema: &Schema) -> Result<Bytes, String> {
     let positions = FieldByteRanges::find("Name", body, schema, TOPIC_NAMES_UPTO)
         .map_err(|error| error.to_string())?;
+
     let mut to = BytesMut::with_capacity(body.len());
     let mut at = 0;
     for (all, content) in positions.ranges {
@@ -113,6 +116,7 @@ pub(super) fn placeholders_to_ids(body: &[u8], schema: &Schema) -> Result<Bytes,
         to.put_slice(id.ok_or("a topic is named where its id has to stand")?.0.as_bytes());
         at = all.end;
     }
+
     to.put_slice(&body[at..]);
     Ok(to.freeze())
 }

@@ -49,6 +49,7 @@ pub(crate) fn take_u64(from: &mut &[u8], bytes_max: usize) -> Result<u64, Varint
         *from = rest;
         return Ok(u64::from(*byte));
     }
+
     let mut value = 0_u64;
     for (index, &byte) in from.iter().take(bytes_max).enumerate() {
         value |= u64::from(byte & 0x7F) << (7 * index);

@@ -43,6 +43,7 @@ pub fn api_versions_response(
     if version < 3 {
         return response;
     }
+
     // Clients before version 4 treat a lowest level of 0 as an error (KAFKA-17011).
     let is_listed = |feature: &&SupportedFeature| version >= 4 || feature.min_level > 0;
     let supported = supported.iter().filter(is_listed).map(|feature| {
@@ -51,12 +52,14 @@ pub fn api_versions_response(
             .with_min_version(feature.min_level)
             .with_max_version(feature.max_level)
     });
+
     let levels = finalized.levels.iter().filter(|(_, level)| *level > 0).map(|(name, level)| {
         FinalizedFeatureKey::default()
             .with_name(StrBytes::from_string(name.clone()))
             .with_max_version_level(*level)
             .with_min_version_level(*level)
     });
+
     response
         .with_supported_features(supported.collect())
         .with_finalized_features_epoch(finalized.epoch)
@@ -82,6 +85,7 @@ pub fn unsupported_version_response(error: &RequestDecodeError) -> Option<Encode
     else {
         return None;
     };
+
     let header = RequestHeader {
         api: ApiKey::ApiVersions,
         version: 0,

@@ -152,6 +152,7 @@ pub fn walk(
         elements,
         visit,
     };
+
     walker.walk_struct(schema.name, schema.fields)?;
     match walker.remaining() {
         0 => Ok(()),
@@ -227,6 +228,7 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
         } else {
             i64::from(i32::from_be_bytes(self.read_fixed_bytes(field)?))
         };
+
         match length {
             -1 => Ok(None),
             _ => usize::try_from(length)
@@ -253,6 +255,8 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
         if self.is_flexible { self.walk_tagged_fields(name, fields) } else { Ok(()) }
     }
 
+    /// Walks the tagged fields at the end of a structure. One that `fields` lacks in this version
+    /// is visited as bytes.
     fn walk_tagged_fields(
         &mut self,
         name: &'static str,
@@ -264,12 +268,14 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
             return Err(self.truncated_error(name, count.saturating_mul(2)));
         }
         self.consume_element_budget(count)?;
+
         for _ in 0..count {
             let tag = self.read_varint(name)?;
             let size = usize::try_from(self.read_varint(name)?).expect("32 bits fit");
             if size > self.remaining() {
                 return Err(self.truncated_error(name, size));
             }
+
             let end = self.at + size;
             match fields.iter().find(|field| field.tag == Some(tag) && field.is_in(self.version)) {
                 // The crate ignores the size of a known field, so it has to be right.
@@ -294,6 +300,8 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
         Ok(())
     }
 
+    /// Checks the value at the present position, passes it to the visitor, and moves past it.
+    /// `index` is its position if it is an element of an array.
     fn walk_value(
         &mut self,
         field: &'static str,
@@ -307,6 +315,7 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
             self.visit.visit_value(field, index, kind, range.clone(), Some(range));
             return Ok(());
         }
+
         let is_present = match kind {
             FieldType::Struct(fields) => {
                 // A nullable structure begins with a byte: negative if it is null.
@@ -340,6 +349,7 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
                 None => false,
             },
         };
+
         match (is_present, is_nullable) {
             (true, _) => Ok(()),
             (false, true) => {
@@ -365,6 +375,7 @@ impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
         if element.fixed_size().is_none() {
             self.consume_element_budget(count)?;
         }
+
         self.visit.enter_container(field, None, FieldType::Array(&FieldType::Bytes), start);
         for index in 0..count {
             self.walk_value(field, Some(index), element, false)?;

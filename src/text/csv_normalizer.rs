@@ -61,9 +61,13 @@ impl<R: BufRead> CsvNormalizer<R> {
         }
     }
 
+    /// Adds a byte to the output, without the spaces around cells and with `\n` at the end of each
+    /// row. It fails at text after a closing quote, and in a quoted cell that is too long.
     fn push_byte(&mut self, byte: u8) -> Result<(), String> {
         let was_return = std::mem::replace(&mut self.is_return, byte == b'\r');
         self.line += u64::from(was_return || byte == b'\n');
+
+        // Within quotes, separators and line ends are text.
         if self.state == CsvParseState::Quoted {
             self.length += 1;
             if self.length > CELL_BYTES_MAX {
@@ -75,6 +79,7 @@ impl<R: BufRead> CsvNormalizer<R> {
             }
             return Ok(());
         }
+
         if byte == b'\n' && was_return {
             return Ok(());
         }
@@ -89,10 +94,12 @@ impl<R: BufRead> CsvNormalizer<R> {
             self.is_blank = is_end;
             return Ok(());
         }
+
         self.is_blank &= byte == b' ';
         match (self.state, byte) {
             (CsvParseState::Start | CsvParseState::Closed, b' ') => {}
             (CsvParseState::Quote, b' ') => self.state = CsvParseState::Closed,
+            // These spaces are written only if more text of the cell follows.
             (CsvParseState::Plain, b' ') => self.blanks += 1,
             (CsvParseState::Start, b'"') => {
                 self.state = CsvParseState::Quoted;
@@ -100,6 +107,8 @@ impl<R: BufRead> CsvNormalizer<R> {
                 self.quote_line = self.line;
                 self.output.push(byte);
             }
+
+            // A second quote makes the first one text.
             (CsvParseState::Quote, b'"') => {
                 self.state = CsvParseState::Quoted;
                 self.output.push(byte);
@@ -138,9 +147,11 @@ impl<R: BufRead> Read for CsvNormalizer<R> {
                     Ok(0)
                 };
             }
+
             self.input.consume(chunk.len());
             chunk.iter().try_for_each(|byte| self.push_byte(*byte)).map_err(io::Error::other)?;
         }
+
         let count = into.len().min(self.output.len() - self.consumed);
         into[..count].copy_from_slice(&self.output[self.consumed..self.consumed + count]);
         self.consumed += count;

@@ -52,8 +52,12 @@ fn is_json_number(cell: &str) -> bool {
 
 /// `1.234,50` as `1234.50`, if that is a number with a decimal comma or without one.
 pub fn normalize_decimal_comma(cell: &str) -> Option<String> {
-    let (integer, rest) =
-        cell.split_once(',').map_or((cell, None), |(integer, rest)| (integer, Some(rest)));
+    let (integer, fraction) = match cell.split_once(',') {
+        Some((integer, fraction)) => (integer, Some(fraction)),
+        None => (cell, None),
+    };
+
+    // Dots may only separate thousands.
     let mut groups = integer.trim_start_matches('-').split('.');
     let first = groups.next()?;
     if integer.contains('.')
@@ -61,8 +65,12 @@ pub fn normalize_decimal_comma(cell: &str) -> Option<String> {
     {
         return None;
     }
+
     let mut plain = integer.replace('.', "");
-    plain.extend(rest.into_iter().flat_map(|rest| [".", rest]));
+    if let Some(fraction) = fraction {
+        plain.push('.');
+        plain.push_str(fraction);
+    }
     (is_json_number(&plain) && !plain.contains(['e', 'E'])).then_some(plain)
 }
 

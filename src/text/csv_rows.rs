@@ -51,6 +51,7 @@ impl<R: Read> CsvRowReader<R> {
             first = read_line(&mut input)?;
             skipped += 1;
         }
+
         let mut separator = separator;
         // A line for Excel, which some programs write.
         if let [hint, end @ ..] = first.strip_prefix(b"sep=").unwrap_or_default()
@@ -65,6 +66,7 @@ impl<R: Read> CsvRowReader<R> {
             None => detect_separator(&first, mixed)
                 .map_err(|reason| format!("line {}: {reason}", 1 + skipped))?,
         };
+
         let cells = CsvNormalizer::new(
             BufReader::new(Cursor::new(first).chain(input)),
             separator,
@@ -109,12 +111,12 @@ fn detect_separator(line: &[u8], mixed: MixedCsvSeparatorPolicy) -> Result<u8, S
     let mut counts = [0_usize; SEPARATORS.len()];
     for byte in line.iter().take_while(|byte| **byte != b'\r') {
         is_quoted ^= *byte == b'"';
-        if let Some(index) =
-            SEPARATORS.iter().position(|separator| separator == byte).filter(|_| !is_quoted)
+        if !is_quoted && let Some(index) = SEPARATORS.iter().position(|separator| separator == byte)
         {
             counts[index] += 1;
         }
     }
+
     let [tabs, semicolons, commas] = counts;
     match mixed {
         // Names do not contain tabs.

@@ -65,6 +65,7 @@ impl<R: Read> BomDecodingReader<R> {
             if let Some((_, encoding)) = BYTE_ORDER_MARKS.iter().find(|(mark, _)| *mark == prefix) {
                 return Ok(*encoding);
             }
+
             let mut byte = [0];
             let may_come = BYTE_ORDER_MARKS.iter().any(|(mark, _)| mark.starts_with(&prefix));
             if !may_come || read_some(&mut self.input, &mut byte)? == 0 {
@@ -79,22 +80,28 @@ impl<R: Read> BomDecodingReader<R> {
     fn decode_utf16_chunk(&mut self, unit: fn([u8; 2]) -> u16) -> io::Result<()> {
         self.ready.clear();
         self.consumed = 0;
+
         while self.ready.is_empty() {
             let mut chunk = [0; CHUNK];
             let count = read_some(&mut self.input, &mut chunk)?;
             self.partial.extend(&chunk[..count]);
+
+            // The first half of a surrogate pair waits for the next chunk, as an odd byte does.
             let mut units: Vec<u16> =
                 self.partial.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
             if count > 0 && units.last().is_some_and(|last| (0xD800..0xDC00).contains(last)) {
                 units.pop();
             }
             self.partial.drain(..2 * units.len());
+
+            // The input has ended in the middle of a unit.
             if count == 0 && !self.partial.is_empty() {
                 self.partial.clear();
                 units.push(
                     u16::try_from(u32::from(char::REPLACEMENT_CHARACTER)).expect("it has 16 bits"),
                 );
             }
+
             let characters =
                 char::decode_utf16(units).map(|each| each.unwrap_or(char::REPLACEMENT_CHARACTER));
             self.ready = characters.collect::<String>().into_bytes();
@@ -125,6 +132,7 @@ impl<R: Read> Read for BomDecodingReader<R> {
                 encoding
             }
         };
+
         if self.consumed == self.ready.len() {
             match encoding {
                 UnicodeEncoding::Plain | UnicodeEncoding::Utf8Bom => return self.input.read(into),
@@ -132,6 +140,7 @@ impl<R: Read> Read for BomDecodingReader<R> {
                 UnicodeEncoding::Utf16Big => self.decode_utf16_chunk(u16::from_be_bytes)?,
             }
         }
+
         let count = into.len().min(self.ready.len() - self.consumed);
         into[..count].copy_from_slice(&self.ready[self.consumed..self.consumed + count]);
         self.consumed += count;

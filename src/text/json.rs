@@ -16,11 +16,14 @@ impl<'de> Deserialize<'de> for OrderedJsonFields<'de> {
         deserializer: D,
     ) -> Result<OrderedJsonFields<'de>, D::Error> {
         struct FieldsVisitor;
+
         impl<'de> Visitor<'de> for FieldsVisitor {
             type Value = OrderedJsonFields<'de>;
+
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("an object: {\"key\":…,\"value\":…}")
             }
+
             fn visit_map<A: MapAccess<'de>>(
                 self,
                 mut map: A,
@@ -32,6 +35,7 @@ impl<'de> Deserialize<'de> for OrderedJsonFields<'de> {
                 Ok(OrderedJsonFields(fields))
             }
         }
+
         deserializer.deserialize_map(FieldsVisitor)
     }
 }

@@ -1,9 +1,11 @@
-//! Files and pipes from users, as editors, Windows and spreadsheets write them: text
-//! ([`BomDecodingReader`]) and rows of tables ([`CsvRowReader`]).
+//! Files and pipes from users, in any encoding that editors, Windows and spreadsheets usually
+//! write: text ([`BomDecodingReader`]) and rows of tables ([`CsvRowReader`]). `csv_numbers.rs`
+//! finds the decimal sign of a column.
 //!
 //! All code that reads a user's file uses this crate, so a file that works in one place works
-//! everywhere. Every input that is read into memory goes through [`read_whole`], and all output to
-//! a terminal through [`escape`]. [`replace_file()`] writes every file that may exist.
+//! everywhere. Every input that is read into memory goes through [`read_whole`], with a limit from
+//! `whole_file.rs`. All output to a terminal goes through [`escape`], which escapes control
+//! characters, and formulas in tables. [`replace_file()`] writes every file that may exist.
 //!
 //! Not here: the meaning of the text.
 #![forbid(unsafe_code)]

@@ -25,7 +25,8 @@ pub fn replace_file(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Re
     let content = content.as_ref();
     let Some(path) = regular_file_path(path.as_ref()) else {
         let mut stream = File::create(path)?;
-        return stream.write_all(content).map(|()| stream);
+        stream.write_all(content)?;
+        return Ok(stream);
     };
     let old = match File::options().write(true).open(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
@@ -82,6 +83,7 @@ fn write_and_rename(path: &Path, content: &[u8], old: Option<&File>) -> io::Resu
         copy_access_rights(old, new.as_file())
             .map_err(|error| io::Error::new(ErrorKind::PermissionDenied, error))?;
     }
+
     new.as_file_mut().write_all(content)?;
     if old.is_some() {
         new.as_file().sync_data()?;
@@ -148,8 +150,10 @@ fn overwrite(mut file: File, content: &[u8]) -> io::Result<File> {
     let (head, tail) =
         content.split_at(content.len().min(usize::try_from(old_length).unwrap_or(usize::MAX)));
     if let Err(error) = file.write_all(tail) {
-        return file.set_len(old_length).and(Err(error));
+        file.set_len(old_length)?;
+        return Err(error);
     }
+
     file.rewind()?;
     file.write_all(head)?;
     file.set_len(content.len() as u64)?;

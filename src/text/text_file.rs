@@ -24,9 +24,10 @@ impl TextFile {
             let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
             format!("line {line} is not UTF-8 text: save the file as UTF-8")
         })?;
+
         let line_ending = match text.find(['\r', '\n']).map(|at| &text[at..]) {
             Some(rest) if rest.starts_with("\r\n") => "\r\n",
-            // Macs of the last century, and programs that remember them.
+            // Classic Mac OS ended lines like this, and some programs still do.
             Some(rest) if rest.starts_with('\r') && !text.contains('\n') => "\r",
             _ => "\n",
         };

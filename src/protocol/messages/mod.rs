@@ -181,7 +181,7 @@ impl_non_null_fields! {
 /// Skips tagged fields, which later versions have added.
 pub(super) fn skip_tagged_fields(from: &mut Bytes) -> Result<(), String> {
     for _ in 0..take_varint(from)? {
-        take_varint(from)?;
+        let _tag = take_varint(from)?;
         let size = usize::try_from(take_varint(from)?).map_err(truncated_error)?;
         if size > from.remaining() {
             return Err(truncated_error(()));

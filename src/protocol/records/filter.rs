@@ -37,6 +37,7 @@ pub fn filter_batch(
     let mut header = batch.header;
     let base_timestamp = delete_horizon_ms.unwrap_or(header.base_timestamp);
     let mut records = iter_records(batch)?;
+
     let mut body = BytesMut::with_capacity(records.bytes.len());
     let mut count = 0;
     let mut max_timestamp = -1;
@@ -49,6 +50,8 @@ pub fn filter_batch(
         }
         count += 1;
         max_timestamp = max_timestamp.max(record.timestamp);
+
+        // Only the timestamp is encoded again, because it is relative to the base timestamp.
         let attributes = bytes.try_get_u8().map_err(|_| BatchBodyError::Malformed)?;
         let delta = take_varint(&mut bytes)?;
         let timestamp = header.base_timestamp.wrapping_add(delta);
@@ -59,12 +62,14 @@ pub fn filter_batch(
         body.put_slice(&start);
         body.put_slice(&bytes);
     }
+
     if count == 0 {
         return Ok(BatchAfterFiltering::Empty);
     }
     if count == header.record_count && delete_horizon_ms.is_none() {
         return Ok(BatchAfterFiltering::Unchanged);
     }
+
     if delete_horizon_ms.is_some() {
         header = header.with_delete_horizon();
     }
@@ -73,6 +78,7 @@ pub fn filter_batch(
     if !header.is_log_append_time() {
         header.max_timestamp = max_timestamp;
     }
+
     let codec = Compression::from_number(header.compression_number())
         .expect("the batch was unpacked with it");
     Ok(BatchAfterFiltering::Partial(Batch::from_parts(header, codec.compress(body.freeze())?)))

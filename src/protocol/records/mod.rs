@@ -62,6 +62,7 @@ impl BatchBuilder {
             base_sequence: -1,
             record_count: 0,
         };
+
         BatchBuilder {
             header,
             compression: Compression::None,
@@ -125,6 +126,8 @@ impl BatchBuilder {
 
         let record = &mut self.record;
         record.clear();
+
+        // A record's attributes are unused.
         record.put_u8(0);
         put_varint(record, timestamp.wrapping_sub(self.header.base_timestamp));
         put_varint(record, i64::from(self.header.last_offset_delta));
@@ -136,6 +139,7 @@ impl BatchBuilder {
             record.put_slice(name.as_bytes());
             put_nullable_bytes(record, value.as_deref());
         }
+
         put_length(&mut self.records, record.len());
         self.records.put_slice(record);
     }
@@ -211,6 +215,7 @@ impl Iterator for RecordIter {
         if self.remaining == 0 {
             return None;
         }
+
         self.remaining -= 1;
         let record = take_nullable_bytes(&mut self.bytes)
             .and_then(|bytes| bytes.ok_or(BatchBodyError::Malformed))
@@ -222,20 +227,23 @@ impl Iterator for RecordIter {
     }
 }
 
+/// Decodes a record without its length. Its offset and timestamp are relative to `header`.
 fn decode_record(header: &BatchHeader, mut bytes: Bytes) -> Result<Record, BatchBodyError> {
-    bytes.try_get_u8().map_err(|_| BatchBodyError::Malformed)?;
+    let _attributes = bytes.try_get_u8().map_err(|_| BatchBodyError::Malformed)?;
     let timestamp_delta = take_varint(&mut bytes)?;
     let offset_delta = take_varint(&mut bytes)?;
     let key = take_nullable_bytes(&mut bytes)?;
     let value = take_nullable_bytes(&mut bytes)?;
+
     let count = take_length(&mut bytes)?.ok_or(BatchBodyError::Malformed)?;
     // Limits the preallocation, because the count may be wrong.
     let mut headers = Vec::with_capacity(count.min(8));
     for _ in 0..count {
         let name = take_nullable_bytes(&mut bytes)?.ok_or(BatchBodyError::Malformed)?;
-        headers
-            .push((String::from_utf8_lossy(&name).into_owned(), take_nullable_bytes(&mut bytes)?));
+        let value = take_nullable_bytes(&mut bytes)?;
+        headers.push((String::from_utf8_lossy(&name).into_owned(), value));
     }
+
     let timestamp = match header.is_log_append_time() {
         true => header.max_timestamp,
         false => header.base_timestamp.wrapping_add(timestamp_delta),

@@ -53,15 +53,20 @@ pub fn renumber_offsets(batch: &Batch) -> Result<Batch, BatchBodyError> {
     let mut body = BytesMut::with_capacity(records.len());
     for offset_delta in 0..batch.header.record_count {
         let mut rest = take_nullable_bytes(&mut records)?.ok_or(BatchBodyError::Malformed)?;
+        let attributes = rest.try_get_u8().map_err(|_| BatchBodyError::Malformed)?;
+        let timestamp_delta = take_varint(&mut rest)?;
+        let _old_offset_delta = take_varint(&mut rest)?;
+
         let mut start = BytesMut::with_capacity(16);
-        start.put_u8(rest.try_get_u8().map_err(|_| BatchBodyError::Malformed)?);
-        put_varint(&mut start, take_varint(&mut rest)?);
-        take_varint(&mut rest)?;
+        start.put_u8(attributes);
+        put_varint(&mut start, timestamp_delta);
         put_varint(&mut start, i64::from(offset_delta));
+
         put_length(&mut body, start.len() + rest.len());
         body.put_slice(&start);
         body.put_slice(&rest);
     }
+
     let codec = Compression::from_number(batch.header.compression_number())
         .expect("the batch was unpacked with it");
     Ok(Batch::from_parts(batch.header, codec.compress(body.freeze())?))
@@ -81,6 +86,7 @@ fn scan_body(
             return Ok(());
         }
     }
+
     if rest.0.is_empty() { Ok(()) } else { Err(BatchBodyError::TrailingBytes(rest.0.len())) }
 }
 
@@ -91,19 +97,23 @@ fn scan_record(
     base_timestamp: i64,
     mut rest: RecordWireFormatReader<'_>,
 ) -> Result<ValidatedRecordSummary, BatchBodyError> {
-    rest.read_bytes(1)?;
+    let _attributes = rest.read_bytes(1)?;
     let timestamp = base_timestamp
         .checked_add(rest.read_varint(varint::MAX_BYTES_64)?)
         .ok_or(BatchBodyError::Malformed)?;
     let offset_delta = rest.read_varint_i32()?;
     let has_key = rest.skip_nullable_bytes()?;
-    rest.skip_nullable_bytes()?;
-    for _ in 0..rest.read_length()?.ok_or(BatchBodyError::Malformed)? {
-        if !rest.skip_nullable_bytes()? {
+    let _has_value = rest.skip_nullable_bytes()?;
+
+    let header_count = rest.read_length()?.ok_or(BatchBodyError::Malformed)?;
+    for _ in 0..header_count {
+        let has_name = rest.skip_nullable_bytes()?;
+        if !has_name {
             return Err(BatchBodyError::Malformed);
         }
         rest.skip_nullable_bytes()?;
     }
+
     if rest.0.is_empty() {
         Ok(ValidatedRecordSummary { timestamp, offset_delta, has_key })
     } else {
