@@ -123,6 +123,7 @@ impl SchemaCache {
         if let Some(login) = &self.config.authorization {
             request = request.header("Authorization", login.reveal());
         }
+
         let failed =
             |error: ureq::Error| format!("the schema registry at {url} does not answer: {error}");
         let response = match body {
@@ -133,6 +134,7 @@ impl SchemaCache {
             None => request.body(()).map(|request| self.agent.run(request)),
         };
         let mut response = response.map_err(|error| failed(error.into()))?.map_err(failed)?;
+
         let text = response.body_mut().read_to_string().map_err(failed)?;
         Ok((response.status(), text))
     }
@@ -143,6 +145,7 @@ impl SchemaCache {
         if status.is_success() {
             return json.map_err(|_| format!("{url} answers no JSON: it is not a schema registry"));
         }
+
         let message = json
             .ok()
             .and_then(|json| json.get_str("message").map(str::to_owned))
@@ -162,6 +165,7 @@ impl SchemaCache {
                 .map(Arc::new)
                 .map_err(|error| error.message)
         };
+
         let others = text.resolve_references(find)?;
         ParsedSchema::parse(&mut text, &others, false)
     }
@@ -175,6 +179,7 @@ impl SchemaCache {
             }
             _ => {}
         }
+
         let kind = if matches!(id, SchemaId::Guid(_)) { "guids" } else { "ids" };
         let found = self
             .fetch_json(&format!("/schemas/{kind}/{id}"))
@@ -192,6 +197,7 @@ impl SchemaCache {
             None => wire::split_schema_id(bytes)
                 .map(|(id, value)| (SchemaId::Number(id), value.into()))?,
         };
+
         let text = self
             .get_or_fetch(id)
             .and_then(|schema| schema.decode_to_json(&value).map_err(|error| error.to_string()));
@@ -250,14 +256,18 @@ impl SchemaCache {
                 reference.version =
                     versions.get(reference.subject.as_str()).copied().unwrap_or(reference.version);
             }
+
             let is_root = registered.len() == files.imports.len();
             let of_import = |reason| if is_root { reason } else { format!("{subject}: {reason}") };
             let version = self.register(subject, &schema).map_err(of_import)?;
+
             let number = version
                 .get("version")
                 .and_then(Json::as_i64)
                 .and_then(|number| i32::try_from(number).ok());
-            versions.extend(number.map(|number| (subject, number)));
+            if let Some(number) = number {
+                versions.insert(subject, number);
+            }
             registered.push(version);
         }
         Ok(registered)

@@ -181,6 +181,7 @@ impl fmt::Display for Json {
             write_quoted(text, &mut out);
             out
         };
+
         match self {
             Json::Null => f.write_str("null"),
             Json::Bool(value) => write!(f, "{value}"),
@@ -240,6 +241,7 @@ impl JsonParser<'_> {
             self.skip_whitespace();
             if self.at == self.text.len() { Ok(value) } else { Err("there is more after its end") }
         });
+
         value.map_err(|reason| {
             let before = &self.text[..self.at];
             let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
@@ -251,27 +253,41 @@ impl JsonParser<'_> {
         loop {
             self.at =
                 self.text.len() - self.rest().trim_start_matches([' ', '\t', '\r', '\n']).len();
-            let length =
-                match self.allows_comments.then(|| self.rest().split_at_checked(2)).flatten() {
-                    Some(("//", rest)) => Some(rest.find(['\n', '\r']).unwrap_or(rest.len())),
-                    Some(("/*", rest)) => rest.find("*/").map(|end| end + 2),
-                    _ => None,
-                };
-            let Some(length) = length else { return };
-            self.at += 2 + length;
+            if !self.allows_comments {
+                return;
+            }
+
+            let Some(length) = self.comment_length() else { return };
+            self.at += length;
         }
+    }
+
+    /// The length in bytes of the comment that begins here. `None` if there is none, or it has no
+    /// end.
+    fn comment_length(&self) -> Option<usize> {
+        let (opening, rest) = self.rest().split_at_checked(2)?;
+        let length = match opening {
+            "//" => rest.find(['\n', '\r']).unwrap_or(rest.len()),
+            "/*" => rest.find("*/")? + "*/".len(),
+            _ => return None,
+        };
+        Some(opening.len() + length)
     }
 
     fn consume_char(&mut self, ch: char) -> bool {
         self.skip_whitespace();
         let is_there = self.rest().starts_with(ch);
-        self.at += usize::from(is_there);
+        if is_there {
+            self.at += 1;
+        }
         is_there
     }
 
+    /// Parses the next value, whose first character decides its type.
     fn parse_value(&mut self) -> ParseResult<Json> {
         const LITERALS: [(&str, Json); 3] =
             [("null", Json::Null), ("true", Json::Bool(true)), ("false", Json::Bool(false))];
+
         self.skip_whitespace();
         match self.rest().as_bytes().first() {
             Some(b'{') => self.parse_nested(JsonParser::parse_object),
@@ -299,6 +315,7 @@ impl JsonParser<'_> {
         if self.depth > DEPTH_MAX {
             return Err("lists and objects exceed the limit on depth (128 levels)");
         }
+
         self.at += 1;
         let value = read(self)?;
         self.depth -= 1;
@@ -322,16 +339,19 @@ impl JsonParser<'_> {
             if !fields.is_empty() && !self.consume_char(',') {
                 return Err("expected `,` or `}`");
             }
+
             self.skip_whitespace();
             if !self.rest().starts_with('"') {
                 return Err("put the name of a field in double quotes");
             }
             let name = self.parse_string()?;
+
             if !self.consume_char(':') {
                 return Err("expected `:`");
             }
             fields.push((name, self.parse_value()?));
         }
+
         Ok(Json::Object(if self.dedups_fields { dedup_fields(fields) } else { fields }))
     }
 
@@ -344,6 +364,7 @@ impl JsonParser<'_> {
             if plain.bytes().any(|byte| byte < 0x20) {
                 return Err("a string has a control character that is not escaped");
             }
+
             text.push_str(plain);
             self.at += length + 1;
             if self.text.as_bytes()[self.at - 1] == b'"' {
@@ -356,7 +377,11 @@ impl JsonParser<'_> {
     /// The character of an escape sequence.
     fn parse_escape(&mut self) -> ParseResult<char> {
         let ch = *self.rest().as_bytes().first().ok_or("this string has no end")?;
-        self.at += usize::from(ch.is_ascii());
+        // The position of an error has to stay at the boundary of a character.
+        if ch.is_ascii() {
+            self.at += 1;
+        }
+
         Ok(match ch {
             b'"' | b'\\' | b'/' => char::from(ch),
             b'b' => '\u{8}',
@@ -364,17 +389,23 @@ impl JsonParser<'_> {
             b'n' => '\n',
             b'r' => '\r',
             b't' => '\t',
-            b'u' => {
-                let first = self.parse_code_unit()?;
-                let is_pair = (0xD800..0xDC00).contains(&first) && self.rest().starts_with("\\u");
-                self.at += 2 * usize::from(is_pair);
-                let units = [first, if is_pair { self.parse_code_unit()? } else { 0 }];
-                let mut decoded =
-                    char::decode_utf16(units[..1 + usize::from(is_pair)].iter().copied());
-                decoded.next().and_then(Result::ok).ok_or("half of a character")?
-            }
+            b'u' => self.parse_unicode_escape()?,
             _ => return Err("invalid escape"),
         })
+    }
+
+    /// The character after `\u`: one code unit of UTF-16, or a surrogate pair in two escapes.
+    fn parse_unicode_escape(&mut self) -> ParseResult<char> {
+        let first = self.parse_code_unit()?;
+        let is_high_surrogate = (0xD800..0xDC00).contains(&first);
+
+        let decoded = if is_high_surrogate && self.rest().starts_with("\\u") {
+            self.at += 2;
+            char::decode_utf16([first, self.parse_code_unit()?]).next()
+        } else {
+            char::decode_utf16([first]).next()
+        };
+        decoded.and_then(Result::ok).ok_or("half of a character")
     }
 
     fn parse_code_unit(&mut self) -> ParseResult<u16> {

@@ -4,12 +4,17 @@
 //! ([`wire`]). The [`registry`] returns the schema with that id. [`ParsedSchema`] converts the rest
 //! to JSON and back, and checks whether one schema can read the records of another.
 //!
+//! The formats are in `avro/`, `json_schema/` and `protobuf/`, and their limits in `limits/`.
+//! `json_schema/` resolves references into a graph, which its `compare/` and the crate `jsonschema`
+//! read.
+//!
+//! Consumers use [`TopicSchemas`], which chooses a file or the registry for each record. Producers
+//! use a [`SchemaSerializer`], which writes values unchanged. Their schemas come from files
+//! ([`local`]) or from a [`SchemaCache`](cache::SchemaCache), which requests each schema from a
+//! registry once.
+//!
 //! Invariants: no schema and no record causes a panic or endless work. The error for a record that
 //! does not fit its schema has the place and the reason.
-//!
-//! Consumers use [`TopicSchemas`] and producers a [`SchemaSerializer`]. Their schemas come from
-//! files ([`local`]) or from a [`SchemaCache`](cache::SchemaCache), which requests each schema from
-//! a registry once.
 //!
 //! Not here: the registry's REST interface (`http`).
 #![forbid(unsafe_code)]
@@ -112,24 +117,30 @@ impl RawSchema {
     /// and metadata.
     pub fn guid(&self) -> Uuid {
         fn add_texts(json: &Json, hash: &mut Md5) {
-            json.as_str().into_iter().for_each(|text| hash.update(text));
+            if let Some(text) = json.as_str() {
+                hash.update(text);
+            }
             json.items().iter().for_each(|item| add_texts(item, hash));
             for (name, value) in json.fields() {
                 hash.update(name);
                 add_texts(value, hash);
             }
         }
+
         let mut hash = Md5::new_with_prefix(&self.schema);
         for SchemaReference { name, subject, version } in &self.references {
-            [name.as_bytes(), subject.as_bytes(), &version.to_be_bytes()]
-                .iter()
-                .for_each(|part| hash.update(part));
+            hash.update(name);
+            hash.update(subject);
+            hash.update(version.to_be_bytes());
         }
+
         let metadata = ["tags", "properties", "sensitive"]
             .into_iter()
             .filter_map(|part| self.metadata.as_ref()?.get(part));
         metadata.for_each(|part| add_texts(&part.with_sorted_keys(), &mut hash));
-        self.rule_set.iter().for_each(|rules| hash.update(rules.to_string()));
+        if let Some(rules) = &self.rule_set {
+            hash.update(rules.to_string());
+        }
         Uuid::from_bytes(hash.finalize().into())
     }
 
@@ -137,13 +148,14 @@ impl RawSchema {
     /// specification defines.
     pub fn fingerprint(&self) -> SchemaFingerprint {
         let normalized = match self.kind {
-            SchemaType::Avro => Json::parse(&self.schema).map_or_else(
-                |_| self.schema.clone(),
-                |json| AvroSchema::canonical_text(&json, false),
-            ),
+            SchemaType::Avro => match Json::parse(&self.schema) {
+                Ok(json) => AvroSchema::canonical_text(&json, false),
+                Err(_) => self.schema.clone(),
+            },
             SchemaType::Json => self.schema.clone(),
             SchemaType::Protobuf => ProtobufSchema::normalize_source(&self.schema),
         };
+
         let normalized = RawSchema { schema: normalized, ..self.clone() };
         let fields =
             [vec![("kind".to_owned(), self.kind.name().into())], normalized.json_fields()].concat();
@@ -172,32 +184,41 @@ impl RawSchema {
         &self,
         mut find: impl FnMut(&SchemaReference) -> Result<Arc<RawSchema>, String>,
     ) -> Result<ResolvedReferences, String> {
+        /// An entry on the stack of the depth-first search.
+        enum Step {
+            Resolve(SchemaReference),
+            /// The references of this schema are resolved, so it is the next in the result.
+            Finish(String, Arc<RawSchema>),
+        }
+
         let mut found = Vec::new();
-        // The stack of a depth-first search. A schema returns to it behind those that it needs.
-        let mut left: Vec<Result<(String, Arc<RawSchema>), SchemaReference>> =
-            self.references.iter().rev().cloned().map(Err).collect();
+        let mut stack: Vec<Step> =
+            self.references.iter().rev().cloned().map(Step::Resolve).collect();
         let mut visited = HashSet::new();
         let mut bytes = self.schema.len();
         limits::TOTAL_SIZE.check(bytes)?;
-        while let Some(next) = left.pop() {
-            let reference = match next {
-                Ok(ready) => {
-                    found.push(ready);
+
+        while let Some(step) = stack.pop() {
+            let reference = match step {
+                Step::Finish(name, schema) => {
+                    found.push((name, schema));
                     continue;
                 }
-                Err(reference) => reference,
+                Step::Resolve(reference) => reference,
             };
             if !visited.insert((reference.subject.clone(), reference.version)) {
                 continue;
             }
+
             limits::REFERENCES.check(visited.len())?;
             let text = find(&reference).map_err(|reason| {
                 format!("the reference {} cannot be resolved: {reason}", reference.name)
             })?;
             bytes += text.size_bytes();
             limits::TOTAL_SIZE.check(bytes)?;
-            left.push(Ok((reference.name, Arc::clone(&text))));
-            left.extend(text.references.iter().rev().cloned().map(Err));
+
+            stack.push(Step::Finish(reference.name, Arc::clone(&text)));
+            stack.extend(text.references.iter().rev().cloned().map(Step::Resolve));
         }
         Ok(found)
     }
@@ -227,6 +248,7 @@ impl ParsedSchema {
         if let Some((name, other)) = others.iter().find(|(_, other)| other.kind != text.kind) {
             return Err(format!("{name} is a schema of type {}", other.kind.name()));
         }
+
         if text.kind == SchemaType::Protobuf {
             let others: Vec<(&str, &str)> =
                 others.iter().map(|(name, other)| (name.as_str(), other.schema.as_str())).collect();
@@ -234,6 +256,7 @@ impl ParsedSchema {
             text.schema = source;
             return Ok(ParsedSchema::Protobuf(schema));
         }
+
         let json = if text.kind == SchemaType::Avro {
             Json::parse_with_comments(&text.schema)
         } else {
@@ -243,11 +266,13 @@ impl ParsedSchema {
             Ok((name.clone(), Json::parse(&other.schema)?))
         };
         let others = others.iter().map(read).collect::<Result<Vec<(String, Json)>, String>>()?;
+
         if text.kind == SchemaType::Json {
             let schema = JsonSchema::parse(&json, others)?;
             text.schema = if normalize { json.with_sorted_keys() } else { json }.to_string();
             return Ok(ParsedSchema::Json(schema));
         }
+
         let avro =
             AvroSchema::parse(&json, &others.iter().map(|(_, other)| other).collect::<Vec<_>>())?;
         text.schema = AvroSchema::canonical_text(&json, normalize);
@@ -264,6 +289,7 @@ impl ParsedSchema {
         if text.kind != SchemaType::Avro {
             return None;
         }
+
         let others = others
             .iter()
             .map(|(_, other)| Json::parse(&other.schema).ok())

@@ -21,52 +21,60 @@ impl ParsedSchema {
             ParsedSchema::Protobuf(schema) => schema.sample(),
             ParsedSchema::Json(_) => {
                 let root = Json::parse(source).map_err(SchemaMismatchError::new)?;
-                json_schema_sample(&root, &root, 0, &mut { VALUES_MAX })
+                let mut budget = VALUES_MAX;
+                json_schema_sample(&root, &root, 0, &mut budget)
             }
         };
-        self.encode(&sample).map(|_| sample)
+
+        self.encode(&sample)?;
+        Ok(sample)
     }
 }
 
+/// An example for a subschema of `root`: a value that it names itself, or else one of its first
+/// alternative or type. Null if it is too deep, or `budget` has no values left.
 fn json_schema_sample(root: &Json, schema: &Json, depth: usize, budget: &mut usize) -> Json {
     if depth > DEPTH_MAX || *budget == 0 {
         return Json::Null;
     }
     *budget -= 1;
+
     let first = |keyword: &str| schema.get(keyword)?.items().first();
     if let Some(given) =
         schema.get("const").or(first("examples")).or(first("enum")).or(schema.get("default"))
     {
         return given.clone();
     }
+
     let pointer = schema.get_str("$ref").and_then(|reference| reference.strip_prefix("#/"));
     let target =
         pointer.and_then(|path| path.split('/').try_fold(root, |json, name| json.get(name)));
     if let Some(other) = target.or(first("oneOf")).or(first("anyOf")).or(first("allOf")) {
         return json_schema_sample(root, other, depth + 1, budget);
     }
+
     match schema.get_str("type").or(first("type").and_then(Json::as_str)).unwrap_or("object") {
         "null" => Json::Null,
         "boolean" => true.into(),
         "string" => "text".into(),
         "integer" | "number" => schema.get("minimum").cloned().unwrap_or(1.into()),
-        "array" => {
-            let item = schema.get("items").filter(|_| depth < OPTIONAL_DEPTH_MAX);
-            Json::from_items(item.map(|item| json_schema_sample(root, item, depth + 1, budget)))
-        }
+        "array" => match schema.get("items") {
+            Some(item) if depth < OPTIONAL_DEPTH_MAX => {
+                Json::List(vec![json_schema_sample(root, item, depth + 1, budget)])
+            }
+            _ => Json::List(Vec::new()),
+        },
         _ => {
             let required = schema.get("required").map_or(&[][..], Json::items);
             let is_included =
                 |name: &str| depth < OPTIONAL_DEPTH_MAX || required.contains(&name.into());
-            let properties = schema.get("properties").map_or(&[][..], Json::fields).iter();
-            let included = properties.filter(|(name, _)| is_included(name));
-            Json::Object(
-                included
-                    .map(|(name, it)| {
-                        (name.clone(), json_schema_sample(root, it, depth + 1, budget))
-                    })
-                    .collect(),
-            )
+            let properties = schema.get("properties").map_or(&[][..], Json::fields);
+
+            let mut members = Vec::new();
+            for (name, property) in properties.iter().filter(|(name, _)| is_included(name)) {
+                members.push((name.clone(), json_schema_sample(root, property, depth + 1, budget)));
+            }
+            Json::Object(members)
         }
     }
 }

@@ -65,6 +65,7 @@ impl SchemaSerializer {
             Err(reason) if text.trim_start().starts_with(['{', '[', '"']) => return Err(reason),
             parsed => parsed.ok(),
         };
+
         let as_text = || {
             let json = Json::from(text);
             self.encode(&json.to_string(), &json)
@@ -114,11 +115,14 @@ impl SchemaSerializer {
         }
     }
 
+    /// Encodes a value with this JSON text, checks that it is read back unchanged, and adds the
+    /// prefix of a registered schema.
     fn encode(&self, text: &str, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
         let bytes = match &self.schema {
             SerializerSchema::Registered { schema, .. } => schema.encode_json_text(text, value)?,
             SerializerSchema::File(schema) => schema.encode_json_text(text, value)?,
         };
+
         // JSON Schema writes the text itself.
         if bytes != text.trim().as_bytes() {
             let decoded = match &self.schema {
@@ -132,6 +136,7 @@ impl SchemaSerializer {
                 check_unchanged(value, &read)?;
             }
         }
+
         Ok(match &self.schema {
             SerializerSchema::Registered { id, .. } => wire::prepend_schema_id(*id, &bytes),
             SerializerSchema::File(_) => bytes,

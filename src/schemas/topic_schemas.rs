@@ -106,8 +106,10 @@ impl TopicSchemas {
         part: KeyOrValue,
         bytes: &mut Option<Bytes>,
     ) -> Result<(), String> {
-        self.file_serializer(topic, part)
-            .map_or(Ok(()), |serializer| serializer.serialize_in_place(part, bytes))
+        match self.file_serializer(topic, part) {
+            Some(serializer) => serializer.serialize_in_place(part, bytes),
+            None => Ok(()),
+        }
     }
 
     /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May
@@ -124,6 +126,7 @@ impl TopicSchemas {
         let Some(TopicSchemaFile { schema, .. }) = self.find_file(topic, part) else {
             return by_registry();
         };
+
         // The registry has the writer's own schema, so it precedes the file.
         let by_writer = || by_registry()?.ok().map(Ok);
         let decoded = match id_header.and_then(wire::split_id_header) {
@@ -144,30 +147,29 @@ impl TopicSchemas {
         let mut is_any = false;
         let Record { key, value, headers, .. } = &mut record.record;
         for (part, place) in [(KeyOrValue::Key, key), (KeyOrValue::Value, value)] {
-            if let Some(bytes) = place
-                && let Some(decoded) = self.decode(
-                    &record.partition.topic,
-                    part,
-                    bytes,
-                    wire::id_header(headers, part),
-                )
-            {
-                // The reason can contain names from the record, and has to stay on one line.
-                let escape = |character: char| match character.is_control() {
-                    true => character.escape_default().to_string(),
-                    false => character.to_string(),
-                };
-                let describe = |reason: String| {
-                    format!(
-                        "({}) {}",
-                        String::from_iter(reason.chars().map(escape)),
-                        bytes.escape_ascii()
-                    )
-                };
-                *bytes = decoded.unwrap_or_else(describe).into();
-                is_any = true;
-            }
+            let Some(bytes) = place else { continue };
+            let id_header = wire::id_header(headers, part);
+            let Some(decoded) = self.decode(&record.partition.topic, part, bytes, id_header) else {
+                continue;
+            };
+
+            *bytes = decoded.unwrap_or_else(|reason| describe_invalid(&reason, bytes)).into();
+            is_any = true;
         }
         is_any
     }
+}
+
+/// `(REASON) BYTES`, for a key or value that does not fit its schema.
+fn describe_invalid(reason: &str, bytes: &[u8]) -> String {
+    // The reason can contain names from the record, and has to stay on one line.
+    let mut escaped = String::new();
+    for character in reason.chars() {
+        if character.is_control() {
+            escaped.extend(character.escape_default());
+        } else {
+            escaped.push(character);
+        }
+    }
+    format!("({escaped}) {}", bytes.escape_ascii())
 }

@@ -76,18 +76,19 @@ impl TableCatalog {
         let Some(name) = message.strip_prefix(NO_SUCH_TABLE) else {
             return Err(self.error_with_hint(db, sql, &message).into());
         };
+
         if system_tables::is_system_table(name) {
             self.get_or_fetch_topics()?;
             return system_vtab::add_table(db, name).map_err(QueryError::from);
         }
-        let is_file = Path::new(name).is_file();
-        if !is_file && self.get_or_fetch_topics()?.contains_key(name) {
-            return self.create_topic_table(db, sql, name);
-        }
-        if is_file {
+        if Path::new(name).is_file() {
             return csv_table::load_csv(db, name, Path::new(name))
                 .map_err(|reason| format!("{name}: {reason}").into());
         }
+        if self.get_or_fetch_topics()?.contains_key(name) {
+            return self.create_topic_table(db, sql, name);
+        }
+
         let known = self
             .get_or_fetch_topics()?
             .keys()
@@ -100,6 +101,8 @@ impl TableCatalog {
         Err(format!("there is no {kind} {name}{hint}").into())
     }
 
+    /// Requests the offsets of a topic, and creates its virtual table. Fails if SQLite would
+    /// misread its name in this statement.
     fn create_topic_table(
         &mut self,
         db: &Connection,
@@ -114,6 +117,7 @@ impl TableCatalog {
             )
             .into());
         }
+
         let is_same = |other: &&String| {
             *other != name && other.eq_ignore_ascii_case(name) && sql.contains(other.as_str())
         };
@@ -123,6 +127,7 @@ impl TableCatalog {
             )
             .into());
         }
+
         self.tables.insert(name.to_owned());
         self.fetch_offsets(&[name.to_owned()])?;
         db.execute_batch(&format!(
@@ -154,16 +159,15 @@ impl TableCatalog {
 
     /// SQLite's message about a statement, with a correction if one is known.
     fn error_with_hint(&mut self, db: &Connection, sql: &str, message: &str) -> String {
-        match self
-            .get_or_fetch_topics()
-            .ok()
-            .and_then(|topics| hints::unquoted_topic(sql, topics.keys()))
+        if let Ok(topics) = self.get_or_fetch_topics()
+            && let Some(name) = hints::unquoted_topic(sql, topics.keys())
         {
-            Some(name) => {
-                format!("{message}: put a name with dots or dashes in double quotes: \"{name}\"")
-            }
-            None => hints::explain_unknown_column(db, sql, message, !self.tables.is_empty())
-                .unwrap_or_else(|| message.to_owned()),
+            return format!(
+                "{message}: put a name with dots or dashes in double quotes: \"{name}\""
+            );
         }
+
+        hints::explain_unknown_column(db, sql, message, !self.tables.is_empty())
+            .unwrap_or_else(|| message.to_owned())
     }
 }

@@ -7,10 +7,11 @@ use std::fmt::Write;
 pub fn format_cell(cell: ValueRef<'_>) -> String {
     let bytes = match cell {
         ValueRef::Null => return "null".to_owned(),
-        ValueRef::Integer(to_number) => return to_number.to_string(),
-        ValueRef::Real(to_number) => return format!("{to_number:?}"),
+        ValueRef::Integer(number) => return number.to_string(),
+        ValueRef::Real(number) => return format!("{number:?}"),
         ValueRef::Text(bytes) | ValueRef::Blob(bytes) => bytes,
     };
+
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
@@ -27,7 +28,7 @@ pub fn format_cell(cell: ValueRef<'_>) -> String {
     text
 }
 
-/// Its number, also where it is written as text.
+/// The finite number in a cell, also if it is written as text.
 pub fn to_number(cell: ValueRef<'_>) -> Option<f64> {
     let number = match cell {
         ValueRef::Integer(number) => number as f64,
@@ -35,7 +36,7 @@ pub fn to_number(cell: ValueRef<'_>) -> Option<f64> {
         ValueRef::Text(text) => std::str::from_utf8(text).ok()?.trim().parse().ok()?,
         _ => return None,
     };
-    Some(number).filter(|number| number.is_finite())
+    number.is_finite().then_some(number)
 }
 
 #[cfg(test)]

@@ -51,6 +51,7 @@ impl CsvColumnStats {
         if cell.is_empty() {
             return;
         }
+
         self.has_cells = true;
         self.numbers.observe(cell);
         let is_point = self.numbers.fits_decimal_point();
@@ -93,6 +94,7 @@ fn cell_value(cell: &str, column_type: CsvCellConversion) -> Value {
         _ => None,
     };
     let number = number.unwrap_or(Cow::Borrowed(cell));
+
     match column_type {
         _ if cell.is_empty() => Value::Null,
         CsvCellConversion::Digits { .. } => Value::Text(number.into_owned()),
@@ -112,16 +114,60 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
             MixedCsvSeparatorPolicy::UseMostFrequent,
         )
     };
+
+    // The file is read twice, because the conversion of a cell depends on its whole column.
     let mut rows = open()?;
     let separator = rows.separator();
+    let (titles, stats) = scan_columns(&mut rows)?;
+
+    // Spreadsheets end lines with separators behind which there is nothing.
+    let is_used: Vec<bool> = titles
+        .iter()
+        .zip(&stats)
+        .map(|(title, column)| !title.is_empty() || column.has_cells)
+        .collect();
+    let column_types: Vec<CsvCellConversion> =
+        stats.into_iter().map(|column| column.cell_conversion(separator)).collect();
+    let declared: Vec<String> = (0..titles.len())
+        .filter(|column| is_used[*column])
+        .map(|column| declare_column(column, &titles[column], column_types[column]))
+        .collect();
+
+    let failed = |error: rusqlite::Error| sqlite_error_message(&error);
+    db.create_collation(DIGITS_COLLATION, compare_numeric).map_err(failed)?;
+    let table = quote_identifier(name);
+    db.execute_batch(&format!("create temp table {table} ({})", declared.join(", ")))
+        .map_err(failed)?;
+
+    let placeholders = vec!["?"; declared.len()].join(", ");
+    let mut insert =
+        db.prepare(&format!("insert into temp.{table} values ({placeholders})")).map_err(failed)?;
+    let mut row: Vec<Value> = Vec::with_capacity(declared.len());
+    for_each_cell(&mut open()?, |position, cell| {
+        if position.title.is_none() && is_used[position.column] {
+            row.push(cell_value(cell, column_types[position.column]));
+            if row.len() == declared.len() {
+                insert.execute(params_from_iter(row.drain(..))).map_err(failed)?;
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Reads all rows, and returns the titles of the columns and what their cells have in common.
+fn scan_columns(
+    rows: &mut CsvRowReader<File>,
+) -> Result<(Vec<String>, Vec<CsvColumnStats>), String> {
     let mut titles: Vec<String> = Vec::new();
     let mut stats: Vec<CsvColumnStats> = Vec::new();
-    for_each_cell(&mut rows, |position, cell| {
+    for_each_cell(rows, |position, cell| {
         if let Some(title) = position.title {
             titles.push(column_name(title.as_bytes())?.to_owned());
             stats.push(CsvColumnStats::default());
             return Ok(());
         }
+
+        // A first line with mostly empty cells is probably a heading above the table.
         let nameless = titles.iter().filter(|title| title.is_empty()).count();
         if !cell.is_empty() && titles[position.column].is_empty() && 2 * nameless > titles.len() {
             return Err(format!(
@@ -132,53 +178,26 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
         stats[position.column].observe(cell);
         Ok(())
     })?;
+
     if titles.is_empty() {
         return Err(
             "it is empty, and its first line should have the names of its columns".to_owned()
         );
     }
-    // Spreadsheets end lines with separators behind which there is nothing.
-    let is_there =
-        |(title, column): (&String, &CsvColumnStats)| !title.is_empty() || column.has_cells;
-    let are_there: Vec<bool> = titles.iter().zip(&stats).map(is_there).collect();
-    let column_types: Vec<CsvCellConversion> =
-        stats.into_iter().map(|column| column.cell_conversion(separator)).collect();
-    let declared = titles
-        .iter()
-        .zip(&column_types)
-        .enumerate()
-        .filter(|(position, _)| are_there[*position])
-        .map(|(position, (title, column_types))| {
-            let name = if title.is_empty() {
-                quote_identifier(&format!("column{}", position + 1))
-            } else {
-                quote_identifier(title)
-            };
-            if matches!(column_types, CsvCellConversion::Digits { .. }) {
-                format!("{name} text collate digits")
-            } else {
-                name
-            }
-        });
-    let declared: Vec<String> = declared.collect();
-    let failed = |error: rusqlite::Error| sqlite_error_message(&error);
-    db.create_collation(DIGITS_COLLATION, compare_numeric).map_err(failed)?;
-    let table = quote_identifier(name);
-    db.execute_batch(&format!("create temp table {table} ({})", declared.join(", ")))
-        .map_err(failed)?;
-    let placeholders = vec!["?"; declared.len()].join(", ");
-    let mut insert =
-        db.prepare(&format!("insert into temp.{table} values ({placeholders})")).map_err(failed)?;
-    let mut row: Vec<Value> = Vec::with_capacity(declared.len());
-    for_each_cell(&mut open()?, |position, cell| {
-        if position.title.is_none() && are_there[position.column] {
-            row.push(cell_value(cell, column_types[position.column]));
-            if row.len() == declared.len() {
-                insert.execute(params_from_iter(row.drain(..))).map_err(failed)?;
-            }
-        }
-        Ok(())
-    })
+    Ok((titles, stats))
+}
+
+/// The definition of a column in `create table`. One without a title is named by its position.
+fn declare_column(index: usize, title: &str, conversion: CsvCellConversion) -> String {
+    let name = if title.is_empty() {
+        quote_identifier(&format!("column{}", index + 1))
+    } else {
+        quote_identifier(title)
+    };
+    match conversion {
+        CsvCellConversion::Digits { .. } => format!("{name} text collate {DIGITS_COLLATION}"),
+        _ => name,
+    }
 }
 
 /// A cell's column.
@@ -197,10 +216,12 @@ fn for_each_cell(
     let mut width = 0;
     while let Some(line) = rows.read_row(&mut row)? {
         let is_header = width == 0;
-        if !is_header && row.iter().all(<[u8]>::is_empty) {
+        if is_header {
+            width = row.len();
+        } else if row.iter().all(<[u8]>::is_empty) {
             continue;
         }
-        width = if is_header { row.len() } else { width };
+
         for column in 0..width.max(row.len()) {
             let with_position =
                 |reason: String| format!("line {line}, column {}: {reason}", column + 1);

@@ -71,20 +71,24 @@ impl SqlValueDecoder {
         id_header: Option<&Bytes>,
     ) -> DecodedSqlValue<'a> {
         let Some(bytes) = bytes else { return DecodedSqlValue::Null };
-        match self
-            .schemas
-            .as_ref()
-            .and_then(|schemas| schemas.decode(topic, part, bytes, id_header))
-        {
+
+        let decoded =
+            self.schemas.as_ref().and_then(|schemas| schemas.decode(topic, part, bytes, id_header));
+        match decoded {
             Some(Ok(text)) => return DecodedSqlValue::Text(Cow::Owned(text)),
-            // A key may be a number that begins like that.
+            // Errors of keys do not count: a binary number can begin like the prefix of a schema.
             Some(Err(reason)) if part == KeyOrValue::Value => {
-                lock_unpoisoned(&self.schema_errors).get_or_insert((0, reason)).0 += 1
+                let mut errors = lock_unpoisoned(&self.schema_errors);
+                let (count, _) = errors.get_or_insert((0, reason));
+                *count += 1;
             }
             _ => {}
         }
-        std::str::from_utf8(bytes)
-            .map_or(DecodedSqlValue::Blob(bytes), |text| DecodedSqlValue::Text(Cow::Borrowed(text)))
+
+        match std::str::from_utf8(bytes) {
+            Ok(text) => DecodedSqlValue::Text(Cow::Borrowed(text)),
+            Err(_) => DecodedSqlValue::Blob(bytes),
+        }
     }
 
     /// Encodes the key and the value of an inserted record with the schema files of its topic.
@@ -100,6 +104,7 @@ impl SqlValueDecoder {
         let (Some(schemas), [_, _, _, key, value, ..]) = (&self.schemas, cells) else {
             return Ok(());
         };
+
         for (part, cell, bytes) in
             [(KeyOrValue::Key, key, &mut record.key), (KeyOrValue::Value, value, &mut record.value)]
         {
@@ -148,6 +153,10 @@ impl SqlRecordRow {
 /// Headers as a JSON object in their order, each value as text, or as `{"hex": …}` where it is
 /// none. A name may come more than once.
 pub(super) fn headers_to_json(headers: &[(String, Option<Bytes>)]) -> Option<String> {
+    if headers.is_empty() {
+        return None;
+    }
+
     let entry = |(name, value): &(String, Option<Bytes>)| {
         let value = match value.as_deref().map(|bytes| (bytes, std::str::from_utf8(bytes))) {
             None => json!(null),
@@ -156,8 +165,7 @@ pub(super) fn headers_to_json(headers: &[(String, Option<Bytes>)]) -> Option<Str
         };
         format!("{}:{value}", json!(name))
     };
-    (!headers.is_empty())
-        .then(|| format!("{{{}}}", headers.iter().map(entry).collect::<Vec<_>>().join(",")))
+    Some(format!("{{{}}}", headers.iter().map(entry).collect::<Vec<_>>().join(",")))
 }
 
 #[cfg(test)]

@@ -43,10 +43,15 @@ pub(super) fn explain_unknown_column(
     let quoted = name
         .strip_suffix(STRING_LITERAL_HINT)
         .and_then(|name| name.strip_prefix('"')?.strip_suffix('"'));
+
     let tokens = tokenize(sql);
-    let parts = quoted.map_or_else(|| name.split('.').collect(), |name| vec![name]);
+    let parts = match quoted {
+        Some(name) => vec![name],
+        None => name.split('.').collect(),
+    };
     let (column, qualifiers) = parts.split_last()?;
     let columns = table_columns(db, &tokens).unwrap_or_default();
+
     let hint = if has_topics
         && let Some(position) = qualifiers.iter().position(|part| is_json_column(part))
     {
@@ -57,6 +62,7 @@ pub(super) fn explain_unknown_column(
     } else if let Some(nearest) = nearest_name(column, &columns) {
         format!("did you mean {}?", [qualifiers, &[&quote_if_needed(nearest)]].concat().join("."))
     } else if has_topics {
+        // What follows the name of a table may be a path in the JSON of its values.
         let table = qualifiers.iter().rposition(|part| names_table(&tokens, part));
         let (table, path) = parts.split_at(table.map_or(0, |position| position + 1));
         let field = field_hint(&[table, &["value"]].concat().join("."), path);
@@ -64,6 +70,7 @@ pub(super) fn explain_unknown_column(
     } else {
         return None;
     };
+
     let name = quoted.map_or_else(|| name.to_owned(), quote_identifier);
     Some(format!("{NO_SUCH_COLUMN}{name}: {hint}"))
 }

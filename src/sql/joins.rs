@@ -12,9 +12,9 @@ use super::range::TopicScanRange;
 use super::statement::{
     QueryPlanStep, query_plan, quote_identifier, sqlite_error_message, tokenize,
 };
+use super::topic_reader::TopicScanReader;
 use super::{QueryError, SqlContext};
-use kafkarium_protocol::records::Record;
-use rusqlite::{Connection, params};
+use rusqlite::{Connection, Statement, params};
 use std::collections::BTreeSet;
 
 /// Columns that a join may compare, beside fields of JSON.
@@ -31,7 +31,7 @@ const COLUMNS: &str = "partition integer, offset integer, timestamp integer, key
 fn scanned_topic(step: &QueryPlanStep) -> Option<&str> {
     let (_, index) = step.detail.split_once(" VIRTUAL TABLE INDEX ")?;
     let (codes, rest) = index.split_once(':')?.1.split_once(' ')?;
-    (!codes.contains("k=")).then(|| rest.split(' ').next()).flatten()
+    if codes.contains("k=") { None } else { rest.split(' ').next() }
 }
 
 /// The topics that a plan scans more than once.
@@ -39,6 +39,8 @@ fn rescanned_topics(plan: &[QueryPlanStep], topics: &BTreeSet<String>) -> BTreeS
     let is_loop = |step: &QueryPlanStep| {
         step.detail.starts_with("SCAN ") || step.detail.starts_with("SEARCH ")
     };
+
+    // A step repeats if it is in a correlated subquery, or follows another loop of its join.
     let is_inner = |position: usize| {
         let step = &plan[position];
         let mut above = step.parent;
@@ -50,6 +52,7 @@ fn rescanned_topics(plan: &[QueryPlanStep], topics: &BTreeSet<String>) -> BTreeS
         }
         plan[..position].iter().any(|before| before.parent == step.parent && is_loop(before))
     };
+
     let found = (0..plan.len())
         .filter(|position| is_inner(*position))
         .filter_map(|position| scanned_topic(&plan[position]));
@@ -61,11 +64,13 @@ fn json_field_exprs(tokens: &[&str]) -> Vec<String> {
     let is = |position: usize, word: &str| {
         tokens.get(position).is_some_and(|token| token.eq_ignore_ascii_case(word))
     };
+
     let mut found = Vec::new();
     for position in 0..tokens.len() {
         if !["key", "value", "headers"].iter().any(|column| is(position, column)) {
             continue;
         }
+
         let is_step = |at: usize| {
             tokens[at].starts_with("->")
                 && tokens.get(at + 1).is_some_and(|step| {
@@ -81,6 +86,7 @@ fn json_field_exprs(tokens: &[&str]) -> Vec<String> {
         if end == position + 1 {
             continue;
         }
+
         let field = tokens[position..end].join(" ");
         let is_text = is(end, "as") && is(end + 1, "text") && is(end + 2, ")");
         let field = if is_text { format!("cast({field} as text)") } else { field };
@@ -99,6 +105,7 @@ fn writes_to_table(tokens: &[&str], name: &str) -> bool {
     (1..tokens.len()).any(|at| is_name(tokens[at]) && (writes(tokens[at - 1]) || is_deleted(at)))
 }
 
+/// Replaces the virtual table of a topic by an empty table, with an index on each candidate.
 fn create_indexed_table(
     db: &Connection,
     topic: &str,
@@ -121,6 +128,7 @@ fn format_create_index(topic: &str, number: usize, expression: &str) -> String {
     )
 }
 
+/// Fills the temporary table of a topic with all its records, in one transaction.
 fn copy_topic_into_table(
     db: &Connection,
     shared: &SqlContext,
@@ -130,39 +138,36 @@ fn copy_topic_into_table(
         "insert into temp.{} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
         quote_identifier(topic)
     ))?;
-    let mut feed = shared.open_reader(topic, &TopicScanRange::default());
+    let mut reader = shared.open_reader(topic, &TopicScanRange::default());
+
+    // The transaction has to end after an error too.
     db.execute_batch("begin")?;
-    let mut take = |partition: i32, record: &Record| {
-        let key = shared.decoder.decode_part(topic, KeyOrValue::Key, record);
-        let value = shared.decoder.decode_part(topic, KeyOrValue::Value, record);
-        shared.monitor.count_record();
-        shared.count_value_format(&value);
-        let headers = decoding::headers_to_json(&record.headers);
-        insert.execute(params![
-            partition,
-            record.offset,
-            record.timestamp,
-            key,
-            value,
-            headers,
-            topic
-        ])
-    };
-    let read = loop {
-        match feed.next_records() {
-            Ok(Some((partition, records))) => {
-                if let Err(error) =
-                    records.iter().try_for_each(|record| take(partition, record).map(drop))
-                {
-                    break Err(sqlite_error_message(&error));
-                }
-            }
-            Ok(None) => break Ok(()),
-            Err(reason) => break Err(reason),
-        }
-    };
+    let copied = insert_records(&mut insert, &mut reader, shared, topic);
     db.execute_batch("commit")?;
-    read.map_err(QueryError::Query)
+    copied.map_err(QueryError::Query)
+}
+
+/// Decodes each record of a reader, and runs `insert` with its [`COLUMNS`].
+fn insert_records(
+    insert: &mut Statement<'_>,
+    reader: &mut TopicScanReader,
+    shared: &SqlContext,
+    topic: &str,
+) -> Result<(), String> {
+    while let Some((partition, records)) = reader.next_records()? {
+        for record in &records {
+            let key = shared.decoder.decode_part(topic, KeyOrValue::Key, record);
+            let value = shared.decoder.decode_part(topic, KeyOrValue::Value, record);
+            shared.monitor.count_record();
+            shared.count_value_format(&value);
+
+            let headers = decoding::headers_to_json(&record.headers);
+            let row =
+                params![partition, record.offset, record.timestamp, key, value, headers, topic];
+            insert.execute(row).map_err(|error| sqlite_error_message(&error))?;
+        }
+    }
+    Ok(())
 }
 
 /// The topics that are copied into temporary tables while a statement runs.
@@ -185,13 +190,16 @@ impl SqlTemporaryTopicTables {
         if topics.is_empty() || !db.is_autocommit() {
             return Ok(materialized);
         }
-        let filled = materialized.materialize(db, shared, topics, sql);
-        if filled.is_err() {
+
+        if let Err(error) = materialized.materialize(db, shared, topics, sql) {
             materialized.restore_virtual_tables(db)?;
+            return Err(error);
         }
-        filled.map(|()| materialized)
+        Ok(materialized)
     }
 
+    /// Replaces each topic that the statement would scan repeatedly by a table with its records,
+    /// and with the indexes that the new plan uses.
     fn materialize(
         &mut self,
         db: &Connection,
@@ -199,15 +207,17 @@ impl SqlTemporaryTopicTables {
         topics: &BTreeSet<String>,
         sql: &str,
     ) -> Result<(), QueryError> {
-        // Not everything has a plan: what an `explain` gives has none.
+        // A statement that is itself an `explain` has no plan.
         let Ok(mut steps) = query_plan(db, sql) else { return Ok(()) };
         let mut slow = rescanned_topics(&steps, topics);
         if slow.is_empty() {
             return Ok(());
         }
+
         let tokens = tokenize(sql);
         let candidates: Vec<String> =
             PLAIN_COLUMNS.map(str::to_owned).into_iter().chain(json_field_exprs(&tokens)).collect();
+
         // If one is a table, SQLite may begin with it and read another one repeatedly.
         while let Some(topic) =
             slow.iter().find(|topic| !self.0.contains(topic) && !writes_to_table(&tokens, topic))
@@ -217,12 +227,15 @@ impl SqlTemporaryTopicTables {
             steps = query_plan(db, sql)?;
             slow = rescanned_topics(&steps, topics);
         }
+
         for topic in &self.0 {
             let name = |number: usize| format!("{INDEX_PREFIX}{number}_{topic}");
             let is_used = |number: &usize| {
                 steps.iter().any(|step| step.detail.contains(&format!(" {} ", name(*number))))
             };
             let used: Vec<usize> = (0..candidates.len()).filter(is_used).collect();
+
+            // The table is filled without indexes, and then gets only those that are used.
             for number in 0..candidates.len() {
                 db.execute_batch(&format!(
                     "drop index if exists temp.{}",
@@ -230,9 +243,9 @@ impl SqlTemporaryTopicTables {
                 ))?;
             }
             copy_topic_into_table(db, shared, topic)?;
-            used.iter().try_for_each(|number| {
-                db.execute_batch(&format_create_index(topic, *number, &candidates[*number]))
-            })?;
+            for number in used {
+                db.execute_batch(&format_create_index(topic, number, &candidates[number]))?;
+            }
         }
         Ok(())
     }

@@ -66,8 +66,11 @@ unsafe impl VTab for JsonEachTable {
         ))
     }
 
+    /// Passes the arguments of the function to the cursor. SQLite presents them as conditions on
+    /// the hidden columns, and a plan in which one is not known yet is refused.
     fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
-        let mut arguments = [None; 2];
+        let mut json = None;
+        let mut root = None;
         for (index, condition) in info
             .constraints()
             .enumerate()
@@ -77,17 +80,23 @@ unsafe impl VTab for JsonEachTable {
                 return Ok(false);
             }
             if condition.operator() == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ {
-                arguments[usize::from(condition.column() == ROOT_COLUMN)] = Some(index);
+                if condition.column() == ROOT_COLUMN {
+                    root = Some(index);
+                } else {
+                    json = Some(index);
+                }
             }
         }
-        for (count, index) in arguments.iter().flatten().enumerate() {
-            let mut usage = info.constraint_usage(*index);
+
+        for (count, index) in json.into_iter().chain(root).enumerate() {
+            let mut usage = info.constraint_usage(index);
             usage.set_argv_index(c_int::try_from(count + 1).expect("two at most"));
             usage.set_omit(true);
         }
+
         // Without JSON there is nothing to go through.
-        info.set_estimated_cost(if arguments[0].is_some() { 10.0 } else { 1e9 });
-        info.set_idx_num(c_int::from(arguments[0].is_some()));
+        info.set_estimated_cost(if json.is_some() { 10.0 } else { 1e9 });
+        info.set_idx_num(c_int::from(json.is_some()));
         Ok(true)
     }
 
@@ -117,6 +126,7 @@ struct JsonEachCursor {
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab_cursor`, as the trait wants it.
 unsafe impl VTabCursor for JsonEachCursor {
+    /// Runs SQLite's own function with the arguments, and keeps all its rows.
     fn filter(
         &mut self,
         has_json: c_int,
@@ -128,11 +138,13 @@ unsafe impl VTabCursor for JsonEachCursor {
         if has_json == 0 {
             return Ok(());
         }
+
         let root = if values.len() > 1 { values.get(1)? } else { Value::Text("$".to_owned()) };
         self.arguments = [values.get(0)?, root];
         let builtin_db = lock_unpoisoned(&self.builtin_db);
         let mut statement = builtin_db.prepare_cached(&self.sql)?;
         let mut rows = statement.query(params![self.arguments[0], self.arguments[1]])?;
+
         loop {
             match rows.next() {
                 Ok(None) => return Ok(()),

@@ -66,6 +66,7 @@ impl JsonIndex {
         if self.kind != Some(JsonKind::Object) {
             return None;
         }
+
         let mut object = String::with_capacity(self.text.len());
         object.push('{');
         self.members
@@ -74,7 +75,8 @@ impl JsonIndex {
             if object.len() > 1 {
                 object.push(',');
             }
-            // From the quote before the name.
+
+            // The member is copied from the quote before its name, and its positions move with it.
             let from = member.name.start - 1;
             let to = object.len();
             object.push_str(&self.text[from..member.value.end]);
@@ -83,6 +85,7 @@ impl JsonIndex {
             }
         }
         object.push('}');
+
         object.clone_into(&mut self.text);
         Some(object)
     }
@@ -95,13 +98,17 @@ impl JsonIndex {
     fn replace(&mut self, text: &str) {
         text.clone_into(&mut self.text);
         self.members.clear();
+
         let mut parser = serde_json::Deserializer::from_str(text);
         let kind = if text.trim_ascii_start().starts_with(['{', '[']) {
             parser.deserialize_any(MemberCollector { text, members: &mut self.members })
         } else {
             parser.deserialize_ignored_any(IgnoredAny).map(|_| JsonKind::Scalar)
         };
-        self.kind = kind.ok().filter(|_| parser.end().is_ok() && !may_be_too_deep(text));
+        self.kind = match kind {
+            Ok(kind) if parser.end().is_ok() && !may_be_too_deep(text) => Some(kind),
+            _ => None,
+        };
     }
 }
 
@@ -166,6 +173,7 @@ impl JsonIndexCache {
                 oldest
             }
         };
+
         self.lookups += 1;
         index.last_lookup = self.lookups;
         index.kind.is_some().then_some(index)

@@ -37,6 +37,7 @@ pub(super) fn register(db: &Connection, cache: &Arc<Mutex<JsonIndexCache>>) -> R
     let flags = FunctionFlags::SQLITE_UTF8
         | FunctionFlags::SQLITE_DETERMINISTIC
         | FunctionFlags::SQLITE_RESULT_SUBTYPE;
+
     for (name, operator) in [("->", JsonOperator::Json), ("->>", JsonOperator::Sql)] {
         let builtin_db = Connection::open_in_memory()?;
         let cache = Arc::clone(cache);
@@ -52,6 +53,7 @@ pub(super) fn register(db: &Connection, cache: &Arc<Mutex<JsonIndexCache>>) -> R
                 Some(value) => value,
                 None => operator.evaluate_with_sqlite(&builtin_db, json, path),
             }?;
+
             let subtype =
                 (operator == JsonOperator::Json && value != Value::Null).then_some(JSON_SUBTYPE);
             Ok((value, subtype))
@@ -79,12 +81,16 @@ impl JsonOperator {
             ValueRef::Text(path) => split_first_step(std::str::from_utf8(path).ok()?)?,
             _ => return None,
         };
+
         loop {
             let Some(member) = cache.get(&json)?.member(step) else { return Some(Ok(Value::Null)) };
             if rest.is_empty() {
-                let by_sqlite = || self.evaluate_with_sqlite(builtin_db, member.into(), "$".into());
-                return Some(self.convert(member).map_or_else(by_sqlite, Ok));
+                return Some(match self.convert(member) {
+                    Some(value) => Ok(value),
+                    None => self.evaluate_with_sqlite(builtin_db, member.into(), "$".into()),
+                });
             }
+
             json = Cow::Owned(member.into());
             (step, rest) = split_step(rest)?;
         }
@@ -110,6 +116,8 @@ impl JsonOperator {
         })
     }
 
+    /// The result of SQLite's own operator, but null for malformed JSON, and text for an integer
+    /// that SQLite would round.
     fn evaluate_with_sqlite(
         self,
         builtin_db: &Connection,
@@ -124,6 +132,7 @@ impl JsonOperator {
         let is_integer = |digits: &str| {
             digits.trim_start_matches('-').bytes().all(|digit| digit.is_ascii_digit())
         };
+
         match select(if self == JsonOperator::Json { as_json } else { as_sql }) {
             Ok(Value::Real(number)) if number.abs() >= INTEGER_LIMIT => match select(as_json)? {
                 Value::Text(digits) if is_integer(&digits) => Ok(Value::Text(digits)),
@@ -154,9 +163,12 @@ fn split_step(path: &str) -> Option<(JsonPathStep<'_>, &str)> {
         let (name, rest) = path.split_at(path.find(['.', '[']).unwrap_or(path.len()));
         return (!name.is_empty()).then_some((JsonPathStep::Name(name), rest));
     }
+
     let (digits, rest) = path.strip_prefix('[')?.split_once(']')?;
-    let index = digits.parse().ok().filter(|_| !digits.starts_with('+'))?;
-    Some((JsonPathStep::Index(index), rest))
+    if digits.starts_with('+') {
+        return None;
+    }
+    Some((JsonPathStep::Index(digits.parse().ok()?), rest))
 }
 
 /// Valid JSON without the white space between its tokens. Numbers and escapes stay as they are

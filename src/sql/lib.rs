@@ -1,12 +1,16 @@
 //! SQL on topics: SQLite reads a topic from the cluster, as a table, while a query runs.
 //!
+//! `catalog.rs` creates the tables that a statement names, and `context.rs` has the state that they
+//! share. `json_operators.rs` evaluates `->` and `->>`, and `projection.rs` finds the fields that a
+//! statement reads. `writer.rs` writes inserted rows to topics.
+//!
+//! SQLite blocks and a client does not, so a query runs on a thread of its caller, and the
+//! [`SqlSession`] has another thread for its clients.
+//!
 //! Invariants: a query sees each topic as it was when the query started, and only records of
 //! committed transactions. Data that is read ahead, kept for a join or waiting to be written is
 //! bounded or in a file. Values are passed to SQLite as values, so the content of a record is never
 //! parsed as SQL.
-//!
-//! SQLite blocks and a client does not, so a query runs on a thread of its caller, and the
-//! [`SqlSession`] has another thread for its clients.
 //!
 //! Not here: the output of results.
 #![deny(unsafe_code)]
@@ -134,6 +138,7 @@ impl SqlContext {
         if !self.reads_json.load(Ordering::Relaxed) {
             return;
         }
+
         let (is_json, bytes) = match value {
             DecodedSqlValue::Null => (true, &[][..]),
             DecodedSqlValue::Text(text) => {
@@ -141,6 +146,7 @@ impl SqlContext {
             }
             DecodedSqlValue::Blob(bytes) => (false, *bytes),
         };
+
         if !is_json && wire::split_schema_id(bytes).is_some() {
             self.monitor.count_undecoded_value();
         }
@@ -158,6 +164,7 @@ impl SqlContext {
             .iter()
             .any(|name| sql.to_ascii_lowercase().contains(name));
         self.reads_json.store(reads_json, Ordering::Relaxed);
+
         let mut state = lock_unpoisoned(&self.state);
         state.spools.clear();
         state.projected_fields = None;
@@ -200,10 +207,11 @@ impl SqlContext {
         if let Some(spool) = lock_unpoisoned(&self.state).spools.get(topic) {
             return Ok(Arc::clone(spool));
         }
+
         let spool = SqlJoinTopicCache::from_reader(
             topic,
             self.open_reader(topic, &TopicScanRange::default()),
-            self,
+            &self.decoder,
         )?;
         let spool = Arc::new(Mutex::new(spool));
         lock_unpoisoned(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
@@ -217,10 +225,12 @@ impl SqlContext {
                         true"
                 .to_owned());
         }
+
         let partitions = i32::try_from(self.offset_bounds(&record.topic).len()).unwrap_or(i32::MAX);
         let mut state = lock_unpoisoned(&self.state);
         writer::assign_partition(&mut record, partitions, state.inserted)?;
         state.inserted += 1;
+
         if matches!(state.insert_target, SqlInsertDestination::Empty) {
             state.insert_target = SqlInsertDestination::Cluster(InsertWriter::open(
                 &self.runtime,
@@ -236,6 +246,7 @@ impl SqlContext {
             SqlInsertDestination::Empty => true,
         };
         drop(state);
+
         // A writer that has failed returns the reason.
         if is_taken { Ok(()) } else { self.commit_inserts().map(drop) }
     }
@@ -346,17 +357,20 @@ impl SqlSession {
             now_ms: AtomicI64::new(0),
             state: Mutex::default(),
         });
+
         let open = || {
             let db = Connection::open(file.unwrap_or(Path::new("")))?;
             // Otherwise a misspelt "column" becomes text.
             db.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, false)?;
             db.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DDL, false)?;
+
             math::register(&db)?;
             db.create_module(c"topic", &TOPIC_MODULE, Some(AssertUnwindSafe(Arc::clone(&shared))))?;
             functions::register(&db, &shared)?;
             json_operators::register(&db, &shared.json_indexes)?;
             json_each::register(&db)?;
             system_vtab::register(&db, &system_tables)?;
+
             // Fails at once if it is no database.
             db.query_row("select count(*) from sqlite_schema", [], |_| Ok(()))?;
             Ok(db)
@@ -365,6 +379,7 @@ impl SqlSession {
             Some(file) => format!("{}: {}", file.display(), sqlite_error_message(&error)),
             None => sqlite_error_message(&error),
         })?;
+
         Ok(SqlSession {
             catalog: TableCatalog::new(transport, Arc::clone(&shared)),
             db,
@@ -400,6 +415,8 @@ impl SqlSession {
         self.run_if_allowed(sql, rows, |statement| statement.readonly())
     }
 
+    /// Runs the statements in turn, and commits the inserts of each. Stops at the first one that
+    /// fails or that `may_run` refuses, and after a cancellation.
     fn run_if_allowed(
         &mut self,
         sql: &str,
@@ -420,6 +437,7 @@ impl SqlSession {
                         .to_owned(),
                 ));
             }
+
             self.shared.begin_statement(sql);
             self.catalog.refresh_offsets().map_err(QueryError::Query)?;
             let text = statement.expanded_sql().unwrap_or_default();
@@ -431,6 +449,7 @@ impl SqlSession {
                 self.catalog.topic_tables(),
                 &text,
             )?;
+
             let is_read_only = statement.readonly();
             let result = execute(statement, rows);
             materialized.restore_virtual_tables(&self.db)?;
@@ -438,6 +457,7 @@ impl SqlSession {
                 // Uncommitted records must not be committed later.
                 self.shared.begin_statement(sql);
             }
+
             // A closed pipe is no failure only for statements that do nothing but print.
             if let Err(QueryError::Output(error)) = &result
                 && (!is_read_only || has_write(&mut batch, &self.db, sql, &mut self.catalog)?)
@@ -447,6 +467,7 @@ impl SqlSession {
                 )));
             }
             result?;
+
             if let Some(written) = self.shared.commit_inserts().map_err(QueryError::Query)? {
                 rows.on_records_written(written);
             }
@@ -485,17 +506,20 @@ fn prepare_next_statement<'db>(
     }
 }
 
+/// Runs a statement, and passes on its rows. One without columns has no result to show.
 fn execute(mut statement: Statement<'_>, out: &mut dyn RowSink) -> Result<(), QueryError> {
     let columns: Vec<String> = statement.column_names().map(str::to_owned).collect();
     if !columns.is_empty() {
         out.begin(&columns)?;
     }
+
     let mut rows = statement.query([])?;
     while let Some(row) = rows.next()? {
         let cells: rusqlite::Result<Vec<ValueRef<'_>>> =
             (0..columns.len()).map(|index| row.get_ref(index)).collect();
         out.write_row(&cells?)?;
     }
+
     if !columns.is_empty() {
         out.end()?;
     }

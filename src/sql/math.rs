@@ -54,11 +54,16 @@ fn positive_or_nan(number: f64) -> f64 {
 /// An argument as an integer or a real, also if it is text that spells one; else null.
 fn numeric_argument(context: &Context<'_>, index: usize) -> Value {
     let parse = |text: &str| {
+        if let Ok(integer) = text.parse() {
+            return Some(Value::Integer(integer));
+        }
         // Rust also reads `inf` and `nan`.
-        let real =
-            || text.parse().ok().filter(|_| text.contains(|letter: char| letter.is_ascii_digit()));
-        text.parse().ok().map(Value::Integer).or_else(|| real().map(Value::Real))
+        if !text.contains(|letter: char| letter.is_ascii_digit()) {
+            return None;
+        }
+        text.parse().ok().map(Value::Real)
     };
+
     match context.get_raw(index) {
         ValueRef::Integer(integer) => Value::Integer(integer),
         ValueRef::Real(real) => Value::Real(real),
@@ -82,6 +87,7 @@ pub(super) fn register(db: &Connection) -> Result<()> {
     let flags = FunctionFlags::SQLITE_UTF8
         | FunctionFlags::SQLITE_DETERMINISTIC
         | FunctionFlags::SQLITE_INNOCUOUS;
+
     for (name, round) in ROUNDING {
         db.create_scalar_function(name, 1, flags, move |context| {
             match numeric_argument(context, 0) {
@@ -90,11 +96,13 @@ pub(super) fn register(db: &Connection) -> Result<()> {
             }
         })?;
     }
+
     for (name, function) in UNARY {
         db.create_scalar_function(name, 1, flags, move |context| {
             Ok(float_argument(context, 0).map(function))
         })?;
     }
+
     for (name, function) in BINARY {
         db.create_scalar_function(name, 2, flags, move |context| {
             Ok(float_argument(context, 0)
@@ -102,6 +110,7 @@ pub(super) fn register(db: &Connection) -> Result<()> {
                 .map(|(x, y)| function(x, y)))
         })?;
     }
+
     db.create_scalar_function("pi", 0, flags, |_| Ok(std::f64::consts::PI))
 }
 

@@ -20,7 +20,11 @@ pub(super) fn projected_fields(
 ) -> rusqlite::Result<Option<Vec<String>>> {
     let tokens = tokenize(sql);
     let sorts = tokens.iter().any(|token| is_any_of(token, &["group", "over"]));
-    let Some(fields) = sorts.then(|| named_fields(&tokens)).flatten() else { return Ok(None) };
+    if !sorts {
+        return Ok(None);
+    }
+    let Some(fields) = named_fields(&tokens) else { return Ok(None) };
+
     // Views, triggers and other virtual tables can read a topic too, but only those of its own
     // schema.
     let other_readers = "select 1 from temp.sqlite_schema where type in ('view', 'trigger') \
@@ -39,18 +43,21 @@ fn named_fields(tokens: &[&str]) -> Option<Vec<String>> {
     let is_insert = is_any_of(tokens.first()?, &["insert"]);
     let start =
         if is_insert { tokens.iter().position(|token| is_any_of(token, &["select"]))? } else { 0 };
+
     let mut fields = Vec::new();
     for (position, token) in tokens.iter().enumerate().skip(start) {
         let before = &tokens[..position];
         let behind = &tokens[position + 1..];
         let follows =
             |words: &[&str]| before.last().is_some_and(|previous| is_any_of(previous, words));
+
         let reads_unnamed_columns = is_any_of(token, &["natural"])
             || (*token == "*" && follows(&["select", "distinct", "all", "returning", ",", "."]))
             || (*token != "(" && follows(&["in"]));
         if reads_unnamed_columns {
             return None;
         }
+
         // SQLite accepts a string as the name of a column in `o.'value'` and
         // `using (key, 'value')`.
         let may_be_column = !token.starts_with('\'') || follows(&[".", "(", ","]);
@@ -58,6 +65,7 @@ fn named_fields(tokens: &[&str]) -> Option<Vec<String>> {
             fields.push(field_of_column(before, behind)?);
         }
     }
+
     fields.sort();
     fields.dedup();
     Some(fields)
@@ -68,11 +76,13 @@ fn field_of_column(mut before: &[&str], behind: &[&str]) -> Option<String> {
     while let [rest @ .., _table, "."] = before {
         before = rest;
     }
+
     // These operators have the precedence of `->>`, so the column is their operand. A sign binds
     // more tightly, but it gives the same for a whole object as for a part of it.
     if matches!(before.last(), Some(&("|" | "->" | "->>"))) {
         return None;
     }
+
     let ["->" | "->>", path, rest @ ..] = behind else { return None };
     let is_string = path.starts_with('\'') && rest.first() != Some(&".");
     match split_first_step(&unquote(path)) {

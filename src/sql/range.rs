@@ -12,9 +12,9 @@ use rusqlite::vtab::IndexConstraintOp;
 use std::collections::BTreeSet;
 
 /// The indexes of the columns that can narrow a scan.
-const PARTITION: i32 = 0;
-const OFFSET: i32 = 1;
-const TIMESTAMP: i32 = 2;
+pub(crate) const PARTITION_COLUMN: i32 = 0;
+pub(crate) const OFFSET_COLUMN: i32 = 1;
+pub(crate) const TIMESTAMP_COLUMN: i32 = 2;
 
 /// A half-open interval of integers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,9 +65,9 @@ impl Default for TopicScanRange {
 /// scan.
 pub(crate) fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Option<[char; 2]> {
     let column = match column {
-        PARTITION => 'p',
-        OFFSET => 'o',
-        TIMESTAMP => 't',
+        PARTITION_COLUMN => 'p',
+        OFFSET_COLUMN => 'o',
+        TIMESTAMP_COLUMN => 't',
         _ => return None,
     };
     let operator = match operator {
@@ -84,7 +84,7 @@ pub(crate) fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Op
 
 /// The integers that compare like this with a number.
 fn float_comparison_range(operator: char, number: f64) -> SqlIntegerRange {
-    // A cast from a float stops at the ends of what there is.
+    // The cast saturates for a float beyond the range of integers.
     let floor = number.floor() as i64;
     let ceil = number.ceil() as i64;
     comparison_range(operator, floor, ceil)
@@ -104,7 +104,8 @@ fn comparison_range(operator: char, floor: i64, ceil: i64) -> SqlIntegerRange {
 }
 
 impl TopicScanRange {
-    /// Narrows the range by a constraint.
+    /// Narrows the range by a constraint from [`encode_constraint`], and the value that it compares
+    /// with.
     ///
     /// # Errors
     /// If a time is compared with text that is no number: that would be true or false for every
@@ -134,6 +135,7 @@ impl TopicScanRange {
             }
             ValueRef::Blob(_) => return Ok(()),
         };
+
         match column {
             'p' => self.partitions.intersect(numbers),
             'o' => self.offsets.intersect(numbers),
@@ -149,6 +151,7 @@ impl TopicScanRange {
             from: values.iter().copied().min().unwrap_or(0),
             to: values.iter().copied().max().map_or(0, |last| last.saturating_add(1)),
         };
+
         match column {
             'p' => {
                 self.partitions.intersect(ends);

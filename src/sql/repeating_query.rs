@@ -69,6 +69,7 @@ impl RepeatingQuery {
             results: Mutex::default(),
             wakeup: Condvar::new(),
         });
+
         let thread_shared = Arc::clone(&shared);
         let sql = sql.to_owned();
         let decoding = Arc::new(SqlValueDecoder::new(schemas));
@@ -85,6 +86,7 @@ impl RepeatingQuery {
                 }
             }
         };
+
         let thread = thread::Builder::new().name("sql".to_owned()).spawn(run);
         if let Err(error) = thread {
             shared.publish_result(SqlResult { problem: error.to_string(), ..SqlResult::default() });
@@ -119,20 +121,23 @@ impl Drop for RepeatingQuery {
 }
 
 impl RepeatingQuerySharedState {
+    /// Runs the query and publishes its result, again and again until it is cancelled.
     fn run(&self, session: &mut SqlSession, sql: &str, interval: Duration) {
         while !self.is_cancelled() {
             let started = Instant::now();
             let not_json = self.monitor.checked_and_non_json_counts().1;
             lock_unpoisoned(&self.results).progress_at_start = Some(self.monitor.progress());
+
             let mut result = SqlResult::default();
             let problem = match session.run_read_only(sql, &mut result) {
-                // It has enough rows.
+                // The output fails only when the result has reached its limit of rows.
                 Err(QueryError::Output(_)) | Ok(()) => String::new(),
                 Err(error) => error.to_string(),
             };
             if self.is_cancelled() {
                 return;
             }
+
             result.not_json = self.monitor.checked_and_non_json_counts().1 - not_json;
             if !problem.is_empty() {
                 let last = lock_unpoisoned(&self.results).result.as_deref().cloned();
@@ -172,6 +177,7 @@ impl RowSink for SqlResult {
             self.has_more = true;
             return Err(io::Error::other("there are too many rows to show"));
         }
+
         let to_cell = |cell: &ValueRef<'_>| {
             let mut text = format_cell(*cell);
             if let Some((end, _)) = text.char_indices().nth(CELL_MAX) {

@@ -3,8 +3,7 @@
 //!
 //! Invariant: the memory is bounded, because SQLite uses a file, which is deleted at the end.
 
-use super::SqlContext;
-use super::decoding::{KeyOrValue, SqlRecordRow};
+use super::decoding::{KeyOrValue, SqlRecordRow, SqlValueDecoder};
 use super::topic_reader::TopicScanReader;
 use bytes::Bytes;
 use rusqlite::types::Value;
@@ -41,7 +40,7 @@ impl SqlJoinTopicCache {
     pub(crate) fn from_reader(
         topic: &str,
         mut reader: TopicScanReader,
-        shared: &SqlContext,
+        decoder: &SqlValueDecoder,
     ) -> Result<SqlJoinTopicCache, String> {
         // Without a name it is a private temporary file.
         let db = Connection::open("").map_err(temp_file_error)?;
@@ -49,13 +48,14 @@ impl SqlJoinTopicCache {
             create table record (key text, partition, offset, timestamp, raw_key, raw_value, \
                     headers, key_id, value_id); begin";
         db.execute_batch(make).map_err(temp_file_error)?;
+
         let insert = "insert into record values (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)";
         while let Some((partition, records)) = reader.next_records()? {
             let mut statement = db.prepare_cached(insert).map_err(temp_file_error)?;
             for record in records {
                 let raw_key = record.key.as_deref();
                 let raw_value = record.value.as_deref();
-                let key = shared.decoder.decode_part(topic, KeyOrValue::Key, &record);
+                let key = decoder.decode_part(topic, KeyOrValue::Key, &record);
                 let headers = super::decoding::headers_to_json(&record.headers);
                 let id_headers = super::decoding::id_headers(&record);
                 let [key_id, value_id] = id_headers.each_ref().map(Option::as_deref);
@@ -73,6 +73,7 @@ impl SqlJoinTopicCache {
                 statement.execute(row).map_err(temp_file_error)?;
             }
         }
+
         db.execute_batch("commit").map_err(temp_file_error)?;
         Ok(SqlJoinTopicCache { db, has_index: false })
     }
@@ -88,6 +89,7 @@ impl SqlJoinTopicCache {
         self.read_page(position).map_err(temp_file_error)
     }
 
+    /// Reads up to [`PAGE_ROWS`] rows after a cursor. The first lookup of a key creates the index.
     fn read_page(
         &mut self,
         position: &mut SqlTopicCacheCursor,
@@ -96,6 +98,7 @@ impl SqlJoinTopicCache {
             self.db.execute_batch("create index by_key on record (key)")?;
             self.has_index = true;
         }
+
         let condition = if position.key.is_some() { "key = ?2 and" } else { "?2 is null and" };
         let columns =
             "rowid, partition, offset, timestamp, raw_key, raw_value, headers, key_id, value_id";
@@ -105,25 +108,20 @@ impl SqlJoinTopicCache {
         );
         let mut statement = self.db.prepare_cached(&sql)?;
         let mut rows = statement.query(params![position.row, position.key])?;
+
         let mut page = Vec::new();
         while let Some(row) = rows.next()? {
             position.row = row.get(0)?;
             let bytes = |column| {
                 Ok::<_, rusqlite::Error>(row.get::<_, Option<Vec<u8>>>(column)?.map(Bytes::from))
             };
-            let partition = row.get(1)?;
-            let offset = row.get(2)?;
-            let timestamp = row.get(3)?;
-            let key = bytes(4)?;
-            let value = bytes(5)?;
-            let headers = row.get(6)?;
             page.push(SqlRecordRow {
-                partition,
-                offset,
-                timestamp,
-                key,
-                value,
-                headers,
+                partition: row.get(1)?,
+                offset: row.get(2)?,
+                timestamp: row.get(3)?,
+                key: bytes(4)?,
+                value: bytes(5)?,
+                headers: row.get(6)?,
                 id_headers: [bytes(7)?, bytes(8)?],
             });
         }

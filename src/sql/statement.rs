@@ -40,6 +40,7 @@ pub(super) fn tokenize(sql: &str) -> Vec<&str> {
         character.is_ascii_alphanumeric() || !character.is_ascii() || matches!(character, '_' | '$')
     };
     let is_space = |character: char| character.is_whitespace() || character == '\u{feff}';
+
     let mut tokens = Vec::new();
     let mut rest = sql.trim_start_matches(is_space);
     while let Some(character) = rest.chars().next() {
@@ -55,6 +56,7 @@ pub(super) fn tokenize(sql: &str) -> Vec<&str> {
             }
             _ => character.len_utf8(),
         };
+
         let (token, behind) = rest.split_at(end);
         if !token.starts_with("--") && !token.starts_with("/*") {
             tokens.push(token);

@@ -124,6 +124,7 @@ fn fetch_partition_rows(
     Ok(rows)
 }
 
+/// A row for each partition of each group, or only of the group that `filter` names.
 fn fetch_group_rows(
     transport: &mut dyn Transport,
     filter: Option<&str>,
@@ -132,6 +133,7 @@ fn fetch_group_rows(
     for listed in queries::groups(transport)?.iter().filter(|group| is_needed(&group.name, filter))
     {
         let group = queries::group(&listed.name, transport)?;
+
         // A group that has committed nothing has one row, without a partition.
         for index in 0..group.partitions.len().max(1) {
             let at = group.partitions.get(index);
@@ -157,6 +159,7 @@ fn fetch_event_rows(sources: &mut SystemTableSources<'_>) -> Result<Vec<Value>, 
     (sources.events)(cluster.id.as_deref())
 }
 
+/// A row for each setting of each broker and topic, or only of the one that `filter` names.
 fn fetch_config_rows(
     transport: &mut dyn Transport,
     filter: Option<&str>,

@@ -67,6 +67,8 @@ impl SystemTableCache {
         lock_unpoisoned(&self.responses).clear();
     }
 
+    /// The rows of a table, from the cache or the cluster: at least those with `filter_value`, and
+    /// possibly all.
     fn get_or_fetch_rows(
         &self,
         table: &'static SystemTable,
@@ -75,13 +77,14 @@ impl SystemTableCache {
         let mut responses = lock_unpoisoned(&self.responses);
         let has_many_requests =
             responses.keys().filter(|(name, _)| *name == table.name).count() >= SINGLE_REQUESTS_MAX;
-        let filter_value = filter_value.filter(|_| !has_many_requests);
+        let filter_value = if has_many_requests { None } else { filter_value };
         let found = responses
             .get(&(table.name, None))
             .or_else(|| responses.get(&(table.name, filter_value.clone())));
         if let Some(rows) = found {
             return Ok(Arc::clone(rows));
         }
+
         let mut connection = lock_unpoisoned(&self.connection);
         if connection.is_none() {
             *connection = Some(
@@ -90,6 +93,7 @@ impl SystemTableCache {
             );
         }
         let transport = connection.as_mut().expect("just opened");
+
         let rows = Arc::new((table.fetch_rows)(
             &mut SystemTableSources { transport, events: &lock_unpoisoned(&self.event_source) },
             filter_value.as_deref(),
@@ -106,10 +110,12 @@ pub(super) fn register(db: &Connection, cache: &Arc<SystemTableCache>) -> Result
 
 /// Adds the table of a name; nothing if there is none.
 pub(super) fn add_table(db: &Connection, name: &str) -> Result<()> {
-    let table = TABLES.iter().find(|table| table.name.eq_ignore_ascii_case(name));
-    table.map_or(Ok(()), |table| {
-        db.execute_batch(&format!("create virtual table temp.{} using told", table.name))
-    })
+    match TABLES.iter().find(|table| table.name.eq_ignore_ascii_case(name)) {
+        Some(table) => {
+            db.execute_batch(&format!("create virtual table temp.{} using told", table.name))
+        }
+        None => Ok(()),
+    }
 }
 
 /// The virtual table of a system table.
@@ -141,6 +147,7 @@ unsafe impl VTab for SystemVirtualTable {
         let table = TABLES.iter().find(|table| table.name == name);
         let table =
             table.ok_or_else(|| Error::ModuleError(format!("no table has the name {name}")))?;
+
         let columns = table
             .columns
             .iter()
@@ -149,6 +156,7 @@ unsafe impl VTab for SystemVirtualTable {
             .join(", ");
         let declaration = CString::new(format!("create table told ({columns})"))
             .expect("no name has a zero in it");
+
         let cache = Arc::clone(cache.expect("the module is registered with it"));
         Ok((
             Cow::Owned(declaration),
@@ -156,16 +164,19 @@ unsafe impl VTab for SystemVirtualTable {
         ))
     }
 
+    /// Passes the value of an equality on the table's filter column to the cursor, if there is one.
     fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
-        let by = self
+        let filter_index = self
             .table
             .filter_column
-            .and_then(|by| self.table.columns.iter().position(|column| *column == by));
-        let is_it = |column: c_int| by.is_some_and(|by| usize::try_from(column) == Ok(by));
+            .and_then(|name| self.table.columns.iter().position(|column| *column == name));
+        let is_filter_column =
+            |column: c_int| filter_index.is_some_and(|index| usize::try_from(column) == Ok(index));
         let constraint = info.constraints().position(|condition| {
             let is_equal = condition.operator() == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ;
-            condition.is_usable() && is_equal && is_it(condition.column())
+            condition.is_usable() && is_equal && is_filter_column(condition.column())
         });
+
         if let Some(index) = constraint {
             info.constraint_usage(index).set_argv_index(1);
         }
@@ -224,14 +235,15 @@ unsafe impl VTabCursor for SystemTableCursor {
         _codes: Option<&CStr>,
         values: &Filters<'_>,
     ) -> Result<()> {
-        // What is no text is compared by SQLite, which tries the condition again.
-        let filter_value = match values.is_empty() {
-            true => None,
-            false => values
-                .get::<Cell>(0)
-                .ok()
-                .and_then(|value| if let Cell::Text(text) = value { Some(text) } else { None }),
+        // Only a text narrows the request. SQLite checks the condition on every row anyway.
+        let filter_value = if !values.is_empty()
+            && let Ok(Cell::Text(text)) = values.get(0)
+        {
+            Some(text)
+        } else {
+            None
         };
+
         self.rows =
             self.cache.get_or_fetch_rows(self.table, filter_value).map_err(Error::ModuleError)?;
         self.at = 0;

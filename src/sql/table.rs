@@ -7,7 +7,7 @@
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
 use super::decoding::{DecodedSqlValue, KeyOrValue, SqlRecordRow};
-use super::range::{self, TopicScanRange};
+use super::range::{self, OFFSET_COLUMN, PARTITION_COLUMN, TIMESTAMP_COLUMN, TopicScanRange};
 use super::spool::{SqlJoinTopicCache, SqlTopicCacheCursor};
 use super::topic_reader::TopicScanReader;
 use super::{SqlContext, lock_unpoisoned, writer};
@@ -33,6 +33,8 @@ const VALUE_COLUMN: i32 = 4;
 const HEADERS_COLUMN: i32 = 5;
 /// Marks a condition on the key, whose value another table of a join gives.
 const BY_KEY: [char; 2] = ['k', '='];
+/// Replaces the operator in the code of a condition with `in`, whose value is a list.
+const IN_LIST: char = '*';
 /// The flag that headers are wanted.
 const NEEDS_HEADERS: c_int = 1;
 
@@ -77,6 +79,8 @@ unsafe impl VTab for TopicVirtualTable {
         ))
     }
 
+    /// Chooses the conditions that narrow a scan, and estimates its rows and cost. The cursor gets
+    /// their values, and an index string with two characters for each.
     fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
         // A topic may be empty when a continuous query is prepared.
         let mut rows = self.shared.row_estimate(&self.topic).max(1_000) as f64;
@@ -87,8 +91,9 @@ unsafe impl VTab for TopicVirtualTable {
             .filter(|(_, condition)| condition.is_usable())
             .map(|(index, condition)| (index, condition.column(), condition.operator()))
             .collect();
+
         let mut codes = String::new();
-        let mut last = 0;
+        let mut arguments = 0;
         for (index, column, operator) in constraints {
             let is_equal = operator == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ;
             let is_in = is_equal && info.is_in_constraint(index)?;
@@ -105,24 +110,23 @@ unsafe impl VTab for TopicVirtualTable {
             let Some(mut code) = code else { continue };
             if is_in {
                 info.set_in_constraint(index, true)?;
-                code[1] = '*';
+                code[1] = IN_LIST;
             }
+
             (rows, cost) = match code {
                 BY_KEY => ((rows / 1_000.0).max(1.0), 20.0),
                 ['o', '='] => (1.0, cost.min(1_000.0)),
                 _ => (rows / 3.0, cost / 3.0 + 500.0),
             };
             codes.extend(code);
-            last += 1;
-            info.constraint_usage(index).set_argv_index(last);
+            arguments += 1;
+            info.constraint_usage(index).set_argv_index(arguments);
         }
-        // With the topic: a plan has other names for it.
+
+        // `joins` reads the topic from this string, because a plan can name the table by an alias.
         info.set_idx_str(&format!("{codes} {}", self.topic))?;
-        info.set_idx_num(if info.col_used() & (1 << HEADERS_COLUMN) == 0 {
-            0
-        } else {
-            NEEDS_HEADERS
-        });
+        let needs_headers = info.col_used() & (1 << HEADERS_COLUMN) != 0;
+        info.set_idx_num(if needs_headers { NEEDS_HEADERS } else { 0 });
         info.set_estimated_rows((rows as i64).max(1));
         info.set_estimated_cost(cost);
         Ok(true)
@@ -136,7 +140,7 @@ unsafe impl VTab for TopicVirtualTable {
             shared: Arc::clone(&self.shared),
             source: SqlTopicRowSource::Empty,
             needs_headers: false,
-            projected_fields: projected_fields.filter(|_| self.is_temporary),
+            projected_fields: if self.is_temporary { projected_fields } else { None },
             scan_count: 0,
             rows: Vec::new(),
             row: None,
@@ -209,11 +213,12 @@ impl SqlTopicTableCursor {
         let mut range = TopicScanRange::default();
         let mut key = None;
         let signs: Vec<char> = codes.split(' ').next().unwrap_or_default().chars().collect();
+
         for (index, code) in signs.chunks_exact(2).enumerate() {
             let code = [code[0], code[1]];
             if code == BY_KEY {
                 key = Some(values.get::<Value>(index)?);
-            } else if code[1] == '*' {
+            } else if code[1] == IN_LIST {
                 let mut numbers = Vec::new();
                 let mut each = values.in_values(index)?;
                 let mut all_integers = true;
@@ -224,6 +229,8 @@ impl SqlTopicTableCursor {
                         _ => all_integers = false,
                     }
                 }
+
+                // A real or a text can equal an integer too, so such a list narrows nothing.
                 if all_integers {
                     range.apply_in_constraint(code[0], &numbers);
                 }
@@ -245,18 +252,21 @@ impl SqlTopicTableCursor {
         );
         self.shared.count_value_format(&value);
         let DecodedSqlValue::Text(text) = value else { return None };
-        let project =
-            |fields| lock_unpoisoned(&self.shared.json_indexes).get(&text)?.project(fields);
-        Some(
-            self.projected_fields.as_deref().and_then(project).unwrap_or_else(|| text.into_owned()),
-        )
+
+        if let Some(fields) = &self.projected_fields
+            && let Some(index) = lock_unpoisoned(&self.shared.json_indexes).get(&text)
+            && let Some(projected) = index.project(fields)
+        {
+            return Some(projected);
+        }
+        Some(text.into_owned())
     }
 
     fn load_next_rows(&mut self) -> std::result::Result<(), String> {
         let needs_headers = self.needs_headers;
         self.rows = match &mut self.source {
             SqlTopicRowSource::Empty => Vec::new(),
-            SqlTopicRowSource::Cluster(feed) => match feed.next_records()? {
+            SqlTopicRowSource::Cluster(reader) => match reader.next_records()? {
                 Some((partition, records)) => records
                     .into_iter()
                     .map(|record| SqlRecordRow::from_record(partition, record, needs_headers))
@@ -274,13 +284,17 @@ impl SqlTopicTableCursor {
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab_cursor`, as the trait wants it.
 unsafe impl VTabCursor for SqlTopicTableCursor {
+    /// Starts a scan, and moves to its first row. A lookup by key and a repeated scan read a stored
+    /// copy of the topic, and a continuous query reads its current batch.
     fn filter(&mut self, flags: c_int, codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
         let codes = codes.map(CStr::to_str).transpose()?;
         let (range, key) =
             SqlTopicTableCursor::parse_constraints(codes.unwrap_or_default(), values)?;
+
         self.needs_headers = flags & NEEDS_HEADERS != 0;
         self.scan_count += 1;
         self.rows.clear();
+
         self.source = match self.shared.records_override(&self.topic) {
             Some(records) => {
                 let row = |(partition, record): &(i32, Record)| {
@@ -303,6 +317,7 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
         if self.rows.is_empty() {
             self.load_next_rows().map_err(module_error)?;
         }
+
         self.row = self.rows.pop();
         self.value_text.take();
         if self.row.is_some() {
@@ -318,9 +333,9 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
     fn column(&self, context: &mut Context, column: c_int) -> Result<()> {
         let Some(row) = &self.row else { return context.set_result(rusqlite::types::Null) };
         match column {
-            0 => context.set_result(row.partition),
-            1 => context.set_result(row.offset),
-            2 => context.set_result(row.timestamp),
+            PARTITION_COLUMN => context.set_result(row.partition),
+            OFFSET_COLUMN => context.set_result(row.offset),
+            TIMESTAMP_COLUMN => context.set_result(row.timestamp),
             KEY_COLUMN => context.set_result(self.shared.decoder.decode(
                 &self.topic,
                 KeyOrValue::Key,

@@ -58,23 +58,28 @@ impl Drop for TopicScanReader {
     }
 }
 
+/// The offsets to read in each partition of which the range includes any.
 fn plan_scans(
     ends: &PartitionOffsetRanges,
     range: &TopicScanRange,
 ) -> BTreeMap<TopicPartition, SqlPartitionScan> {
-    let scan = |(partition, (first, end)): (&TopicPartition, &(i64, i64))| {
+    let mut scans = BTreeMap::new();
+    for (partition, (first, end)) in ends {
         let from = range.offsets.from.max(*first);
         let to = range.offsets.to.min(*end);
+        if !range.has_partition(partition.partition) || from >= to {
+            continue;
+        }
+
         let is_timed = range.since_ms > 0 && from == *first;
         let start = if is_timed {
             StartOffset::Timestamp(range.since_ms)
         } else {
             StartOffset::Offset(from)
         };
-        let is_wanted = range.has_partition(partition.partition) && from < to;
-        is_wanted.then(|| (partition.clone(), SqlPartitionScan { start, from, to, position: from }))
-    };
-    ends.iter().filter_map(scan).collect()
+        scans.insert(partition.clone(), SqlPartitionScan { start, from, to, position: from });
+    }
+    scans
 }
 
 impl TopicScanReader {
@@ -91,6 +96,7 @@ impl TopicScanReader {
             scans.values().map(|scan| (scan.to - scan.from).unsigned_abs()).sum(),
         );
         let ends = scans.iter().map(|(partition, scan)| (partition.clone(), scan.to)).collect();
+
         let (sender, responses) = mpsc::channel(CHANNEL_CAPACITY);
         let task = runtime
             .spawn(stream_partitions(config, scans, sender, Arc::clone(monitor)))
@@ -115,6 +121,7 @@ impl TopicScanReader {
             if self.monitor.should_stop() {
                 return Ok(None);
             }
+
             let Some(read) = self.batches.pop() else {
                 match self.responses.blocking_recv() {
                     None => return Ok(None),
@@ -123,10 +130,12 @@ impl TopicScanReader {
                 self.batches.reverse();
                 continue;
             };
+
             let header = &read.batch.header;
             if self.since_ms > 0 && header.max_timestamp < self.since_ms {
                 continue;
             }
+
             let decode_error =
                 |error| format!("{} at {}: {error}", read.partition, header.base_offset);
             let mut records = records::decode(&read.batch).map_err(decode_error)?;
@@ -153,10 +162,12 @@ async fn stream_partitions(
         ..ConsumerOptions::default()
     };
     let mut driver = TcpClientDriver::from_config(Consumer::new_unassigned(options), config);
-    scans
-        .iter()
-        .for_each(|(partition, scan)| driver.client.assign(partition.clone(), scan.start, -1));
-    let mut last_received = (0, Instant::now());
+    for (partition, scan) in &scans {
+        driver.client.assign(partition.clone(), scan.start, -1);
+    }
+
+    let mut received_bytes = 0;
+    let mut received_at = Instant::now();
     while !scans.is_empty() && !monitor.should_stop() {
         driver.step(POLL_TIMEOUT).await;
         let batches = driver.client.take_batches();
@@ -169,9 +180,11 @@ async fn stream_partitions(
             let _ = sender.send(Err(reason)).await;
             return;
         }
-        if driver.received_bytes() != last_received.0 {
-            last_received = (driver.received_bytes(), Instant::now());
-        } else if last_received.1.elapsed() > IDLE_TIMEOUT {
+
+        if driver.received_bytes() != received_bytes {
+            received_bytes = driver.received_bytes();
+            received_at = Instant::now();
+        } else if received_at.elapsed() > IDLE_TIMEOUT {
             let reason = driver.last_error().unwrap_or("no leader answers").to_owned();
             let _ = sender
                 .send(Err(format!(
@@ -181,21 +194,32 @@ async fn stream_partitions(
                 .await;
             return;
         }
-        for (partition, scan) in &mut scans {
-            let at = driver
-                .client
-                .position(partition)
-                .map_or(scan.position, |(next, _)| next.clamp(scan.position, scan.to));
-            monitor.add_done_offsets((at - scan.position).unsigned_abs());
-            scan.position = at;
+
+        advance_scans(&mut scans, &mut driver.client, &monitor);
+    }
+}
+
+/// Moves each scan to the consumer's position, counts the progress, and removes finished scans.
+fn advance_scans(
+    scans: &mut BTreeMap<TopicPartition, SqlPartitionScan>,
+    consumer: &mut Consumer,
+    monitor: &SqlQueryProgressHandle,
+) {
+    let mut finished = Vec::new();
+    for (partition, scan) in scans.iter_mut() {
+        if let Some((next, _)) = consumer.position(partition) {
+            let position = next.clamp(scan.position, scan.to);
+            monitor.add_done_offsets((position - scan.position).unsigned_abs());
+            scan.position = position;
         }
-        let is_read = |(partition, scan): (&TopicPartition, &SqlPartitionScan)| {
-            (scan.position >= scan.to).then(|| partition.clone())
-        };
-        for partition in scans.iter().filter_map(is_read).collect::<Vec<_>>() {
-            driver.client.revoke(&partition);
-            scans.remove(&partition);
+        if scan.position >= scan.to {
+            finished.push(partition.clone());
         }
+    }
+
+    for partition in finished {
+        consumer.revoke(&partition);
+        scans.remove(&partition);
     }
 }
 

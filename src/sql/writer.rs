@@ -46,6 +46,7 @@ fn parse_header_value(value: &RawValue) -> Option<Bytes> {
         }
         _ => None,
     };
+
     match value.get() {
         "null" => None,
         text if text.starts_with('"') => serde_json::from_str::<String>(text).ok().map(Bytes::from),
@@ -79,6 +80,7 @@ pub(super) fn row_to_record(topic: &str, cells: &[ValueRef<'_>]) -> Result<Produ
     let [partition, _, timestamp, key, value, headers, ..] = cells else {
         return Err("a record has seven columns".to_owned());
     };
+
     let partition = cell_to_integer("partition", *partition)?;
     let headers = match cell_to_bytes(*headers) {
         None => Vec::new(),
@@ -89,6 +91,7 @@ pub(super) fn row_to_record(topic: &str, cells: &[ValueRef<'_>]) -> Result<Produ
             fields.into_iter().map(|(name, value)| (name, parse_header_value(value))).collect()
         }
     };
+
     Ok(ProducerRecord {
         topic: topic.to_owned(),
         partition: partition
@@ -112,8 +115,8 @@ pub(super) fn assign_partition(
     partitions: i32,
     sequence: u64,
 ) -> Result<(), String> {
-    if let Some(partition) =
-        record.partition.filter(|partition| !(0..partitions).contains(partition))
+    if let Some(partition) = record.partition
+        && !(0..partitions).contains(&partition)
     {
         return Err(format!(
             "{} has {partitions} partitions, and no {partition}: leave the column partition out, \
@@ -121,11 +124,13 @@ pub(super) fn assign_partition(
             record.topic
         ));
     }
+
     let count = u64::try_from(partitions.max(1)).expect("a positive count");
-    let round_robin = || i32::try_from(sequence % count).expect("below the count");
-    let by_key =
-        || record.key.as_ref().map_or_else(round_robin, |key| partition_for_key(key, partitions));
-    record.partition = Some(record.partition.unwrap_or_else(by_key));
+    record.partition = Some(match (record.partition, &record.key) {
+        (Some(partition), _) => partition,
+        (None, Some(key)) => partition_for_key(key, partitions),
+        (None, None) => i32::try_from(sequence % count).expect("below the count"),
+    });
     Ok(())
 }
 
@@ -144,7 +149,8 @@ impl InsertTransactionBuffer {
         let before = self.bytes.get(&at).copied().unwrap_or(0);
         let is_full = before + size > PARTITION_BYTES
             || self.bytes.values().sum::<usize>() + size > TRANSACTION_BYTES;
-        let full = (is_full && !self.records.is_empty()).then(|| self.take());
+        let full = if is_full && !self.records.is_empty() { Some(self.take()) } else { None };
+
         *self.bytes.entry(at).or_default() += size;
         self.records.push(record);
         full
@@ -194,6 +200,8 @@ impl InsertWriter {
     }
 }
 
+/// Writes the queued records in transactions, and returns how many are committed. If the channel
+/// closes without `Finish`, the buffered records are dropped.
 async fn run_writer(
     config: ConnectionConfig,
     mut commands: mpsc::Receiver<InsertWriterMessage>,
@@ -204,11 +212,13 @@ async fn run_writer(
     );
     let mut buffer = InsertTransactionBuffer::default();
     let mut written = 0_u64;
+
     while let Some(command) = commands.recv().await {
         let (records, is_last) = match command {
             InsertWriterMessage::Write(record) => (buffer.push(record).unwrap_or_default(), false),
             InsertWriterMessage::Finish => (buffer.take(), true),
         };
+
         if !records.is_empty() {
             let count = records.len() as u64;
             write_transaction(&mut driver, records)
@@ -242,6 +252,7 @@ async fn write_transaction(
                 break outcome;
             }
         };
+
         match outcome {
             TransactionOutcome::Committed(_) => return Ok(()),
             TransactionOutcome::Unknown(error) => {

@@ -59,6 +59,7 @@ fn canonical_name(name: &str, enclosing: &str) -> Json {
     })
 }
 
+/// The canonical form of a type inside the namespace `enclosing`.
 fn canonical_type(json: &Json, enclosing: &str, normalize: bool) -> Json {
     match json {
         Json::Text(named) => canonical_name(named, enclosing),
@@ -74,10 +75,12 @@ fn canonical_type(json: &Json, enclosing: &str, normalize: bool) -> Json {
                 "map" => canonical_container(json, "values", enclosing, normalize),
                 _ => {
                     let others = custom_attributes(json, &TYPE_ATTRIBUTES, normalize);
-                    let mut fields = vec![("type".to_owned(), canonical_name(what, enclosing))];
+                    let name = canonical_name(what, enclosing);
                     if others.is_empty() || primitive_type(what).is_none() {
-                        return fields.remove(0).1;
+                        return name;
                     }
+
+                    let mut fields = vec![("type".to_owned(), name)];
                     fields.extend(others);
                     Json::Object(fields)
                 }
@@ -98,32 +101,36 @@ fn canonical_container(json: &Json, part: &str, enclosing: &str, normalize: bool
     Json::Object(fields)
 }
 
+/// The canonical form of a declaration. `what` is `record`, `error`, `enum` or `fixed`.
 fn canonical_named_type(what: &str, json: &Json, enclosing: &str, normalize: bool) -> Json {
     let qualified =
         full_name(json.get_str("name").unwrap_or_default(), json.get_str("namespace"), enclosing);
     let namespace = namespace_of(&qualified);
+
     let mut fields = vec![("type".to_owned(), Json::from(what))];
     let mut put = |name: &str, value: Json| fields.push((name.to_owned(), value));
     put("name", Json::from(qualified.rsplit('.').next().unwrap_or(&qualified)));
     if namespace != enclosing {
         put("namespace", Json::from(namespace));
     }
-    let mut copy =
-        |name: &str| json.get(name).cloned().into_iter().for_each(|value| put(name, value));
+
+    let mut copy = |name: &str| {
+        if let Some(value) = json.get(name) {
+            put(name, value.clone());
+        }
+    };
     copy("doc");
     match what {
         "enum" => ["symbols", "default"].into_iter().for_each(copy),
         "fixed" => copy("size"),
         _ => {
-            let each = json.get("fields").map_or(&[][..], Json::items);
-            put(
-                "fields",
-                Json::List(
-                    each.iter().map(|one| canonical_field(one, namespace, normalize)).collect(),
-                ),
-            );
+            let declared = json.get("fields").map_or(&[][..], Json::items);
+            let canonical =
+                declared.iter().map(|field| canonical_field(field, namespace, normalize));
+            put("fields", Json::List(canonical.collect()));
         }
     }
+
     fields.extend(custom_attributes(json, &TYPE_ATTRIBUTES, normalize));
     fields.extend(json.get("aliases").map(|aliases| ("aliases".to_owned(), aliases.clone())));
     Json::Object(fields)
@@ -141,6 +148,7 @@ fn canonical_field(json: &Json, namespace: &str, normalize: bool) -> Json {
         };
         fields.push((name.to_owned(), value));
     }
+
     fields.extend(custom_attributes(json, &FIELD_ATTRIBUTES, normalize));
     Json::Object(fields)
 }

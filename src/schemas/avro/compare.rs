@@ -54,8 +54,12 @@ impl AvroSchema {
             work: 0,
             exceeded: None,
         };
+
         checker.compare((&self.root, &writer.root), "");
-        checker.exceeded.map_or(checker.incompatibilities, |limit| vec![limit.to_incompatibility()])
+        match checker.exceeded {
+            Some(limit) => vec![limit.to_incompatibility()],
+            None => checker.incompatibilities,
+        }
     }
 }
 
@@ -76,6 +80,7 @@ fn index_union<'a>(schema: &'a AvroSchema, branches: &'a [AvroType]) -> UnionInd
             index.entry("").or_default().push(branch);
             continue;
         };
+
         let named = schema.named_type(*named);
         let names = [named.name.as_str(), simple_name(&named.name)];
         for name in names.into_iter().chain(named.aliases.iter().map(String::as_str)) {
@@ -115,6 +120,7 @@ impl<'a> AvroCompatChecker<'a> {
         if let Entry::Vacant(entry) = self.unions.entry(branches.as_ptr()) {
             self.work += entry.insert(index_union(reader, branches)).len();
         }
+
         let names = match writer {
             AvroType::Named(index) => {
                 let name = self.writer.named_type(*index).name.as_str();
@@ -122,7 +128,9 @@ impl<'a> AvroCompatChecker<'a> {
             }
             _ => vec![""],
         };
+
         for name in names {
+            // Each candidate is looked up again, because its comparison can add to `unions`.
             for position in 0.. {
                 let found =
                     self.unions[&branches.as_ptr()].get(name).and_then(|found| found.get(position));
@@ -152,6 +160,8 @@ impl<'a> AvroCompatChecker<'a> {
         self.depth -= 1;
     }
 
+    /// Reports each part of the writer's type that the reader's cannot read. `at` is the path of
+    /// the pair in the reader's schema.
     fn compare_types(&mut self, (reader, writer): ReaderWriterTypes<'a>, at: &str) {
         match (underlying_type(reader), underlying_type(writer)) {
             (reader @ AvroType::Union(_), AvroType::Union(branches)) => {
@@ -178,6 +188,8 @@ impl<'a> AvroCompatChecker<'a> {
             (AvroType::Named(reader), AvroType::Named(writer)) => {
                 self.compare_named(*reader, *writer, at)
             }
+
+            // The promotions that the specification allows.
             (AvroType::Long, AvroType::Int)
             | (AvroType::Float, AvroType::Int | AvroType::Long)
             | (AvroType::Double, AvroType::Int | AvroType::Long | AvroType::Float)
@@ -217,27 +229,29 @@ impl<'a> AvroCompatChecker<'a> {
             self.incompatibilities.extend(seen.clone());
             return;
         }
+
         self.visited.insert(pair, None);
         let before = self.incompatibilities.len();
         self.depth += NAMED_TYPE_LEVELS;
         self.compare_definitions(pair, at);
         self.depth -= NAMED_TYPE_LEVELS;
+
         let first = self.incompatibilities.get(before).cloned();
         self.work += first.as_ref().map_or(0, |first| first.path.len() + first.reason.len());
         self.visited.insert(pair, first);
     }
 
+    /// Compares two named types, given by their indexes: their kinds, their names, and their
+    /// fields, symbols or sizes.
     fn compare_definitions(&mut self, (read, written): (usize, usize), at: &str) {
         let one = self.reader.named_type(read);
         let other = self.writer.named_type(written);
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         if std::mem::discriminant(&one.kind) != std::mem::discriminant(&other.kind) {
-            return self.report_type_mismatch(
-                &AvroType::Named(read),
-                &AvroType::Named(written),
-                at,
-            );
+            self.report_type_mismatch(&AvroType::Named(read), &AvroType::Named(written), at);
+            return;
         }
+
         self.work += one.aliases.len() + one.positions.len() + other.positions.len();
         if simple_name(&one.name) != simple_name(&other.name) && !one.aliases.contains(&other.name)
         {
@@ -247,6 +261,7 @@ impl<'a> AvroCompatChecker<'a> {
             );
             self.add_incompatibility("NAME_MISMATCH", &format!("{at}/name"), reason);
         }
+
         match (&one.kind, &other.kind) {
             (AvroNamedKind::Record(read), AvroNamedKind::Record(written)) => {
                 self.compare_fields(read, written, at)
@@ -282,14 +297,18 @@ impl<'a> AvroCompatChecker<'a> {
         }
     }
 
+    /// Compares each field of the reader with the writer's field of its name or of an alias. If the
+    /// writer has none, the field needs a default.
     fn compare_fields(&mut self, read: &'a [AvroField], written: &'a [AvroField], at: &str) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let by_name: HashMap<&str, &AvroField> =
             written.iter().map(|field| (field.name.as_str(), field)).collect();
+
         for (index, field) in read.iter().enumerate() {
             if !self.add_work(field.aliases.len()) {
                 return;
             }
+
             let names = std::iter::once(&field.name).chain(&field.aliases);
             match names.filter_map(|name| by_name.get(name.as_str())).next() {
                 Some(written) => {

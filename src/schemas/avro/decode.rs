@@ -29,6 +29,7 @@ impl AvroSchema {
             text_max,
             depth: 0,
         };
+
         reader.decode_value(&self.root)?;
         match reader.rest.len() {
             0 => Ok(reader.text),
@@ -77,10 +78,10 @@ impl<'a> AvroDecoder<'a> {
 
     fn read_int(&mut self) -> Result<i64, SchemaMismatchError> {
         let value = self.read_long()?;
-        i32::try_from(value).map_or_else(
-            |_| Err(SchemaMismatchError::new(format!("{value} is not an int"))),
-            |_| Ok(value),
-        )
+        if i32::try_from(value).is_err() {
+            return Err(SchemaMismatchError::new(format!("{value} is not an int")));
+        }
+        Ok(value)
     }
 
     fn read_bytes(&mut self) -> Result<&'a [u8], SchemaMismatchError> {
@@ -104,10 +105,12 @@ impl<'a> AvroDecoder<'a> {
         }
     }
 
+    /// Reads one value of this type, and appends its JSON to the text.
     fn decode_value(&mut self, kind: &AvroType) -> DecodeResult {
         self.depth += 1;
         limits::VALUE_DEPTH.check(self.depth).map_err(SchemaMismatchError::new)?;
         self.text_max.check(self.text.len()).map_err(SchemaMismatchError::new)?;
+
         match kind {
             AvroType::Null => self.text.push_str("null"),
             AvroType::Boolean => match self.read_exact(1)?[0] {
@@ -141,6 +144,7 @@ impl<'a> AvroDecoder<'a> {
             AvroType::Named(index) => self.decode_named(*index)?,
             AvroType::Logical(logical) => self.decode_logical(*logical)?,
         }
+
         self.depth -= 1;
         Ok(())
     }
@@ -174,6 +178,7 @@ impl<'a> AvroDecoder<'a> {
                     .checked_neg()
                     .ok_or_else(|| SchemaMismatchError::new(format!("{count} is not a count")))?;
             }
+
             for _ in 0..count {
                 if index > 0 {
                     self.text.push(',');
@@ -184,6 +189,7 @@ impl<'a> AvroDecoder<'a> {
                 index += 1;
             }
         }
+
         self.text.push(close);
         Ok(())
     }
@@ -197,9 +203,11 @@ impl<'a> AvroDecoder<'a> {
                 branches.len()
             ))
         })?;
+
         if *branch == AvroType::Null || !self.avro.is_ambiguous_union(branches) {
             return self.decode_value(branch);
         }
+
         self.text.push('{');
         write_quoted(self.avro.type_name(branch), &mut self.text);
         self.text.push(':');
@@ -208,6 +216,7 @@ impl<'a> AvroDecoder<'a> {
         Ok(())
     }
 
+    /// Reads a record, an enum or a fixed, and appends its JSON to the text.
     fn decode_named(&mut self, index: usize) -> DecodeResult {
         match &self.avro.named_type(index).kind {
             AvroNamedKind::Record(fields) => {
@@ -242,6 +251,8 @@ impl<'a> AvroDecoder<'a> {
         Ok(())
     }
 
+    /// Reads a value of a logical type. One without a readable form is written as its bytes or its
+    /// number.
     fn decode_logical(&mut self, logical: AvroLogicalType) -> DecodeResult {
         if let AvroLogicalType::Decimal { scale } = logical {
             let bytes = self.read_bytes()?;
@@ -251,6 +262,7 @@ impl<'a> AvroDecoder<'a> {
             }
             return Ok(());
         }
+
         let value = if *logical.underlying_type() == AvroType::Int {
             self.read_int()?
         } else {

@@ -8,7 +8,7 @@ use super::super::SchemaMismatchError;
 use super::super::json::Json;
 use super::super::limits::{self, SchemaLimit};
 use super::logical_type::{AvroLogicalType, parse_decimal};
-use super::{AvroField, AvroNamedKind, AvroSchema, AvroType};
+use super::{AvroField, AvroNamedKind, AvroNamedType, AvroSchema, AvroType};
 use bytes::{BufMut, BytesMut};
 use kafkarium_command::decimal::Decimal;
 use kafkarium_protocol::varint;
@@ -35,12 +35,15 @@ impl AvroSchema {
         let mut writer =
             AvroEncoder { is_default: true, is_expanding: true, ..AvroEncoder::new(self) };
         let mut first = None;
+
         for named in &self.names {
             let AvroNamedKind::Record(fields) = &named.kind else { continue };
             for field in fields {
                 let Some(default) = &field.default else { continue };
                 writer.depth = 0;
                 let Err(error) = writer.encode_value(&field.kind, default) else { continue };
+
+                // An exceeded limit is an error of the schema, not an invalid default.
                 writer.work_limit.check(writer.work)?;
                 first.get_or_insert_with(|| {
                     format!(
@@ -50,6 +53,7 @@ impl AvroSchema {
                 });
             }
         }
+
         Ok(first)
     }
 }
@@ -72,9 +76,10 @@ type EncodeResult = Result<(), SchemaMismatchError>;
 
 /// Checks that each field is there once: otherwise a value would be lost.
 fn check_unique_fields(value: &Json) -> EncodeResult {
-    value
-        .find_duplicate_key()
-        .map_or(Ok(()), |name| Err(SchemaMismatchError::new(format!("{name} is there twice"))))
+    match value.find_duplicate_key() {
+        Some(name) => Err(SchemaMismatchError::new(format!("{name} is there twice"))),
+        None => Ok(()),
+    }
 }
 
 /// The first names of a list, for an error.
@@ -107,6 +112,27 @@ fn parse_float(value: &Json, is_plain: bool) -> Option<f64> {
             text.parse().ok()
         }
         value => value.as_number().map(Decimal::to_f64),
+    }
+}
+
+/// Whether the `given` members are all fields of a record, and include those without a default.
+fn matches_record(named: &AvroNamedType, fields: &[AvroField], given: &[(String, Json)]) -> bool {
+    let mut required = 0;
+    for (name, _) in given {
+        let Some(&position) = named.positions.get(name) else { return false };
+        if fields[position].default.is_none() {
+            required += 1;
+        }
+    }
+    required >= named.required_fields
+}
+
+/// The index of a union's type besides null, if it has exactly one.
+fn only_non_null_branch(branches: &[AvroType]) -> Option<usize> {
+    let mut others = branches.iter().enumerate().filter(|(_, branch)| **branch != AvroType::Null);
+    match (others.next(), others.next()) {
+        (Some((index, _)), None) => Some(index),
+        _ => None,
     }
 }
 
@@ -173,16 +199,7 @@ impl<'a> AvroEncoder<'a> {
             }
             (AvroType::Named(index), value) => match (&self.avro.named_type(*index).kind, value) {
                 (AvroNamedKind::Record(fields), Json::Object(given)) => {
-                    let named = self.avro.named_type(*index);
-                    let required = given.iter().try_fold(0, |count, (name, _)| {
-                        Some(
-                            count
-                                + usize::from(
-                                    fields[*named.positions.get(name)?].default.is_none(),
-                                ),
-                        )
-                    });
-                    required.is_some_and(|count| count >= named.required_fields)
+                    matches_record(self.avro.named_type(*index), fields, given)
                 }
                 (AvroNamedKind::Enum { .. }, Json::Text(text)) => {
                     self.avro.named_type(*index).positions.contains_key(text)
@@ -194,6 +211,7 @@ impl<'a> AvroEncoder<'a> {
         }
     }
 
+    /// Appends the encoding of a value as this type.
     fn encode_value(&mut self, kind: &AvroType, value: &Json) -> EncodeResult {
         let avro = self.avro;
         let error = || {
@@ -203,23 +221,22 @@ impl<'a> AvroEncoder<'a> {
                 avro.type_name(kind)
             ))
         };
+
         self.depth += 1;
         limits::VALUE_DEPTH.check(self.depth).map_err(SchemaMismatchError::new)?;
         if self.is_expanding {
             self.add_work(1 + shallow_size(value))?;
         } else {
+            // Each value of the record itself raises the limit on the work for defaults.
             self.work_limit = self.work_limit.for_record(1);
         }
+
         match (kind, value) {
             (AvroType::Null, Json::Null) => {}
             (AvroType::Boolean, Json::Bool(value)) => self.bytes.put_u8((*value).into()),
             (AvroType::Int, _) => {
-                self.write_long(
-                    value
-                        .as_i64()
-                        .filter(|value| i32::try_from(*value).is_ok())
-                        .ok_or_else(error)?,
-                );
+                let number = value.as_i64().filter(|number| i32::try_from(*number).is_ok());
+                self.write_long(number.ok_or_else(error)?);
             }
             (AvroType::Long, _) => self.write_long(value.as_i64().ok_or_else(error)?),
             (AvroType::Float, _) => {
@@ -267,11 +284,14 @@ impl<'a> AvroEncoder<'a> {
             (AvroType::Logical(logical), value) => self.encode_logical(*logical, value)?,
             _ => return Err(error()),
         }
+
         self.depth -= 1;
         Ok(())
     }
 
+    /// Chooses the type of a union for a value, and appends its index and the value.
     fn encode_union(&mut self, branches: &[AvroType], value: &Json) -> EncodeResult {
+        // In Avro's own JSON, an object around the value names its type.
         if let [(name, inner)] = value.fields()
             && !self.is_default
             && let Some(index) =
@@ -280,17 +300,13 @@ impl<'a> AvroEncoder<'a> {
             self.write_count(index);
             return self.encode_value(&branches[index], inner);
         }
-        let index = branches.iter().position(|branch| self.matches_type(branch, value));
+
+        let mut index = branches.iter().position(|branch| self.matches_type(branch, value));
         self.add_work(index.unwrap_or(branches.len()).saturating_mul(1 + shallow_size(value)))?;
         // If only one type is possible, its error is the most useful.
-        let index = index.or_else(|| {
-            let mut others =
-                branches.iter().enumerate().filter(|(_, branch)| **branch != AvroType::Null);
-            others
-                .next()
-                .filter(|_| others.next().is_none() && *value != Json::Null)
-                .map(|(index, _)| index)
-        });
+        if index.is_none() && *value != Json::Null {
+            index = only_non_null_branch(branches);
+        }
         let Some(index) = index else {
             let names = format_names(branches.iter().map(|branch| self.avro.type_name(branch)));
             return Err(SchemaMismatchError::new(format!(
@@ -298,41 +314,18 @@ impl<'a> AvroEncoder<'a> {
                 value.type_name()
             )));
         };
+
         self.write_count(index);
         self.encode_value(&branches[index], value)
     }
 
+    /// Appends a value as the record, enum or fixed with this index.
     fn encode_named(&mut self, index: usize, value: &Json) -> EncodeResult {
         let avro = self.avro;
         let named = avro.named_type(index);
         match (&named.kind, value) {
             (AvroNamedKind::Record(fields), Json::Object(given)) => {
-                self.add_work(fields.len())?;
-                let mut values = vec![None; fields.len()];
-                for (name, value) in given {
-                    let unknown =
-                        || SchemaMismatchError::new(format!("{} has no field {name}", named.name));
-                    if values[*named.positions.get(name).ok_or_else(unknown)?]
-                        .replace(value)
-                        .is_some()
-                    {
-                        return Err(SchemaMismatchError::new(format!("{name} is there twice")));
-                    }
-                }
-                for (field, value) in fields.iter().zip(values) {
-                    let written = match (value, &field.default) {
-                        (Some(value), _) => self.encode_value(&field.kind, value),
-                        (None, Some(default)) => self.encode_default(field, default),
-                        (None, None) => {
-                            return Err(SchemaMismatchError::new(format!(
-                                "{} requires the field {}",
-                                named.name, field.name
-                            )));
-                        }
-                    };
-                    written.map_err(|error| error.with_parent_field(&field.name))?;
-                }
-                Ok(())
+                self.encode_record(named, fields, given)
             }
             (AvroNamedKind::Enum { symbols, .. }, Json::Text(text)) => {
                 let names = || format_names(symbols.iter().map(String::as_str));
@@ -343,8 +336,9 @@ impl<'a> AvroEncoder<'a> {
             (AvroNamedKind::Fixed { size, logical_type }, Json::Text(text)) => {
                 // A short decimal is filled up to the size.
                 let is_readable = !self.is_default && *size <= limits::DECODED_SIZE.max;
-                let logical = is_readable.then(|| logical_type.parse(text, *size)).flatten();
+                let logical = if is_readable { logical_type.parse(text, *size) } else { None };
                 self.add_work(logical.as_ref().map_or(0, Vec::len))?;
+
                 let plain = || latin1_bytes(text).filter(|bytes| bytes.len() == *size);
                 let wrong = || {
                     SchemaMismatchError::new(format!(
@@ -364,46 +358,81 @@ impl<'a> AvroEncoder<'a> {
         }
     }
 
+    /// Appends the `given` members in the order of the record's fields, with defaults for those
+    /// that are missing.
+    fn encode_record(
+        &mut self,
+        named: &AvroNamedType,
+        fields: &[AvroField],
+        given: &[(String, Json)],
+    ) -> EncodeResult {
+        self.add_work(fields.len())?;
+
+        let mut values = vec![None; fields.len()];
+        for (name, value) in given {
+            let unknown =
+                || SchemaMismatchError::new(format!("{} has no field {name}", named.name));
+            let position = *named.positions.get(name).ok_or_else(unknown)?;
+            if values[position].is_some() {
+                return Err(SchemaMismatchError::new(format!("{name} is there twice")));
+            }
+            values[position] = Some(value);
+        }
+
+        for (field, value) in fields.iter().zip(values) {
+            let written = match (value, &field.default) {
+                (Some(value), _) => self.encode_value(&field.kind, value),
+                (None, Some(default)) => self.encode_default(field, default),
+                (None, None) => {
+                    let reason = format!("{} requires the field {}", named.name, field.name);
+                    return Err(SchemaMismatchError::new(reason));
+                }
+            };
+            written.map_err(|error| error.with_parent_field(&field.name))?;
+        }
+        Ok(())
+    }
+
     /// Writes the default value of a missing field.
     fn encode_default(&mut self, field: &AvroField, default: &Json) -> EncodeResult {
         let length = self.bytes.len();
         let depth = self.depth;
         let was_default = std::mem::replace(&mut self.is_default, true);
         let was_expanding = std::mem::replace(&mut self.is_expanding, true);
+
         let mut written = self.encode_value(&field.kind, default);
         self.is_default = was_default;
+
         if written.is_err() && !was_default {
             // Some schemas contain the readable form, which other registries accept.
             self.bytes.truncate(length);
             self.depth = depth;
             written = self.encode_value(&field.kind, default).or(written);
         }
+
         self.is_expanding = was_expanding;
         written
     }
 
+    /// Appends a value of a logical type, from its readable form or from that of the underlying
+    /// type.
     fn encode_logical(&mut self, logical: AvroLogicalType, value: &Json) -> EncodeResult {
         match (logical, value) {
             (AvroLogicalType::Decimal { scale }, Json::Text(text)) => {
-                match parse_decimal(text, scale) {
-                    Some(bytes) => self.write_bytes(&bytes),
-                    None => {
-                        let reason = format!(
-                            "{text} is not a decimal with up to {scale} digits behind the point"
-                        );
-                        return Err(SchemaMismatchError::new(reason));
-                    }
-                }
+                let Some(bytes) = parse_decimal(text, scale) else {
+                    let reason = format!(
+                        "{text} is not a decimal with up to {scale} digits behind the point"
+                    );
+                    return Err(SchemaMismatchError::new(reason));
+                };
+                self.write_bytes(&bytes);
             }
             (AvroLogicalType::Decimal { scale }, Json::Number(number)) => {
-                match parse_decimal(number.as_str(), scale) {
-                    Some(bytes) => self.write_bytes(&bytes),
-                    None => {
-                        return Err(SchemaMismatchError::new(format!(
-                            "{number} has more than {scale} digits behind the point"
-                        )));
-                    }
-                }
+                let Some(bytes) = parse_decimal(number.as_str(), scale) else {
+                    let reason = format!("{number} has more than {scale} digits behind the point");
+                    return Err(SchemaMismatchError::new(reason));
+                };
+                self.write_bytes(&bytes);
             }
             (_, Json::Text(text)) => {
                 let wrong = || {

@@ -40,6 +40,7 @@ impl AvroSchema {
         }
     }
 
+    /// The JSON types that the encoder accepts for an Avro type.
     fn types_of(&self, kind: &AvroType) -> ValueTypes {
         match kind {
             AvroType::Null => ValueTypes::NULL,

@@ -69,8 +69,12 @@ impl AvroFixedLogicalType {
                 let (months, rest) = text.strip_prefix('P')?.split_once('M')?;
                 let (days, rest) = rest.split_once("DT")?;
                 let (seconds, millis) = rest.strip_suffix('S')?.split_once('.')?;
+                if millis.len() != 3 {
+                    return None;
+                }
+
                 let integer = |text: &str| text.parse::<u32>().ok();
-                let millis = integer(millis).filter(|_| millis.len() == 3)?;
+                let millis = integer(millis)?;
                 let parts = [
                     integer(months)?,
                     integer(days)?,

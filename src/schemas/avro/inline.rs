@@ -67,6 +67,7 @@ impl<'a> ReferencedAvroTypes<'a> {
         if let Some(name) = &name {
             self.declarations.insert(name.clone(), (json, enclosing.to_owned()));
         }
+
         let namespace = name.as_deref().map_or(enclosing, namespace_of).to_owned();
         json.items().iter().for_each(|inner| self.collect_declarations(inner, &namespace));
         let places = json.fields().iter().filter(|(name, _)| may_contain_types(name));
@@ -78,26 +79,10 @@ impl<'a> ReferencedAvroTypes<'a> {
         if self.depth > DEPTH_MAX {
             return json.clone();
         }
+
         self.depth += 1;
         let inlined = match json {
-            Json::Text(name) if primitive_type(name).is_none() => {
-                let qualified = full_name(name, None, enclosing);
-                let found = self.declarations.remove(&qualified).map(|found| (qualified, found));
-                match found
-                    .or_else(|| self.declarations.remove(name).map(|found| (name.clone(), found)))
-                {
-                    // Later uses keep the name.
-                    Some((qualified, (declaration, namespace))) => {
-                        self.inline_declaration(declaration, &qualified, &namespace)
-                    }
-                    None => {
-                        let names = [full_name(name, None, enclosing), name.clone()];
-                        let is_declared = names.iter().any(|name| self.declared.contains(name));
-                        self.undefined.extend((!is_declared).then_some(names));
-                        json.clone()
-                    }
-                }
-            }
+            Json::Text(name) if primitive_type(name).is_none() => self.inline_name(name, enclosing),
             Json::List(branches) => {
                 Json::List(branches.iter().map(|branch| self.inline(branch, enclosing)).collect())
             }
@@ -116,23 +101,38 @@ impl<'a> ReferencedAvroTypes<'a> {
         inlined
     }
 
+    /// The declaration of a name at its first use. Later uses keep the name.
+    fn inline_name(&mut self, name: &str, enclosing: &str) -> Json {
+        let candidates = [full_name(name, None, enclosing), name.to_owned()];
+        for candidate in &candidates {
+            if let Some((declaration, namespace)) = self.declarations.remove(candidate) {
+                return self.inline_declaration(declaration, candidate, &namespace);
+            }
+        }
+
+        if !candidates.iter().any(|candidate| self.declared.contains(candidate)) {
+            self.undefined.push(candidates);
+        }
+        Json::from(name)
+    }
+
+    /// A declaration with its full name instead of a `namespace`, and with its own types inlined.
     fn inline_declaration(&mut self, json: &Json, qualified: &str, enclosing: &str) -> Json {
         self.declared.insert(qualified.to_owned());
+
         let fields: Vec<(String, Json)> =
             json.fields().iter().filter(|(name, _)| name != "namespace").cloned().collect();
-        let mut fields = self.inline_attributes(
-            &fields,
-            if json.get("namespace").is_some() || qualified.contains('.') {
-                namespace_of(qualified)
-            } else {
-                enclosing
-            },
-        );
-        let name = fields.iter_mut().find(|(name, _)| name == "name");
-        name.into_iter().for_each(|(_, value)| *value = qualified.into());
+        let has_namespace = json.get("namespace").is_some() || qualified.contains('.');
+        let namespace = if has_namespace { namespace_of(qualified) } else { enclosing };
+        let mut fields = self.inline_attributes(&fields, namespace);
+
+        if let Some((_, value)) = fields.iter_mut().find(|(name, _)| name == "name") {
+            *value = qualified.into();
+        }
         Json::Object(fields)
     }
 
+    /// The attributes of a type or a field, with the types in them inlined.
     fn inline_attributes(
         &mut self,
         fields: &[(String, Json)],
@@ -159,6 +159,7 @@ impl<'a> ReferencedAvroTypes<'a> {
             };
             (name.clone(), value)
         };
+
         fields.iter().map(part).collect()
     }
 }

@@ -143,10 +143,12 @@ pub(super) fn format_decimal(bytes: &[u8], scale: u32) -> Option<String> {
     if bytes.len() > DECIMAL_BYTES_MAX {
         return None;
     }
+
     let number = BigInt::from_signed_bytes_be(bytes);
     let scale = usize::try_from(scale).expect("a small number");
     let digits = format!("{:0>width$}", number.magnitude().to_string(), width = scale + 1);
     let (integer, rest) = digits.split_at(digits.len() - scale);
+
     let sign = if number.sign() == Sign::Minus { "-" } else { "" };
     let point = if scale > 0 { "." } else { "" };
     Some(format!("{sign}{integer}{point}{rest}"))
@@ -158,13 +160,15 @@ pub(super) fn parse_decimal(text: &str, scale: u32) -> Option<Vec<u8>> {
     let (sign, digits) = text.strip_prefix('-').map_or(("", text), |rest| ("-", rest));
     let (integer, rest) = digits.split_once('.').unwrap_or((digits, ""));
     let scale = usize::try_from(scale).expect("a small number");
+
     // Zeros at the end can be removed without loss.
     let rest = if rest.len() > scale { rest.trim_end_matches('0') } else { rest };
     let is_number = !integer.is_empty()
-        && integer.bytes().chain(rest.bytes()).all(|sign| sign.is_ascii_digit());
+        && integer.bytes().chain(rest.bytes()).all(|byte| byte.is_ascii_digit());
     if !is_number || rest.len() > scale || integer.len() > 3 * DECIMAL_BYTES_MAX {
         return None;
     }
+
     Some(format!("{sign}{integer}{rest:0<scale$}").parse::<BigInt>().ok()?.to_signed_bytes_be())
 }
 

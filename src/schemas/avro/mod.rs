@@ -102,7 +102,11 @@ impl AvroSchema {
     pub(crate) fn registration_error(&self, checks_defaults: bool) -> Option<String> {
         let invalid_default =
             limits::TYPES.check(self.names.len()).and_then(|()| self.find_invalid_default());
-        invalid_default.map_or_else(Some, |invalid| invalid.filter(|_| checks_defaults))
+        match invalid_default {
+            Err(exceeded_limit) => Some(exceeded_limit),
+            Ok(reason) if checks_defaults => reason,
+            Ok(_) => None,
+        }
     }
 
     fn named_type(&self, index: usize) -> &AvroNamedType {
@@ -210,8 +214,10 @@ struct AvroSchemaParser {
 }
 
 impl AvroSchemaParser {
+    /// Parses a type in any notation: a name, the list of a union, or an object.
     fn parse_type(&mut self, json: &Json, namespace: &str) -> Result<AvroType, String> {
         self.add_work(namespace.len())?;
+
         match json {
             Json::Text(name) => self.resolve_name(name, namespace),
             Json::List(branches) => self.parse_union(branches, namespace),
@@ -263,6 +269,7 @@ impl AvroSchemaParser {
         found.ok_or_else(|| format!("Undefined name: \"{}\"", full_name(name, None, namespace)))
     }
 
+    /// Parses a union, which must contain no other union, and no type twice.
     fn parse_union(&mut self, branches: &[Json], namespace: &str) -> Result<AvroType, String> {
         let mut kinds = Vec::with_capacity(branches.len());
         let mut seen = HashSet::new();
@@ -278,6 +285,7 @@ impl AvroSchemaParser {
                 AvroType::Map(_) => "map".to_owned(),
                 simple => format!("{simple:?}").to_lowercase(),
             };
+
             if let Some(name) = seen.replace(name) {
                 return Err(format!("Duplicate in union: {name}"));
             }
@@ -302,14 +310,17 @@ impl AvroSchemaParser {
         if primitive_type(&name).is_some() {
             return Err(format!("Schemas may not be named after primitives: {name}"));
         }
+
         let index = self.names.len();
         if self.indexes.insert(name.clone(), index).is_some() {
             return Err(format!("Can't redefine: {name}"));
         }
+
         let namespace = namespace_of(&name).to_owned();
         self.add_work(aliases(json).count().saturating_mul(namespace.len()))?;
         let aliases = aliases(json).map(|alias| full_name(alias, None, &namespace)).collect();
-        // A record may contain itself.
+
+        // The type is added before its fields are parsed, because a record may contain itself.
         let kind = AvroNamedKind::Record(Vec::new());
         self.names.push(AvroNamedType {
             name,
@@ -318,11 +329,13 @@ impl AvroSchemaParser {
             positions: HashMap::new(),
             required_fields: 0,
         });
+
         let kind = match what {
             "enum" => parse_enum(json)?,
             "fixed" => parse_fixed(json)?,
             _ => AvroNamedKind::Record(self.parse_fields(json, &namespace)?),
         };
+
         let named = &mut self.names[index];
         match &kind {
             AvroNamedKind::Record(fields) => {
@@ -339,24 +352,27 @@ impl AvroSchemaParser {
         Ok(AvroType::Named(index))
     }
 
+    /// Parses the fields of a record. Their defaults are not checked here.
     fn parse_fields(&mut self, json: &Json, namespace: &str) -> Result<Vec<AvroField>, String> {
         let Some(Json::List(fields)) = json.get("fields") else {
             return Err(format!("Record has no fields: {json}"));
         };
+
         let mut read: Vec<AvroField> = Vec::with_capacity(fields.len());
-        let mut names = BTreeMap::new();
+        let mut names = HashSet::new();
         for field in fields {
             let name = field.get_str("name").ok_or_else(|| format!("No field name: {field}"))?;
             limits::NAME_LENGTH.check(name.len())?;
             if !is_valid_name(name) {
                 return Err(format!("Illegal character in: {name:?}"));
             }
-            if names.insert(name.to_owned(), ()).is_some() {
+            if !names.insert(name) {
                 return Err(format!(
                     "Duplicate field {name} in record {}",
                     json.get_str("name").unwrap_or_default()
                 ));
             }
+
             let kind = field.get("type").ok_or_else(|| format!("No field type: {field}"))?;
             let kind =
                 self.parse_type(kind, namespace).map_err(|reason| format!("{name}: {reason}"))?;
@@ -376,23 +392,26 @@ fn aliases(json: &Json) -> impl Iterator<Item = &str> {
     json.get("aliases").map_or(&[][..], Json::items).iter().filter_map(Json::as_str)
 }
 
+/// Parses the symbols of an enum, and its default, which has to be one of them.
 fn parse_enum(json: &Json) -> Result<AvroNamedKind, String> {
     let Some(Json::List(symbols)) = json.get("symbols") else {
         return Err(format!("Enum has no symbols: {json}"));
     };
+
     let mut read: Vec<String> = Vec::with_capacity(symbols.len());
-    let mut seen = BTreeMap::new();
+    let mut seen = HashSet::new();
     for symbol in symbols {
         let symbol = symbol
             .as_str()
             .filter(|text| is_valid_name(text))
             .ok_or_else(|| format!("Illegal symbol: {symbol}"))?;
         limits::NAME_LENGTH.check(symbol.len())?;
-        if seen.insert(symbol, ()).is_some() {
+        if !seen.insert(symbol) {
             return Err(format!("Duplicate enum symbol: {symbol}"));
         }
         read.push(symbol.to_owned());
     }
+
     let default = json.get_str("default").map(str::to_owned);
     if let Some(default) = default.as_ref().filter(|default| !read.contains(default)) {
         return Err(format!("The Enum Default: {default} is not in the enum symbol set: {read:?}"));

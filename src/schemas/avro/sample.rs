@@ -12,10 +12,13 @@ impl AvroSchema {
     pub(crate) fn sample(&self) -> Result<Json, SchemaMismatchError> {
         let mut bytes = BytesMut::new();
         let too_large = || SchemaMismatchError::new("its smallest value is too large".to_owned());
-        self.write_sample(&self.root, 0, &mut { VALUES_MAX }, &mut bytes).ok_or_else(too_large)?;
+        let mut budget = VALUES_MAX;
+        self.write_sample(&self.root, 0, &mut budget, &mut bytes).ok_or_else(too_large)?;
         Json::parse(&self.decode_to_json(&bytes)?).map_err(SchemaMismatchError::new)
     }
 
+    /// Appends an example of a type. Returns `None` if it is too deep, or needs more values than
+    /// `budget` has left.
     fn write_sample(
         &self,
         kind: &AvroType,
@@ -23,7 +26,11 @@ impl AvroSchema {
         budget: &mut usize,
         to: &mut BytesMut,
     ) -> Option<()> {
-        *budget = budget.checked_sub(1).filter(|_| depth <= DEPTH_MAX)?;
+        if depth > DEPTH_MAX {
+            return None;
+        }
+        *budget = budget.checked_sub(1)?;
+
         let has_optional_parts = depth < OPTIONAL_DEPTH_MAX;
         match kind {
             AvroType::Null => {}
@@ -31,6 +38,7 @@ impl AvroSchema {
             AvroType::Int | AvroType::Long => put_i64(to, 1),
             AvroType::Float => to.put_f32_le(1.0),
             AvroType::Double => to.put_f64_le(1.0),
+            // Both begin with their length, which zigzag encoding doubles.
             AvroType::Bytes => to.put_slice(&[2, 1]),
             AvroType::String => to.put_slice(b"\x08text"),
             AvroType::Array(item) if has_optional_parts => {
@@ -40,6 +48,7 @@ impl AvroSchema {
             }
             AvroType::Array(_) | AvroType::Map(_) => put_i64(to, 0),
             AvroType::Union(branches) => {
+                // Deep in the value null is preferred, so that a recursive type ends.
                 let index = branches
                     .iter()
                     .position(|branch| (*branch != AvroType::Null) == has_optional_parts)

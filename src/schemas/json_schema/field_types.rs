@@ -61,6 +61,7 @@ impl<'a> TypeSearch<'a> {
         for part in subschemas(node, &["$ref", "allOf"]) {
             types = types & self.value_types(part, depth + 1);
         }
+
         for keyword in [["anyOf"], ["oneOf"]] {
             let alternatives =
                 subschemas(node, &keyword).map(|part| self.value_types(part, depth + 1));
@@ -70,6 +71,8 @@ impl<'a> TypeSearch<'a> {
         types
     }
 
+    /// The types that a subschema and those that it combines allow for a field. `None` if none of
+    /// them has a rule for it.
     fn field_types(&mut self, id: NodeId, name: &str, depth: usize) -> Option<FieldTypes> {
         let node = self.visit(id, depth)?;
         let mut rules: Vec<FieldTypes> =
@@ -78,12 +81,14 @@ impl<'a> TypeSearch<'a> {
             subschemas(node, &["$ref", "allOf"])
                 .filter_map(|part| self.field_types(part, name, depth + 1)),
         );
+
         let mut in_one_of = |keywords: &[&str]| {
             subschemas(node, keywords)
                 .filter_map(|part| self.field_types(part, name, depth + 1))
                 .reduce(FieldTypes::or)
         };
         rules.extend(in_one_of(&["anyOf"]).into_iter().chain(in_one_of(&["oneOf"])));
+
         let both = |one: FieldTypes, other: FieldTypes| FieldTypes {
             types: one.types & other.types,
             ..one.or(other)
@@ -107,6 +112,7 @@ impl<'a> TypeSearch<'a> {
             });
             found.map(|(_, (_, rule))| rule)
         };
+
         let rule = named.or_else(by_pattern).or_else(|| node.child("additionalProperties"))?;
         Some(FieldTypes { types: self.value_types(rule, depth + 1), is_named: named.is_some() })
     }
@@ -117,6 +123,7 @@ fn own_types(node: &Subschema) -> ValueTypes {
     if node.is_never {
         return ValueTypes::NONE;
     }
+
     let has = |keyword: &&str| match *keyword {
         "pattern" => node.pattern.is_some(),
         "required" => !node.required.is_empty(),
@@ -132,6 +139,7 @@ fn own_types(node: &Subschema) -> ValueTypes {
         "array" => ValueTypes::LIST,
         _ => ValueTypes::OBJECT,
     };
+
     let union = |one, other| one | other;
     let implied = KEYWORDS_BY_TYPE.into_iter().filter(|(_, keywords)| keywords.iter().any(has));
     let implied = implied.map(|(types, _)| types | ValueTypes::NULL);

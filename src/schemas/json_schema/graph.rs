@@ -107,6 +107,7 @@ impl Subschema {
             Ok(types) => self.types = types,
             Err(reason) => self.error = Some(reason),
         }
+
         let by_text = |values: &[Json]| {
             values.iter().map(|value| (canonical_text(value), value.clone())).collect()
         };
@@ -119,12 +120,21 @@ impl Subschema {
                 .get_or_insert_with(|| by_text(std::slice::from_ref(value)))
                 .retain(|other, _| *other == text);
         }
+
+        self.read_limits(schema, draft);
+        self.read_required_fields(schema, draft);
+        self.has_unique_items = schema.get("uniqueItems") == Some(&Json::Bool(true));
+        self.has_unevaluated_contains = draft == Draft::Draft201909;
+    }
+
+    /// Reads the keywords whose value is a number.
+    fn read_limits(&mut self, schema: &Json, draft: Draft) {
         let is_true = |keyword: &str| schema.get(keyword) == Some(&Json::Bool(true));
         let counts_contained = draft >= Draft::Draft201909 && schema.get("contains").is_some();
         for keyword in NUMBER_LIMITS.into_iter().chain(COUNT_LIMITS) {
             let Some(limit) = schema.get(keyword).and_then(Json::as_number) else { continue };
             let keyword = match keyword {
-                // Draft 4
+                // In draft 4, a flag beside a limit makes it exclusive.
                 "minimum" if is_true("exclusiveMinimum") => "exclusiveMinimum",
                 "maximum" if is_true("exclusiveMaximum") => "exclusiveMaximum",
                 "multipleOf" if limit.compare(&0.into()).is_eq() => continue,
@@ -133,14 +143,21 @@ impl Subschema {
             };
             self.limits.push((keyword, limit.clone()));
         }
+
         if schema.get("contains").is_some() && self.limit("minContains").is_none() {
             self.limits.push(("minContains", 1.into()));
         }
+    }
+
+    /// Reads the fields that are required, always or together with another field.
+    fn read_required_fields(&mut self, schema: &Json, draft: Draft) {
         let names = |list: &Json| {
             list.items().iter().filter_map(Json::as_str).map(str::to_owned).collect::<Vec<_>>()
         };
         self.required.extend(schema.get("required").map(names).unwrap_or_default());
-        let modern = schema.get("dependentRequired").filter(|_| draft >= Draft::Draft201909);
+
+        let modern =
+            if draft >= Draft::Draft201909 { schema.get("dependentRequired") } else { None };
         for (name, needed) in
             schema.get("dependencies").into_iter().chain(modern).flat_map(Json::fields)
         {
@@ -148,10 +165,9 @@ impl Subschema {
                 self.dependent_required.entry(name.clone()).or_default().extend(names(needed));
             }
         }
-        self.has_unique_items = is_true("uniqueItems");
-        self.has_unevaluated_contains = draft == Draft::Draft201909;
     }
 
+    /// Computes `size_bytes`.
     fn measure(&self) -> usize {
         let names = (self.children.iter().flat_map(|(_, children)| children.keys()))
             .chain(self.values.iter().flat_map(IndexMap::keys))
@@ -161,10 +177,11 @@ impl Subschema {
                     .iter()
                     .flat_map(|(name, needed)| needed.iter().chain([name])),
             );
+
         let texts = (names.map(String::as_str))
             .chain(self.limits.iter().map(|(_, limit)| limit.as_str()))
             .chain(self.pattern.iter().map(|pattern| pattern.source.as_str()));
-        // Like quotes and commas, so that short names count too.
+        // The constant stands for quotes and commas, so that short names count too.
         texts.map(|text| text.len() + 8).sum()
     }
 }
@@ -192,7 +209,10 @@ impl SchemaGraph {
         let mut builder = GraphBuilder { resolver, ..GraphBuilder::default() };
         let (scope, _) = builder.scopes.insert_full(DynamicScope::new());
         builder.node_id(builder.resolver.root(), scope)?;
+
         let mut nodes = vec![Subschema::default()];
+
+        // Reading a node adds its children to `found`, which is the queue of this loop.
         while let Some((&(_, scope), &located)) = builder.found.get_index(nodes.len() - ROOT) {
             nodes.push(builder.read(located, scope)?);
         }
@@ -224,6 +244,8 @@ impl SchemaGraph {
         UNEVALUATED_WORK.check(work)
     }
 
+    /// Measures what applies to a value together with a node. `path` has the nodes that lead to it,
+    /// and `extents` the results so far. Fails for a cycle, or beyond the limit on depth.
     fn in_place_extent(
         &self,
         id: NodeId,
@@ -239,8 +261,10 @@ impl SchemaGraph {
                     .to_owned(),
             );
         }
+
         path.push(id);
         REFERENCE_DEPTH.check(path.len())?;
+
         let node = &self.nodes[id];
         let mut extent = InPlaceExtent { depth: 1, size: 1 + node.size_bytes / 16, path_bytes: 0 };
         for (name, child) in IN_PLACE.into_iter().flat_map(|keyword| node.children(keyword)) {
@@ -251,6 +275,7 @@ impl SchemaGraph {
             extent.size = extent.size.saturating_add(inner.size);
             extent.path_bytes = extent.path_bytes.saturating_add(path_bytes);
         }
+
         REFERENCE_DEPTH.check(extent.depth)?;
         path.pop();
         extents[id] = Some(extent);
@@ -280,6 +305,7 @@ impl<'a> GraphBuilder<'a> {
             if anchors.is_empty() {
                 return outer;
             }
+
             let mut scope = self.scopes[outer].clone();
             for (name, schema) in anchors {
                 scope.entry(*name).or_insert(*schema);
@@ -287,8 +313,10 @@ impl<'a> GraphBuilder<'a> {
             self.copied_bytes += scope.keys().map(|name| name.len() + 16).sum::<usize>();
             self.scopes.insert_full(scope).0
         });
+
         let (index, known) = self.found.insert_full((located.schema, scope), located);
         if known.is_none() && !self.seen.insert(located.schema) {
+            // The schema has a node in another scope already, so this one is a copy.
             self.copied_bytes += located.schema.to_string().len();
         }
         DYNAMIC_COPIES.check(self.copied_bytes)?;
@@ -296,6 +324,7 @@ impl<'a> GraphBuilder<'a> {
         Ok(ROOT + index)
     }
 
+    /// Builds the node of a schema. Its children only get their ids, and are read later.
     fn read(&mut self, located: LocatedSchema<'a>, scope: usize) -> Result<Subschema, String> {
         let schema = located.schema;
         let mut node = Subschema {
@@ -304,6 +333,7 @@ impl<'a> GraphBuilder<'a> {
             is_connect_bytes: schema.get_str("connect.type") == Some("bytes"),
             ..Subschema::default()
         };
+
         self.read_references(&mut node, located, scope)?;
         if !located.is_only_reference() {
             node.read_assertions(located);
@@ -318,10 +348,13 @@ impl<'a> GraphBuilder<'a> {
                 .map(|(source, _)| self.patterns.add(source, true))
                 .collect();
         }
+
         node.size_bytes = node.measure();
         Ok(node)
     }
 
+    /// Adds the targets of all kinds of references to a node, as children of `$ref`. A reference
+    /// without a target becomes the node's error.
     fn read_references(
         &mut self,
         node: &mut Subschema,
@@ -340,6 +373,7 @@ impl<'a> GraphBuilder<'a> {
                     .ok_or(reference),
                 _ => continue,
             };
+
             match target {
                 Ok(target) => {
                     targets.insert(targets.len().to_string(), self.node_id(target, scope)?);
@@ -347,10 +381,14 @@ impl<'a> GraphBuilder<'a> {
                 Err(reference) => node.error = Some(unresolved(reference)),
             }
         }
-        node.children.extend((!targets.is_empty()).then_some(("$ref", targets)));
+
+        if !targets.is_empty() {
+            node.children.push(("$ref", targets));
+        }
         Ok(())
     }
 
+    /// Adds the children of each keyword with subschemas to a node.
     fn read_subschemas(
         &mut self,
         node: &mut Subschema,
@@ -363,8 +401,10 @@ impl<'a> GraphBuilder<'a> {
             else {
                 continue;
             };
+
             let mut schemas: Vec<(String, &Json)> = match keyword {
                 "properties" | "patternProperties" | "dependentSchemas" | "dependencies" => {
+                    // A list in `dependencies` names required fields, and is no schema.
                     let fields =
                         value.fields().iter().filter(|(_, inner)| !matches!(inner, Json::List(_)));
                     fields.map(|(name, inner)| (name.clone(), inner)).collect()
@@ -381,12 +421,14 @@ impl<'a> GraphBuilder<'a> {
                 }
                 _ => vec![(String::new(), value)],
             };
+
             if matches!(keyword, "allOf" | "anyOf") && schemas.len() > 1 {
                 // A repetition changes no value, so it must not count as another schema in a
                 // comparison.
                 let mut texts = HashSet::new();
                 schemas.retain(|(_, inner)| texts.insert(inner.to_string()));
             }
+
             let mut children = IndexMap::with_capacity(schemas.len());
             for (name, inner) in schemas {
                 children.insert(name, self.node_id(self.resolver.locate(inner, parent), scope)?);
@@ -395,6 +437,7 @@ impl<'a> GraphBuilder<'a> {
                 node.children.push((keyword, children));
             }
         }
+
         node.children.shrink_to_fit();
         Ok(())
     }
@@ -427,15 +470,14 @@ fn applicator_keyword(
         "prefixItems",
     ];
     const SINCE_2019: [&str; 3] = ["dependentSchemas", "unevaluatedProperties", "unevaluatedItems"];
+
     match keyword {
         "items" if has_item_list => Some("prefixItems"),
         "additionalItems" if has_item_list => Some("items"),
         "prefixItems" if has_item_list || draft < Draft::Draft202012 => None,
         "anyOf" | "oneOf" if !matches!(value, Json::List(_)) => None,
-        _ => {
-            let modern = SINCE_2019.into_iter().filter(|_| draft >= Draft::Draft201909);
-            ALL_DRAFTS.into_iter().chain(modern).find(|known| *known == keyword)
-        }
+        _ if draft < Draft::Draft201909 => ALL_DRAFTS.into_iter().find(|known| *known == keyword),
+        _ => ALL_DRAFTS.into_iter().chain(SINCE_2019).find(|known| *known == keyword),
     }
 }
 
@@ -445,12 +487,15 @@ fn declared_types(schema: &Json) -> Result<Vec<&'static str>, String> {
         Some(Json::List(names)) => names,
         one => one.map(std::slice::from_ref).unwrap_or_default(),
     };
+
     let mut types = Vec::new();
     for name in names {
         let known = TYPES.into_iter().find(|known| name.as_str() == Some(known));
         let known =
             known.ok_or_else(|| format!("{} is not a type", abbreviated(&name.to_string())))?;
-        types.extend((!types.contains(&known)).then_some(known));
+        if !types.contains(&known) {
+            types.push(known);
+        }
     }
     Ok(types)
 }
@@ -479,6 +524,7 @@ pub(super) fn check_syntax<'a>(
     if let Some(reference) = schema.get_str("$ref") {
         resolver.resolve(reference, located).ok_or_else(|| unresolved(reference))?;
     }
+
     let mut check = |inner: &'a Json| check_syntax(resolver.locate(inner, located), resolver);
     schema.fields().iter().try_for_each(|(keyword, value)| match (keyword.as_str(), value) {
         (

@@ -64,8 +64,10 @@ impl PatternSet {
         if let Some(known) = self.patterns.get(&key) {
             return Arc::clone(known);
         }
+
         let strict_source = escape_annex_b(source);
-        let matcher = self.prepare(&strict_source, 1 + usize::from(is_for_names));
+        let copies = if is_for_names { 2 } else { 1 };
+        let matcher = self.prepare(&strict_source, copies);
         let pattern = Arc::new(Pattern { source: source.to_owned(), strict_source, matcher });
         self.patterns.insert(key, Arc::clone(&pattern));
         pattern
@@ -76,6 +78,8 @@ impl PatternSet {
         PATTERN_MEMORY.check(self.memory_bytes)
     }
 
+    /// Translates a pattern for the engine, and reserves the memory for this many compiled copies.
+    /// Fails if it is not understood, or exceeds a limit.
     fn prepare(&mut self, source: &str, copies: usize) -> Result<Matcher, String> {
         PATTERNS.check(self.patterns.len() + 1)?;
         PATTERN_LENGTH.check(source.len())?;
@@ -83,12 +87,14 @@ impl PatternSet {
         let passes: usize =
             [r"\c", r"\0", r"\b", r"\k"].iter().map(|escape| source.matches(escape).count()).sum();
         self.reserve(8 * passes * source.len())?;
+
         let mut text = jsonschema_regex::to_rust_regex(source)
             .map_err(|()| not_understood(source))?
             .into_owned();
         let parse = |text: &str| Expr::parse_tree(text).map_err(|_| not_understood(source));
         let mut estimator = CostEstimator { classes: HashMap::new(), patterns: self };
         let mut cost = estimator.estimate_pattern(&parse(&text)?.expr, source)?;
+
         match jsonschema_regex::search_form(source, &text) {
             Some(Search::RepeatedClass(class)) => return Ok(Matcher::Counted(class)),
             Some(Search::Collapsed(shorter)) => {
@@ -97,6 +103,8 @@ impl PatternSet {
             }
             None => {}
         }
+
+        // A pattern that backtracks can be compiled once for each limit.
         let copies = copies + if cost.backtracks { BACKTRACK_LIMITS.len() - 1 } else { 0 };
         self.reserve(cost.memory_bytes().saturating_mul(copies))?;
         Ok(Matcher::Engine { text, cost, compiled: Box::default() })
@@ -111,7 +119,8 @@ impl Pattern {
 
     /// Why it cannot be used. It compiles the pattern.
     pub(crate) fn error(&self) -> Option<String> {
-        match self.is_match("", &mut { usize::MAX }) {
+        let mut steps_left = usize::MAX;
+        match self.is_match("", &mut steps_left) {
             Err(MatchError::Pattern(reason)) => Some(reason),
             _ => None,
         }
@@ -122,19 +131,20 @@ impl Pattern {
     /// # Errors
     /// Why that is not known.
     pub(crate) fn is_match(&self, text: &str, steps_left: &mut usize) -> Result<bool, MatchError> {
-        let mut spend = |steps: usize| {
-            steps_left
-                .checked_sub(steps)
-                .map(|left| *steps_left = left)
-                .ok_or(MatchError::OutOfSteps)
+        let mut spend = |steps: usize| -> Result<(), MatchError> {
+            *steps_left = steps_left.checked_sub(steps).ok_or(MatchError::OutOfSteps)?;
+            Ok(())
         };
+
         let (translated, cost, compiled) = match &self.matcher {
             Ok(Matcher::Counted(class)) => {
-                return spend(1 + text.len() / 8).map(|()| class.is_match(text));
+                spend(1 + text.len() / 8)?;
+                return Ok(class.is_match(text));
             }
             Ok(Matcher::Engine { text, cost, compiled }) => (text, cost, compiled),
             Err(reason) => return Err(MatchError::Pattern(reason.clone())),
         };
+
         let scan_steps = 4 + text.len().saturating_mul(cost.active_positions) / 8;
         for (limit, regex) in BACKTRACK_LIMITS.into_iter().zip(compiled.iter()) {
             // After it backtracks, the engine can scan the text again, though it rarely scans much
@@ -144,6 +154,7 @@ impl Pattern {
             } else {
                 scan_steps
             })?;
+
             let regex = regex.get_or_init(|| {
                 let mut builder = RegexBuilder::new(translated);
                 builder.backtrack_limit(limit).delegate_size_limit(PATTERN_MEMORY.max);
@@ -152,9 +163,8 @@ impl Pattern {
                     .build()
                     .map_err(|_| not_understood(&self.source))
             });
-            if let Ok(is_match) =
-                regex.as_ref().map_err(|reason| MatchError::Pattern(reason.clone()))?.is_match(text)
-            {
+            let regex = regex.as_ref().map_err(|reason| MatchError::Pattern(reason.clone()))?;
+            if let Ok(is_match) = regex.is_match(text) {
                 return Ok(is_match);
             }
         }
@@ -168,13 +178,16 @@ fn escape_annex_b(source: &str) -> String {
     let is_class_escape = |text: &str| {
         [r"\d", r"\D", r"\s", r"\S", r"\w", r"\W"].iter().any(|it| text.starts_with(it))
     };
+
     let mut strict = String::with_capacity(source.len());
     let mut rest = source;
     let mut previous = "";
     let mut is_in_class = false;
     while let Some(first) = rest.chars().next() {
-        let escaped = rest.chars().nth(1).filter(|_| first == '\\');
+        // A token is a character, or a backslash with the character after it.
+        let escaped = if first == '\\' { rest.chars().nth(1) } else { None };
         let (token, after) = rest.split_at(first.len_utf8() + escaped.map_or(0, char::len_utf8));
+
         let is_literal = match token {
             "-" => is_in_class && (is_class_escape(previous) || is_class_escape(after)),
             "{" if !is_in_class && !matches!(previous, r"\p" | r"\P" | r"\u" | r"\x") => {
@@ -184,8 +197,12 @@ fn escape_annex_b(source: &str) -> String {
             }
             _ => false,
         };
+
         is_in_class = token == "[" || (is_in_class && token != "]");
-        strict.extend([if is_literal { "\\" } else { "" }, token]);
+        if is_literal {
+            strict.push('\\');
+        }
+        strict.push_str(token);
         rest = after;
         previous = token;
     }
@@ -238,15 +255,18 @@ impl CostEstimator<'_> {
         if pattern.has_descendant_or_self(|part| matches!(part, Expr::SubroutineCall(_))) {
             return Err(not_understood(source));
         }
+
         let is_anchored =
             matches!(pattern.children_iter().next(), Some(Expr::Assertion(Assertion::StartText)));
         self.estimate(pattern, is_anchored && matches!(pattern, Expr::Concat(_)))
     }
 
-    /// `has_fixed_start`: the part can start at only one place in the text.
+    /// Estimates the cost of a part of a pattern. With `has_fixed_start`, the part can start at
+    /// only one place in the text.
     fn estimate(&mut self, part: &Expr, has_fixed_start: bool) -> Result<PatternCost, String> {
         let leaf =
             |states: usize| PatternCost { states, active_positions: 1, ..PatternCost::default() };
+
         Ok(match part {
             Expr::Literal { val, casei } => leaf(val.len() * if *casei { 4 } else { 1 }),
             Expr::Any { .. } => leaf(30),
@@ -287,12 +307,14 @@ impl CostEstimator<'_> {
             else {
                 return 4;
             };
+
             // Case folding reads the whole table of Unicode.
             let folded = if ignores_case && !ranges.is_ascii() { 20_000 } else { 0 };
             let sequences =
                 ranges.iter().flat_map(|range| Utf8Sequences::new(range.start(), range.end()));
             folded + sequences.map(|sequence| sequence.len()).sum::<usize>()
         });
+
         self.patterns.reserve(8 * states)?;
         Ok(states)
     }

@@ -99,6 +99,7 @@ impl<'a> ReferenceResolver<'a> {
     ) -> Result<ReferenceResolver<'a>, String> {
         let mut resolver = ReferenceResolver::default();
         resolver.add_document(root, "", Draft::default())?;
+
         let base = resolver.resources[0].uri.clone();
         let draft = resolver.root().draft;
         for (name, other) in others {
@@ -157,6 +158,7 @@ impl<'a> ReferenceResolver<'a> {
     fn index(&mut self, located: LocatedSchema<'a>) -> Result<(), String> {
         let LocatedSchema { schema, resource, .. } = located;
         self.located.insert(schema, located);
+
         let document = self.resources[resource].document;
         let dynamic = schema.get_str("$dynamicAnchor");
         for anchor in [split_id(schema).1, schema.get_str("$anchor"), dynamic].into_iter().flatten()
@@ -164,11 +166,13 @@ impl<'a> ReferenceResolver<'a> {
             self.anchors_by_resource.entry((resource, anchor)).or_insert(located);
             self.anchors_by_document.entry((document, anchor)).or_insert(located);
         }
+
         let is_recursive = is_recursive_anchor(schema)
             && std::ptr::eq(self.resources[resource].root.schema, schema);
         for anchor in dynamic.into_iter().chain(is_recursive.then_some(RECURSIVE_ANCHOR)) {
             self.resources[resource].dynamic_anchors.push((anchor, schema));
         }
+
         for (keyword, value) in schema.fields() {
             if SCHEMA_MAPS.contains(&keyword.as_str()) {
                 value
@@ -186,6 +190,7 @@ impl<'a> ReferenceResolver<'a> {
         if !matches!(schema, Json::Object(_)) {
             return schema.items().iter().try_for_each(|item| self.index_inner(item, parent));
         }
+
         let mut located = LocatedSchema {
             schema,
             resource: parent.resource,
@@ -225,14 +230,14 @@ impl<'a> ReferenceResolver<'a> {
         let anchor = reference.split_once('#').map_or("", |(_, fragment)| fragment);
         let is_dynamic = target.schema.get_str("$dynamicAnchor") == Some(anchor)
             || (anchor == RECURSIVE_ANCHOR && is_recursive_anchor(target.schema));
-        Some(
-            scope
-                .get(anchor)
-                .filter(|_| is_dynamic)
-                .map_or(target, |outermost| self.located[outermost]),
-        )
+
+        match scope.get(anchor) {
+            Some(outermost) if is_dynamic => Some(self.located[outermost]),
+            _ => Some(target),
+        }
     }
 
+    /// The index of the resource that a name means inside the resource `from`.
     fn find_resource(&mut self, name: &str, from: usize) -> Option<usize> {
         let uri = resolve_uri(&self.resources[from].uri, name);
         if let Some(found) =
@@ -240,14 +245,16 @@ impl<'a> ReferenceResolver<'a> {
         {
             return Some(*found);
         }
-        if uri.contains("//json-schema.org/")
-            && !std::mem::replace(&mut self.has_meta_schemas, true)
-        {
+
+        // The meta-schemas are indexed only when a reference first needs one.
+        if uri.contains("//json-schema.org/") && !self.has_meta_schemas {
+            self.has_meta_schemas = true;
             for schema in META_SCHEMAS.iter() {
                 self.add_document(schema, "", Draft::default()).ok()?;
             }
             return self.find_resource(name, from);
         }
+
         // The references of a reference have names that are relative to its `$id`.
         let document = self.resources[from].document;
         let names = self.names_by_document.entry(document).or_insert_with(|| {
@@ -257,12 +264,14 @@ impl<'a> ReferenceResolver<'a> {
         names.get(&uri).copied()
     }
 
+    /// The schema at an anchor or a JSON pointer in a resource.
     fn find_fragment(&mut self, fragment: &str, resource: usize) -> Option<LocatedSchema<'a>> {
         let Resource { root, document, .. } = self.resources[resource];
         if !fragment.is_empty() && !fragment.starts_with('/') {
             let anchor = self.anchors_by_resource.get(&(resource, fragment));
             return anchor.or_else(|| self.anchors_by_document.get(&(document, fragment))).copied();
         }
+
         fragment.split('/').skip(1).try_fold(root, |at, segment| {
             // RFC 6901, in a URI.
             let segment = percent_decode_str(segment)
@@ -312,28 +321,38 @@ pub(crate) fn resolve_uri(base: &str, name: &str) -> String {
     if name.split('/').next().is_some_and(|first| first.contains(':')) {
         return name.to_owned();
     }
-    if let Some((scheme, _)) = base.split_once("://").filter(|_| name.starts_with("//")) {
+    if name.starts_with("//")
+        && let Some((scheme, _)) = base.split_once("://")
+    {
         return format!("{scheme}:{name}");
     }
-    let root = base
-        .find("://")
-        .map_or(0, |at| base[at + 3..].find('/').map_or(base.len(), |slash| at + 3 + slash));
-    let (host, path) = base.split_at(root);
+
+    let path_start = match base.split_once("://") {
+        Some((scheme, rest)) => scheme.len() + "://".len() + rest.find('/').unwrap_or(rest.len()),
+        None => 0,
+    };
+    let (host, path) = base.split_at(path_start);
     let folder = if name.starts_with('/') {
         ""
     } else {
         path.rsplit_once('/').map_or("", |(folder, _)| folder)
     };
+
     let mut parts = Vec::new();
     for part in folder.split('/').chain(name.split('/')) {
         match part {
-            ".." if parts.last().is_some_and(|last| *last != "..") => drop(parts.pop()),
+            ".." if parts.last().is_some_and(|last| *last != "..") => {
+                parts.pop();
+            }
             ".." if !host.is_empty() => {}
             "" | "." => {}
             part => parts.push(part),
         }
     }
-    parts.extend(name.ends_with('/').then_some(""));
+    if name.ends_with('/') {
+        parts.push("");
+    }
+
     let is_rooted = path.starts_with('/') || name.starts_with('/') || !host.is_empty();
     format!("{host}{}{}", if is_rooted { "/" } else { "" }, parts.join("/"))
 }

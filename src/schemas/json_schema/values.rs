@@ -11,6 +11,7 @@ pub(super) fn canonical_text(value: &Json) -> String {
     text
 }
 
+/// Appends the [`canonical_text`] of a value. It serves only as a key, and is not valid JSON.
 fn write_canonical(value: &Json, out: &mut String) {
     match value {
         Json::Null | Json::Bool(_) => out.push_str(&value.to_string()),
@@ -32,6 +33,7 @@ fn write_canonical(value: &Json, out: &mut String) {
         Json::Object(fields) => {
             let mut fields: Vec<_> = fields.iter().collect();
             fields.sort_by_key(|(name, _)| name);
+
             out.push('{');
             for (name, field) in fields {
                 write_quoted(name, out);
@@ -50,6 +52,7 @@ fn digits_and_exponent(number: &Decimal) -> (String, i128) {
     let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let exponent =
         exponent.parse().unwrap_or(if exponent.starts_with('-') { i64::MIN } else { i64::MAX });
+
     let (integer, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
     let all = [integer, fraction].concat();
     let digits = all.trim_end_matches('0');
@@ -64,6 +67,7 @@ pub(super) fn is_multiple_of(value: &Decimal, step: &Decimal) -> bool {
     let (Ok(value), Ok(step)) = (value.parse::<BigUint>(), step.parse::<BigUint>()) else {
         return value.is_empty();
     };
+
     // The last digit of the value is not 0, so it cannot be in a lower place than that of the step.
     let Ok(zeros) = BigUint::try_from(value_exponent - step_exponent) else { return false };
     (value * BigUint::from(10_u8).modpow(&zeros, &step) % step) == BigUint::ZERO
@@ -76,7 +80,8 @@ pub(super) fn division_steps(value: &Decimal, step: &Decimal) -> usize {
 
 /// A text for a message: at most 200 characters of it.
 pub(super) fn abbreviated(text: &str) -> String {
-    text.char_indices()
-        .nth(200)
-        .map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+    match text.char_indices().nth(200) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
 }

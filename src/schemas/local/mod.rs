@@ -24,8 +24,9 @@ use std::sync::Arc;
 
 /// The most names that an error lists.
 const CHOICES_MAX: usize = 20;
-/// The start of Avro's single-object encoding. A fingerprint of eight bytes follows it.
+/// The start of Avro's single-object encoding. The fingerprint of the schema follows it.
 const AVRO_SINGLE_OBJECT_MARKER: [u8; 2] = [0xC3, 0x01];
+const AVRO_FINGERPRINT_BYTES: usize = 8;
 
 /// Why a schema file, or a file that it imports, cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -109,6 +110,7 @@ impl LocalSchema {
         let parsed = |schema: Result<_, _>| {
             schema.map(Box::new).map(LocalSchemaFormat::Parsed).map_err(invalid)
         };
+
         let format = match (type_of_file(path), message) {
             (Some(SchemaType::Protobuf), _) => {
                 LocalSchemaFormat::Protobuf(protobuf::load_source(path, message, import_paths)?)
@@ -127,6 +129,7 @@ impl LocalSchema {
                     .map_err(invalid)?,
             ),
         };
+
         Ok(LocalSchema {
             name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
             format,
@@ -151,11 +154,14 @@ impl LocalSchema {
         &self,
         bytes: &[u8],
     ) -> Option<Result<String, SchemaMismatchError>> {
-        let may_be_avro = matches!(self.format, LocalSchemaFormat::Parsed(_));
-        let after_fingerprint =
-            || bytes.strip_prefix(&AVRO_SINGLE_OBJECT_MARKER).filter(|_| may_be_avro)?.get(8..);
-        let after_id = wire::split_schema_id(bytes).map(|(_, value)| value);
-        Some(self.decode_after_id(after_id.or_else(after_fingerprint)?))
+        let value = match (wire::split_schema_id(bytes), &self.format) {
+            (Some((_, value)), _) => value,
+            (None, LocalSchemaFormat::Parsed(_)) => {
+                bytes.strip_prefix(&AVRO_SINGLE_OBJECT_MARKER)?.get(AVRO_FINGERPRINT_BYTES..)?
+            }
+            (None, LocalSchemaFormat::Protobuf(_)) => return None,
+        };
+        Some(self.decode_after_id(value))
     }
 
     /// What follows the id of a schema, as JSON.
@@ -210,6 +216,7 @@ impl UnorderedFiles {
         let paths: BTreeMap<&str, &str> =
             references.map(|one| (&*one.subject, &*one.subject)).collect();
         let all = names.iter().filter(|(name, _)| !paths.contains_key(*name)).chain(&paths);
+
         limits::TOTAL_SIZE
             .check(all.clone().map(|(_, subject)| self.files[*subject].schema.len()).sum())?;
         let others: Vec<_> = all
@@ -243,14 +250,14 @@ impl SchemaFiles {
         import_paths: &[PathBuf],
     ) -> Result<SchemaFiles, SchemaFileError> {
         let invalid = |reason: &str| SchemaFileError::invalid(path, reason);
-        let (UnorderedFiles { root, mut files }, removed_imports) = match kind
-            .or_else(|| type_of_file(path))
-        {
+        let kind = kind.or_else(|| type_of_file(path));
+        let (UnorderedFiles { root, mut files }, removed_imports) = match kind {
             Some(SchemaType::Protobuf) => protobuf::read_files(path, import_paths)?,
             Some(SchemaType::Json) => {
                 (neighbours::read_json_schema(path, import_paths)?, Vec::new())
             }
             Some(SchemaType::Avro) => {
+                // An Avro schema includes the types that it uses, so it has no imports.
                 let root = RawSchema::from_text(
                     SchemaType::Avro,
                     neighbours::read_avro(path, import_paths)?.to_string(),
@@ -259,16 +266,21 @@ impl SchemaFiles {
             }
             None => return Err(invalid("a schema's file ends with .avsc, .proto or .json")),
         };
+
         let mut subjects = BTreeMap::new();
         for SchemaReference { name, subject, .. } in
             files.values().flat_map(|file| &file.references)
         {
-            if subjects.insert(name, subject).is_some_and(|other| other != subject) {
+            if let Some(other) = subjects.insert(name, subject)
+                && other != subject
+            {
                 return Err(invalid(&format!(
                     "{name} stands for two files, which a registry confuses: rename one"
                 )));
             }
         }
+
+        // Each round takes a file whose references are all taken, so the root comes last.
         let mut imports = Vec::new();
         loop {
             let is_ready = |file: &RawSchema| {
@@ -276,14 +288,14 @@ impl SchemaFiles {
             };
             let next =
                 files.iter().find(|(_, file)| is_ready(file)).map(|(subject, _)| subject.clone());
-            let cycle = || {
-                invalid(
+            let Some(next) = next else {
+                return Err(invalid(
                     "its references form a cycle, which a registry cannot store: use it with \
                      --schema-file",
-                )
+                ));
             };
-            let (subject, file) =
-                files.remove_entry(&next.ok_or_else(cycle)?).expect("it was found");
+
+            let (subject, file) = files.remove_entry(&next).expect("it was found");
             if subject == root {
                 return Ok(SchemaFiles { imports, root: file, removed_imports });
             }
@@ -321,12 +333,14 @@ fn parse_avro(text: String, type_name: Option<&str>) -> Result<ParsedSchema, Str
     let raw = |schema| RawSchema::from_text(SchemaType::Avro, schema);
     let whole = ParsedSchema::parse(&mut raw(text.clone()), &[], false)?;
     let (Some(name), ParsedSchema::Avro(avro)) = (type_name, &whole) else { return Ok(whole) };
+
     let suffix = format!(".{name}");
     let mut found: Vec<&str> =
         avro.type_names().filter(|full| *full == name || full.ends_with(&suffix)).collect();
     if found.contains(&name) {
         found = vec![name];
     }
+
     match found.as_slice() {
         // A schema that is only a name refers to that type of its references.
         [only] => ParsedSchema::parse(

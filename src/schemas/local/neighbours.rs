@@ -38,6 +38,7 @@ impl Documents {
             Some(folder) if !folder.as_os_str().is_empty() => folder,
             _ => Path::new("."),
         };
+
         let near = [(own.to_owned(), false), (own.to_owned(), true), (own.join(".."), true)];
         let places = folders.iter().map(|folder| (folder.clone(), true)).chain(near);
         places
@@ -67,6 +68,7 @@ impl Documents {
             if limits::TOTAL_SIZE.check(size_bytes).is_err() {
                 break;
             }
+
             if let Ok(json) = Json::parse_with_comments(&text) {
                 documents.push((path, json));
             }
@@ -88,6 +90,7 @@ impl Documents {
                 if name.starts_with('.') || SKIPPED_FOLDERS.contains(&name.as_str()) {
                     continue;
                 }
+
                 let has_extension = path
                     .extension()
                     .is_some_and(|extension| extension.eq_ignore_ascii_case(self.extension));

@@ -176,6 +176,7 @@ pub(super) fn well_known_pool() -> &'static DescriptorPool {
         let additions = parser::parse("", WELL_KNOWN_ADDITIONS).expect("a test parses it").proto;
         let mut files: Vec<FileDescriptorProto> =
             DescriptorPool::global().file_descriptor_protos().cloned().collect();
+
         for file in &mut files {
             file.source_code_info = None;
             file.message_type.iter_mut().for_each(|message| extend_message(message, &additions));
@@ -184,6 +185,7 @@ pub(super) fn well_known_pool() -> &'static DescriptorPool {
                     additions.enum_type.iter().find(|it| it.name() == "SymbolVisibility").cloned(),
                 );
             }
+
             for declared in &mut file.enum_type {
                 let added = additions
                     .enum_type
@@ -194,6 +196,7 @@ pub(super) fn well_known_pool() -> &'static DescriptorPool {
                 declared.value.extend(added.cloned().collect::<Vec<_>>());
             }
         }
+
         let mut pool = DescriptorPool::new();
         pool.add_file_descriptor_protos(files).expect("a test resolves them");
         pool
@@ -201,6 +204,7 @@ pub(super) fn well_known_pool() -> &'static DescriptorPool {
     &POOL
 }
 
+/// Adds to a well-known message what `additions` declares under its name.
 fn extend_message(message: &mut DescriptorProto, additions: &FileDescriptorProto) {
     if message.name().ends_with("Options") {
         // Google's own options.
@@ -210,6 +214,7 @@ fn extend_message(message: &mut DescriptorProto, additions: &FileDescriptorProto
             options: None,
         });
     }
+
     if let Some(added) = additions.message_type.iter().find(|added| added.name == message.name) {
         message.field.extend_from_slice(&added.field);
         message.nested_type.extend_from_slice(&added.nested_type);
@@ -223,6 +228,7 @@ fn extend_message(message: &mut DescriptorProto, additions: &FileDescriptorProto
 pub(super) fn well_known_name(message: &MessageDescriptor) -> Option<&str> {
     let name = message.full_name().strip_prefix("google.protobuf.")?;
     let known = well_known_pool().get_message_by_name(message.full_name())?;
+
     let is_same = message.fields().len() == known.fields().len()
         && message.fields().zip(known.fields()).all(|(one, other)| {
             let one = one.field_descriptor_proto();

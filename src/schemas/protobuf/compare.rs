@@ -35,6 +35,7 @@ impl ProtobufSchema {
             incompatibilities: Vec::new(),
             work: 0,
         };
+
         let old = writer.file.package_name();
         let new = self.file.package_name();
         if old != new {
@@ -44,6 +45,7 @@ impl ProtobufSchema {
             );
             checker.add_incompatibility("PACKAGE_CHANGED", "/", reason);
         }
+
         checker.compare_messages(
             writer.file.messages().collect(),
             self.file.messages().collect(),
@@ -124,6 +126,8 @@ impl ProtoCompatChecker<'_> {
         }
     }
 
+    /// Queues the messages of one scope that both schemas have, and reports those that the reader
+    /// lacks.
     fn compare_messages(
         &mut self,
         old: Vec<MessageDescriptor>,
@@ -133,6 +137,7 @@ impl ProtoCompatChecker<'_> {
         self.work += old.len() + new.len();
         let new: HashMap<&str, &MessageDescriptor> =
             new.iter().map(|message| (message.name(), message)).collect();
+
         for message in old.iter().filter(|message| !message.is_map_entry()) {
             let at = format!("{at}/{}", message.name());
             match new.get(message.name()) {
@@ -150,6 +155,7 @@ impl ProtoCompatChecker<'_> {
         }
     }
 
+    /// Compares the fields of two messages by their numbers, and queues their nested messages.
     fn compare_message(&mut self, old: &MessageDescriptor, new: &MessageDescriptor, at: &str) {
         let by_number = |message: &MessageDescriptor| -> BTreeMap<u32, FieldDescriptor> {
             message.fields().map(|field| (field.number(), field)).collect()
@@ -158,6 +164,7 @@ impl ProtoCompatChecker<'_> {
         let after = by_number(new);
         self.work += before.len() + after.len() + new.oneofs().len();
         self.compare_oneofs(&before, new, at);
+
         // The removal of a complete `oneof` is compatible.
         let kept = before
             .values()
@@ -165,6 +172,7 @@ impl ProtoCompatChecker<'_> {
             .filter_map(oneof_name);
         let remaining_oneofs: HashSet<String> =
             kept.chain(new.oneofs().map(|it| it.name().to_owned())).collect();
+
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         for (number, field) in &before {
             let at = format!("{at}/{number}");
@@ -184,6 +192,7 @@ impl ProtoCompatChecker<'_> {
                 self.add_incompatibility("ONEOF_FIELD_REMOVED", &at, reason);
             }
         }
+
         for (number, field) in after
             .iter()
             .filter(|(number, field)| field.is_required() && !before.contains_key(*number))
@@ -192,10 +201,11 @@ impl ProtoCompatChecker<'_> {
                 format!("{reader} requires the field {}, which {writer} lacks", field.name());
             self.add_incompatibility("REQUIRED_FIELD_ADDED", &format!("{at}/{number}"), reason);
         }
+
         self.compare_messages(old.child_messages().collect(), new.child_messages().collect(), at);
     }
 
-    /// Fields that could all be set at once, and now share a `oneof`.
+    /// Reports fields that could all be set at once, and now share a `oneof`.
     fn compare_oneofs(
         &mut self,
         before: &BTreeMap<u32, FieldDescriptor>,
@@ -205,6 +215,8 @@ impl ProtoCompatChecker<'_> {
         for choice in new.oneofs().filter(|choice| !choice.is_synthetic()) {
             let known: Vec<&FieldDescriptor> =
                 choice.fields().filter_map(|field| before.get(&field.number())).collect();
+
+            // The origin of a field is its earlier `oneof`, or else the field itself.
             let mut origins: Vec<String> = known
                 .iter()
                 .map(|field| oneof_name(field).unwrap_or_else(|| format!("/{}", field.number())))
@@ -212,6 +224,7 @@ impl ProtoCompatChecker<'_> {
             let moved = known.iter().filter(|field| oneof_name(field).is_none()).count();
             origins.sort();
             origins.dedup();
+
             if origins.len() > 1 {
                 let kind = if moved > 1 {
                     "MULTIPLE_FIELDS_MOVED_TO_ONEOF"
@@ -227,21 +240,21 @@ impl ProtoCompatChecker<'_> {
         }
     }
 
+    /// Compares the types and labels of two fields with the same number.
     fn compare_field(&mut self, old: &FieldDescriptor, new: &FieldDescriptor, at: &str) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let name = new.name();
         let before = old.kind();
         let after = new.kind();
+
         if old.is_map() != new.is_map()
-            || (wire_type_group(&before) == ProtobufEncodingClass::Message)
-                != (wire_type_group(&after) == ProtobufEncodingClass::Message)
+            || before.as_message().is_some() != after.as_message().is_some()
         {
-            return self.add_incompatibility(
-                "FIELD_KIND_CHANGED",
-                at,
-                format!("{name} is a message or a map in one of the schemas alone"),
-            );
+            let reason = format!("{name} is a message or a map in one of the schemas alone");
+            self.add_incompatibility("FIELD_KIND_CHANGED", at, reason);
+            return;
         }
+
         if let (Kind::Message(one), Kind::Message(other)) = (&before, &after) {
             if old.is_map() {
                 self.compare_field(
@@ -266,17 +279,20 @@ impl ProtoCompatChecker<'_> {
             }
             return;
         }
+
         if wire_type_group(&before) != wire_type_group(&after) {
             let reason = format!(
                 "{name} is written as {before:?} by {writer}, and {reader} reads {after:?}"
             );
-            return self.add_incompatibility("FIELD_SCALAR_KIND_CHANGED", at, reason);
+            self.add_incompatibility("FIELD_SCALAR_KIND_CHANGED", at, reason);
+            return;
         }
-        let labels = (explicit_label(old), explicit_label(new));
+
+        // Repeated numbers can be packed, but strings and bytes have one encoding with any label.
         if wire_type_group(&after) != ProtobufEncodingClass::Text
-            && labels.0.is_some()
-            && labels.1.is_some()
-            && labels.0 != labels.1
+            && let Some(old_label) = explicit_label(old)
+            && let Some(new_label) = explicit_label(new)
+            && old_label != new_label
         {
             self.add_incompatibility(
                 "FIELD_NUMERIC_LABEL_CHANGED",

@@ -34,45 +34,46 @@ pub(super) struct UnresolvedFile {
 }
 
 impl UnresolvedFile {
+    /// Parses source text or a descriptor in Base64, and gives the file this name.
+    ///
     /// # Errors
     /// Why the text is neither a source file nor a descriptor.
     pub(crate) fn parse(name: &str, text: &str) -> Result<UnresolvedFile, String> {
         // No source is a single word.
-        let bytes = (!text.contains([' ', '\n', ';']))
-            .then(|| BASE64_STANDARD.decode(text.trim()).ok())
-            .flatten();
-        let Some(bytes) = bytes else {
-            let parser::ParsedProtoFile { proto, edition_source, violation } =
-                parser::parse(name, text)?;
-            let bytes = proto.encode_to_vec();
-            return Ok(UnresolvedFile {
-                proto,
-                bytes,
-                edition_source,
-                is_descriptor: false,
-                violation,
-            });
-        };
+        let is_single_word = !text.contains([' ', '\n', ';']);
+        if is_single_word && let Ok(bytes) = BASE64_STANDARD.decode(text.trim()) {
+            return UnresolvedFile::from_descriptor(name, &bytes);
+        }
+
+        let parser::ParsedProtoFile { proto, edition_source, violation } =
+            parser::parse(name, text)?;
+        let bytes = proto.encode_to_vec();
+        Ok(UnresolvedFile { proto, bytes, edition_source, is_descriptor: false, violation })
+    }
+
+    /// Decodes a descriptor under a new name, and converts it if it has an edition.
+    fn from_descriptor(name: &str, bytes: &[u8]) -> Result<UnresolvedFile, String> {
         let named =
             FileDescriptorProto { name: Some(name.to_owned()), ..FileDescriptorProto::default() };
-        let mut bytes = replace_fields(&bytes, &[NAME_FIELD, SOURCE_INFO_FIELD], &named)?;
+        let mut bytes = replace_fields(bytes, &[NAME_FIELD, SOURCE_INFO_FIELD], &named)?;
         let mut proto = FileDescriptorProto::decode(bytes.as_slice())
             .map_err(|error| format_error_chain(&error))?;
         if proto == named {
             return Err("there is no message in it".to_owned());
         }
-        let edition_source = (proto.syntax() == "editions")
-            .then(|| decode_edition_descriptor(&bytes))
-            .transpose()?;
+
+        let edition_source = match proto.syntax.as_deref() {
+            None | Some("proto2" | "proto3") => None,
+            Some("editions") => Some(decode_edition_descriptor(&bytes)?),
+            Some(syntax) => {
+                return Err(format!(
+                    "the syntax {syntax:?} is unknown: proto2, proto3 and editions are known"
+                ));
+            }
+        };
         if let Some(source) = &edition_source {
             proto = parser::convert_edition_file(source, false)?.0;
             bytes = proto.encode_to_vec();
-        } else if let Some(syntax) =
-            proto.syntax.as_deref().filter(|it| !matches!(*it, "proto2" | "proto3"))
-        {
-            return Err(format!(
-                "the syntax {syntax:?} is unknown: proto2, proto3 and editions are known"
-            ));
         }
         Ok(UnresolvedFile { proto, bytes, edition_source, is_descriptor: true, violation: None })
     }
@@ -111,6 +112,7 @@ pub(super) fn replace_json_names(
         let items = message.get_field_by_name_mut(list).and_then(Value::as_list_mut);
         items.into_iter().flatten().filter_map(Value::as_message_mut)
     }
+
     fn copy(parent: &mut DynamicMessage, list: &str, messages: &[DescriptorProto]) {
         for (to, from) in items(parent, list).zip(messages) {
             for (to, from) in items(to, "field").zip(&from.field) {
@@ -121,6 +123,7 @@ pub(super) fn replace_json_names(
             copy(to, "nested_type", &from.nested_type);
         }
     }
+
     let kind = FileDescriptorProto::default().descriptor();
     let mut file =
         DynamicMessage::decode(kind, bytes).map_err(|error| format_error_chain(&error))?;
@@ -153,6 +156,7 @@ fn uninterpret_features(message: &mut DynamicMessage) {
         }
         return;
     };
+
     let options = features.fields().filter_map(|(feature, value)| {
         let value = feature.kind().as_enum()?.get_value(value.as_enum_number()?)?;
         let part = |name: &str| NamePart { name_part: name.to_owned(), is_extension: false };

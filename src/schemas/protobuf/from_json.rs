@@ -22,7 +22,7 @@ fn mismatch_error<T>(reason: String) -> ParseResult<T> {
     Err(SchemaMismatchError::new(reason))
 }
 
-/// Converts a message.
+/// Converts a message, from an object or from the special notation of a well-known type.
 ///
 /// # Errors
 /// What does not fit, and why.
@@ -32,6 +32,7 @@ pub(super) fn parse_message(
 ) -> ParseResult<DynamicMessage> {
     let name = well_known_name(descriptor).unwrap_or_default();
     let mut message = DynamicMessage::new(descriptor.clone());
+
     match (name, json) {
         ("Any", Json::Object(fields)) => parse_any(&mut message, fields)?,
         ("Timestamp", Json::Text(text)) => {
@@ -64,6 +65,7 @@ pub(super) fn parse_message(
             message.set_field(&only, parse_field(&only, json)?);
         }
         ("Value", json) => {
+            // The numbers of the fields of `google.protobuf.Value`.
             let number = match json {
                 Json::Null => 1,
                 Json::Number(_) => 2,
@@ -93,13 +95,13 @@ pub(super) fn field_for_key(message: &MessageDescriptor, key: &str) -> Option<Fi
     message.get_field_by_json_name(key).or_else(|| message.get_field_by_name(key))
 }
 
+/// Sets a field or an extension of the message for each member of an object.
 fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseResult<()> {
     use prost_reflect::ReflectMessage;
     let descriptor = message.descriptor();
     let mut seen = HashSet::new();
     for (name, json) in members {
-        let found = field_for_key(&descriptor, name);
-        let Some(found) = found else {
+        let Some(found) = field_for_key(&descriptor, name) else {
             let Some(extension) = descriptor.get_extension_by_json_name(name) else {
                 return mismatch_error(format!("{} has no field {name}", descriptor.full_name()));
             };
@@ -112,50 +114,53 @@ fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> Par
                 .set_extension(&extension, value.map_err(|error| error.with_parent_field(name))?);
             continue;
         };
-        let is_value = |kind: Kind| match kind {
+
+        // Null leaves a field unset, unless its type has a value for null.
+        let has_null = |kind: Kind| match kind {
             Kind::Message(kind) => kind.full_name() == "google.protobuf.Value",
             Kind::Enum(kind) => kind.full_name() == "google.protobuf.NullValue",
             _ => false,
         };
-        if *json == Json::Null && (found.is_list() || found.is_map() || !is_value(found.kind())) {
+        if *json == Json::Null && (found.is_list() || found.is_map() || !has_null(found.kind())) {
             continue;
         }
+
         if !seen.insert(found.number()) {
             return mismatch_error(format!("the field {name} is there twice"));
         }
-        let choice = found.containing_oneof().filter(|choice| !choice.is_synthetic());
-        if let Some(choice) =
-            choice.filter(|choice| choice.fields().any(|other| message.has_field(&other)))
+        if let Some(oneof) = found.containing_oneof()
+            && !oneof.is_synthetic()
+            && oneof.fields().any(|other| message.has_field(&other))
         {
-            return mismatch_error(format!("of {} one field alone may be there", choice.name()));
+            return mismatch_error(format!("of {} one field alone may be there", oneof.name()));
         }
+
         let value = parse_field(&found, json).map_err(|error| error.with_parent_field(name))?;
         message.set_field(&found, value);
     }
     Ok(())
 }
 
+/// Fills an `Any` from `@type` and the other members: the fields of that type, or a single `value`.
 fn parse_any(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseResult<()> {
     use prost_reflect::ReflectMessage;
-    let Some(url) =
-        members.iter().find_map(|(name, value)| value.as_str().filter(|_| name == "@type"))
-    else {
-        return if members.is_empty() {
-            Ok(())
-        } else {
-            mismatch_error("an Any names its type in `@type`".to_owned())
-        };
+    if members.is_empty() {
+        return Ok(());
+    }
+
+    let mut types = members.iter().filter(|(name, _)| name == "@type");
+    let Some(url) = types.find_map(|(_, value)| value.as_str()) else {
+        return mismatch_error("an Any names its type in `@type`".to_owned());
     };
+
     let rest: Vec<(String, Json)> =
         members.iter().filter(|(name, _)| name != "@type").cloned().collect();
     let only = match rest.as_slice() {
         [(name, value)] if name == "value" => Some(value),
         _ => None,
     };
-    let bytes = match (
-        message.descriptor().parent_pool().get_message_by_name(type_name_from_url(url)),
-        only,
-    ) {
+    let known = message.descriptor().parent_pool().get_message_by_name(type_name_from_url(url));
+    let bytes = match (known, only) {
         (Some(known), Some(value)) if known.package_name() == "google.protobuf" => {
             self::parse_message(&known, value)?.encode_to_vec().into()
         }
@@ -171,6 +176,7 @@ fn parse_any(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseR
         (None, Some(Json::Text(text))) => decode_base64(text)?,
         (None, _) => return mismatch_error(format!("its schema does not know {url}")),
     };
+
     message.set_field_by_name("type_url", Value::String(url.to_owned()));
     message.set_field_by_name("value", Value::Bytes(bytes));
     Ok(())
@@ -178,11 +184,11 @@ fn parse_any(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseR
 
 /// `user.displayName` as `user.display_name`.
 fn to_snake_case(path: &str) -> String {
-    let convert = |convert: char| {
-        if convert.is_ascii_uppercase() {
-            format!("_{}", convert.to_ascii_lowercase())
+    let convert = |ch: char| {
+        if ch.is_ascii_uppercase() {
+            format!("_{}", ch.to_ascii_lowercase())
         } else {
-            convert.to_string()
+            ch.to_string()
         }
     };
     path.trim().chars().map(convert).collect()
@@ -204,6 +210,7 @@ fn parse_list(kind: &Kind, json: &Json) -> ParseResult<Value> {
     let Json::List(items) = json else {
         return mismatch_error(format!("found {}, expected a list", json.type_name()));
     };
+
     let item = |(index, json): (usize, &Json)| {
         parse_singular_value(kind, json)
             .map_err(|error| error.with_parent_field(&index.to_string()))
@@ -211,6 +218,7 @@ fn parse_list(kind: &Kind, json: &Json) -> ParseResult<Value> {
     items.iter().enumerate().map(item).collect::<ParseResult<Vec<Value>>>().map(Value::List)
 }
 
+/// Converts the value of a field, which is a list, a map or a single value.
 fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
     if field.is_list() {
         return parse_list(&field.kind(), json);
@@ -218,6 +226,7 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
     if !field.is_map() {
         return parse_singular_value(&field.kind(), json);
     }
+
     let Json::Object(members) = json else {
         return mismatch_error(format!("found {}, expected a map", json.type_name()));
     };
@@ -225,6 +234,7 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
     let entry = kind.as_message().expect("a map's entries are messages");
     let keys = entry.map_entry_key_field().kind();
     let values = entry.map_entry_value_field().kind();
+
     let mut entries = HashMap::with_capacity(members.len());
     for (name, json) in members {
         let inside = |error: SchemaMismatchError| error.with_parent_field(name);
@@ -235,7 +245,8 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
                 .into_map_key()
                 .expect("it is one"),
         };
-        if entries.insert(key, parse_singular_value(&values, json).map_err(inside)?).is_some() {
+        let value = parse_singular_value(&values, json).map_err(inside)?;
+        if entries.insert(key, value).is_some() {
             return mismatch_error(format!("the key {name} is there twice"));
         }
     }
@@ -249,8 +260,10 @@ fn parse_integer<T: std::str::FromStr>(json: &Json) -> Option<T> {
         Json::Number(number) => number.as_str().parse().ok().or_else(|| {
             // Floats are exact up to here.
             const EXACT: f64 = 9_007_199_254_740_992.0;
-            let value = Some(number.to_f64())
-                .filter(|value| number.is_integer() && value.abs() <= EXACT)?;
+            let value = number.to_f64();
+            if !number.is_integer() || value.abs() > EXACT {
+                return None;
+            }
             format!("{value:.0}").parse().ok()
         }),
         _ => None,
@@ -265,6 +278,8 @@ fn parse_float(json: &Json) -> Option<f64> {
     }
 }
 
+/// Converts one value of a type. Numbers can also be texts, and values of enums can also be
+/// numbers.
 fn parse_singular_value(kind: &Kind, json: &Json) -> ParseResult<Value> {
     let value = match (kind, json) {
         (Kind::Double, json) => parse_float(json).map(Value::F64),
@@ -295,6 +310,7 @@ fn parse_singular_value(kind: &Kind, json: &Json) -> ParseResult<Value> {
         (Kind::Message(inner), json) => Some(Value::Message(parse_message(inner, json)?)),
         _ => None,
     };
+
     value.ok_or_else(|| {
         SchemaMismatchError::new(format!("found {}, expected {kind:?}", json.type_name()))
     })

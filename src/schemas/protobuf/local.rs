@@ -43,6 +43,7 @@ pub(crate) fn read_files(
     let SourceFiles { root, mut files, missing } = read_source_files(path, import_paths)?;
     // Registries have these themselves.
     files.retain(|name, _| builtin::builtin_proto_source(name).is_none());
+
     let names: BTreeSet<String> = files.keys().cloned().collect();
     let to_schema = |(name, ProtoFile { text, imports })| {
         let reference = |name: String| SchemaReference { subject: name.clone(), name, version: 1 };
@@ -76,6 +77,7 @@ fn read_source_files(
         .chain(absolute.ancestors().skip(1))
         .chain([Path::new(".")]);
     let folders: Vec<&Path> = folders.collect();
+
     // No import has such a name, since imports are relative.
     let root = absolute.to_string_lossy().into_owned();
     let mut files = BTreeMap::new();
@@ -86,11 +88,13 @@ fn read_source_files(
         if files.contains_key(&name) {
             continue;
         }
+
         let invalid = |reason| SchemaFileError::invalid(&path, reason);
         limits::REFERENCES.check(files.len()).map_err(invalid)?;
         let mut text = read_schema_text(&path)?;
         size_bytes += text.len();
         limits::TOTAL_SIZE.check(size_bytes).map_err(invalid)?;
+
         let mut imports = parser::parse(&name, &text).map_err(invalid)?.proto.dependency;
         let mut not_found = Vec::new();
         for import in imports.iter().filter(|import| !is_google_protobuf_file(import)) {
@@ -102,6 +106,7 @@ fn read_source_files(
                 None => {}
             }
         }
+
         // buf keeps dependencies outside the project, and most of them only declare options.
         if !not_found.is_empty() {
             text = rewrite::remove_imports_and_options(&text, &not_found).map_err(invalid)?;
@@ -110,8 +115,11 @@ fn read_source_files(
         }
         files.insert(name, ProtoFile { text, imports });
     }
+
     missing.sort();
     missing.dedup();
+
+    // If the files do not resolve without the missing imports, these probably declare a type.
     if !missing.is_empty()
         && let Err(reason) = resolve_files(&files)
     {
@@ -153,6 +161,7 @@ pub(crate) fn load_descriptor_set(
     limits::REFERENCES.check(set.len() - 1)?;
     let files: BTreeMap<String, ProtoFile> =
         set.into_iter().filter(|(name, _)| !is_google_protobuf_file(name)).collect();
+
     let imported: BTreeSet<&str> =
         files.values().flat_map(|file| &file.imports).map(String::as_str).collect();
     let is_missing = |name: &&&str| {
@@ -165,6 +174,7 @@ pub(crate) fn load_descriptor_set(
             "the import {missing} is not in it: run protoc with --include_imports"
         ));
     }
+
     let roots: Vec<&str> =
         files.keys().map(String::as_str).filter(|name| !imported.contains(name)).collect();
     select_message(&files, &roots, message)
@@ -181,6 +191,7 @@ fn split_descriptor_set(mut bytes: &[u8]) -> Option<Vec<(String, ProtoFile)>> {
             skip_field(wire_type, field, &mut bytes, DecodeContext::default()).ok()?;
             continue;
         }
+
         let mut encoded = Vec::new();
         encoding::bytes::merge(wire_type, &mut encoded, &mut bytes, DecodeContext::default())
             .ok()?;
@@ -216,6 +227,7 @@ fn sort_by_imports(files: &BTreeMap<String, ProtoFile>) -> Result<Vec<(&str, &st
                 format_choices(left.keys().copied().filter(is_imported))
             ));
         }
+
         for (name, _) in &ready {
             left.remove(name);
         }
@@ -226,11 +238,9 @@ fn sort_by_imports(files: &BTreeMap<String, ProtoFile>) -> Result<Vec<(&str, &st
 
 /// A schema whose pool has all files. Its own file is a placeholder.
 fn resolve_files(files: &BTreeMap<String, ProtoFile>) -> Result<ProtobufSchema, String> {
-    Ok(ProtobufSchema::parse(
-        "syntax = \"proto3\"; message KafkariumSchemaFile {}",
-        &sort_by_imports(files)?,
-    )?
-    .0)
+    let placeholder = "syntax = \"proto3\"; message KafkariumSchemaFile {}";
+    let (schema, _) = ProtobufSchema::parse(placeholder, &sort_by_imports(files)?)?;
+    Ok(schema)
 }
 
 /// The message type with a name, which may lack its package. Without a name, the only one that
@@ -249,6 +259,7 @@ fn select_message(
     let names = |messages: &[MessageDescriptor]| {
         format_choices(messages.iter().map(MessageDescriptor::full_name))
     };
+
     let candidates = match name.map(|name| name.trim_start_matches('.')) {
         None => declared.clone(),
         Some(name) => {
@@ -257,10 +268,13 @@ fn select_message(
                 message.full_name().ends_with(&suffix)
                     && files.contains_key(message.parent_file().name())
             };
-            let by_suffix = || pool.all_messages().filter(is_candidate).collect();
-            pool.get_message_by_name(name).map_or_else(by_suffix, |exact| vec![exact])
+            match pool.get_message_by_name(name) {
+                Some(exact) => vec![exact],
+                None => pool.all_messages().filter(is_candidate).collect(),
+            }
         }
     };
+
     match (candidates.as_slice(), name) {
         ([only], _) => Ok(ProtobufMessageType(only.clone())),
         ([], Some(name)) if !declared.is_empty() => {

@@ -30,6 +30,7 @@ impl ProtobufMessageType {
         };
         let message = DynamicMessage::decode(self.0.clone(), bytes);
         let message = message.map_err(|error| invalid(format_error_chain(&error)))?;
+
         let mut unknown = BTreeSet::new();
         collect_unknown_fields(&message, &mut Vec::new(), &mut unknown);
         if !unknown.is_empty()
@@ -41,6 +42,7 @@ impl ProtobufMessageType {
                 Vec::from_iter(unknown).join(", ")
             )));
         }
+
         let mut text = to_json::to_json(&message, bytes.len()).map_err(SchemaMismatchError::new)?;
         if !unknown.is_empty() && text.ends_with('}') {
             text.pop();
@@ -99,6 +101,7 @@ fn collect_unknown_fields(
         let parents: String = path.iter().flat_map(|parent| [parent.name(), "."]).collect();
         found.insert(format!("{parents}{}", field.number()));
     }
+
     for (field, value) in message.fields() {
         path.push(field);
         let items = value

@@ -109,6 +109,7 @@ impl ProtobufSchema {
             name.insert(0, '_');
         }
         let main = UnresolvedFile::parse(&name, text)?;
+
         // Google's own files replace references with their names.
         let others = others
             .iter()
@@ -117,13 +118,19 @@ impl ProtobufSchema {
             UnresolvedFile::parse(name, text).map_err(|reason| format!("{name}: {reason}"))
         });
         let others = others.collect::<Result<Vec<UnresolvedFile>, String>>()?;
+
         let schema = ProtobufSchema::resolve(&main, &others)?;
-        let source = (main.is_descriptor && main.edition_source.is_none())
-            .then(|| schema.source_if_round_trips(&others))
-            .flatten();
-        Ok((schema, source.unwrap_or_else(|| text.to_owned())))
+        if main.is_descriptor
+            && main.edition_source.is_none()
+            && let Some(source) = schema.source_if_round_trips(&others)
+        {
+            return Ok((schema, source));
+        }
+        Ok((schema, text.to_owned()))
     }
 
+    /// Resolves the names of a file and its imports, and notes the first rule of protoc that the
+    /// file breaks.
     fn resolve(main: &UnresolvedFile, others: &[UnresolvedFile]) -> Result<ProtobufSchema, String> {
         let mut pool = ProtoPoolBuilder::for_files(others.iter().chain([main]));
         for other in others {
@@ -132,6 +139,7 @@ impl ProtobufSchema {
                 pool.add_file(other, false).map_err(|reason| format!("{name}: {reason}"))?;
             }
         }
+
         let file = pool.add_file(main, true)?;
         let violation =
             main.violation.clone().or_else(|| validate::validate(&file, main, &pool).err());
@@ -193,6 +201,7 @@ impl ProtobufSchema {
     pub fn decode_to_json(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
         let file = self.message_defining_file();
         let (message, bytes) = split_message_type(&file, file.messages().next(), bytes)?;
+
         let name = message.full_name().to_owned();
         let message = DynamicMessage::decode(message, bytes);
         let message = message.map_err(|error| {
@@ -227,9 +236,10 @@ fn split_message_type<'b>(
 ) -> Result<(MessageDescriptor, &'b [u8]), SchemaMismatchError> {
     // The number of up to three indexes would be the tag of field 0, which no message has.
     let may_be_message = bytes.first().is_none_or(|first| *first >= 8);
-    read_message_type(file, bytes).or_else(|error| {
-        default.filter(|_| may_be_message).map(|message| (message, bytes)).ok_or(error)
-    })
+    match (read_message_type(file, bytes), default) {
+        (Err(_), Some(message)) if may_be_message => Ok((message, bytes)),
+        (result, _) => result,
+    }
 }
 
 /// The message type that the indexes of a record name, and the rest of the record.
@@ -243,10 +253,13 @@ fn read_message_type<'b>(
             "a message does not stand in {count} others"
         )));
     }
-    let mut indexes = vec![0; usize::from(count == 0)];
+
+    // A count of zero is the short form for the first message.
+    let mut indexes = if count == 0 { vec![0] } else { Vec::new() };
     for _ in 0..count {
         indexes.push(read_message_index(&mut bytes)?);
     }
+
     let mut found: Option<MessageDescriptor> = None;
     for index in &indexes {
         let index = usize::try_from(*index).unwrap_or(usize::MAX);

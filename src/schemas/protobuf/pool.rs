@@ -55,6 +55,7 @@ impl ProtoPoolBuilder {
                         || known.get_enum_by_name(&name).is_some()
                 })
         });
+
         let pool = if redefines { DescriptorPool::new() } else { known.clone() };
         ProtoPoolBuilder { pool, ..ProtoPoolBuilder::default() }
     }
@@ -87,6 +88,7 @@ impl ProtoPoolBuilder {
             .iter()
             .filter(|declared| declares_closed_enums(options!(declared)).unwrap_or(is_closed));
         self.closed_enums.extend(closed.map(|declared| qualified_name(scope, declared.name())));
+
         for message in messages {
             let scope = qualified_name(scope, message.name());
             self.add_closed_enums(&scope, (&message.enum_type, &message.nested_type), is_closed);
@@ -106,12 +108,32 @@ impl ProtoPoolBuilder {
         let proto = &file.proto;
         let name = file.proto.name();
         self.work.add_file(proto)?;
+
         for imported in &proto.dependency {
             if imported == name {
                 return Err(format!("{name} imports itself"));
             }
             self.add_builtin(imported)?;
         }
+
+        let bytes = self.adapt_file(file, is_main)?;
+        // The pool panics over a `descriptor.proto` whose options have other types than Google's.
+        let added = catch_unwind(AssertUnwindSafe(|| {
+            self.pool.decode_file_descriptor_proto(bytes.as_slice())
+        }));
+        added
+            .map_err(|_| "its declarations contradict each other")?
+            .map_err(|error| format_error_chain(&error))?;
+
+        let added = self.pool.get_file_by_name(name).ok_or("its file is not there")?;
+        added.messages().try_for_each(|message| check_map_entries(&message))?;
+        Ok(added)
+    }
+
+    /// The encoded file with the changes that this module's header lists. Notes which of its enums
+    /// are closed, because its syntax in the pool may not show that.
+    fn adapt_file(&mut self, file: &UnresolvedFile, is_main: bool) -> Result<Vec<u8>, String> {
+        let proto = &file.proto;
         let head =
             FileDescriptorProto { dependency: self.visible_files(proto)?, ..Default::default() };
         let mut removed = vec![DEPENDENCY_FIELD];
@@ -121,8 +143,9 @@ impl ProtoPoolBuilder {
         if proto.syntax() == "proto3" && proto.message_type.iter().any(has_similar_field_names) {
             removed.push(SYNTAX_FIELD);
         }
+
         if file.edition_source.is_some() || removed.contains(&SYNTAX_FIELD) {
-            self.converted.insert(name.to_owned());
+            self.converted.insert(proto.name().to_owned());
         }
         if let Some(source) = &file.edition_source {
             let is_closed = declares_closed_enums(options!(source)).unwrap_or(false);
@@ -132,28 +155,22 @@ impl ProtoPoolBuilder {
                 is_closed,
             );
         }
+
         let mut bytes = replace_fields(&file.bytes, &removed, &head)?;
         if proto.message_type.iter().any(has_nested_json_conflict) {
             let mut messages = proto.message_type.clone();
             messages.iter_mut().for_each(separate_json_names);
             bytes = replace_json_names(&bytes, &messages)?;
         }
-        // It panics over a `descriptor.proto` whose options have other types than Google's.
-        let added = catch_unwind(AssertUnwindSafe(|| {
-            self.pool.decode_file_descriptor_proto(bytes.as_slice())
-        }));
-        added
-            .map_err(|_| "its declarations contradict each other")?
-            .map_err(|error| format_error_chain(&error))?;
-        let added = self.pool.get_file_by_name(name).ok_or("its file is not there")?;
-        added.messages().try_for_each(|message| check_map_entries(&message))?;
-        Ok(added)
+        Ok(bytes)
     }
 
+    /// Adds the built-in file with this name, if there is one and the pool lacks it.
     fn add_builtin(&mut self, name: &str) -> Result<(), String> {
         if self.contains(name) {
             return Ok(());
         }
+
         if let Some(known) = well_known_pool().get_file_by_name(name) {
             let proto = known.file_descriptor_proto().clone();
             let bytes = proto.encode_to_vec();
@@ -180,13 +197,18 @@ impl ProtoPoolBuilder {
         let mut exports = BTreeSet::new();
         for (index, imported) in (0..).zip(&file.dependency) {
             let is_public = file.public_dependency.contains(&index);
-            exports.extend(is_public.then(|| imported.clone()));
+            if is_public {
+                exports.insert(imported.clone());
+            }
             for name in self.exports.get(imported).into_iter().flatten() {
                 self.work.add(STEPS_PER_LOOKUP + name.len())?;
                 indirect.insert(name.clone());
-                exports.extend(is_public.then(|| name.clone()));
+                if is_public {
+                    exports.insert(name.clone());
+                }
             }
         }
+
         self.exports.insert(file.name().to_owned(), exports);
         Ok(file.dependency.iter().cloned().chain(indirect).collect())
     }
@@ -226,10 +248,16 @@ fn declares_closed_enums(options: &[UninterpretedOption]) -> Option<bool> {
 /// Whether two fields of a message have the same name in JSON, or the same default for it.
 fn has_json_conflict(message: &DescriptorProto, by_default: bool) -> bool {
     let mut seen = HashSet::new();
-    !message.field.iter().all(|field| {
-        let custom = field.json_name.clone().filter(|_| !by_default);
-        seen.insert(custom.unwrap_or_else(|| default_json_name(field.name())))
-    })
+    for field in &message.field {
+        let name = match &field.json_name {
+            Some(custom) if !by_default => custom.clone(),
+            _ => default_json_name(field.name()),
+        };
+        if !seen.insert(name) {
+            return true;
+        }
+    }
+    false
 }
 
 fn has_nested_json_conflict(message: &DescriptorProto) -> bool {
@@ -242,16 +270,17 @@ fn has_nested_json_conflict(message: &DescriptorProto) -> bool {
 /// not enough.
 fn separate_json_names(message: &mut DescriptorProto) {
     let mut counts = HashMap::<String, usize>::new();
-    message
-        .field
-        .iter()
-        .for_each(|field| *counts.entry(default_json_name(field.name())).or_default() += 1);
+    for field in &message.field {
+        *counts.entry(default_json_name(field.name())).or_default() += 1;
+    }
+
     for field in &mut message.field {
         let default = default_json_name(field.name());
         if counts[&default] > 1 && field.json_name.as_ref().is_none_or(|name| *name == default) {
             field.json_name = field.name.clone();
         }
     }
+
     if has_json_conflict(message, false) {
         message.field.iter_mut().for_each(|field| field.json_name = field.name.clone());
     }
@@ -277,5 +306,6 @@ fn check_map_entries(message: &MessageDescriptor) -> Result<(), String> {
             ));
         }
     }
+
     message.child_messages().try_for_each(|nested| check_map_entries(&nested))
 }

@@ -38,15 +38,18 @@ impl ProtoSourceWriter {
     }
 }
 
+/// The source of a schema's own file, with the syntax and the imports as they were written.
 pub(super) fn format_file(schema: &ProtobufSchema) -> String {
     let descriptor = &schema.file;
     let file = schema.file.file_descriptor_proto();
     let is_proto3 = schema.syntax.as_deref() == Some("proto3");
     let mut out = ProtoSourceWriter { text: String::new(), depth: 0, is_proto3 };
+
     out.write_line(&format!("syntax = \"{}\";", if is_proto3 { "proto3" } else { "proto2" }));
     if !file.package().is_empty() {
         out.write_line(&format!("package {};", file.package()));
     }
+
     for (index, name) in schema.dependency.iter().enumerate() {
         let has =
             |indexes: &[i32]| indexes.iter().any(|other| usize::try_from(*other) == Ok(index));
@@ -59,6 +62,7 @@ pub(super) fn format_file(schema: &ProtobufSchema) -> String {
         };
         out.write_line(&format!("import {modifier}{};", quote_string(name.as_bytes())));
     }
+
     out.write_options(&descriptor.options());
     descriptor.messages().for_each(|inner| write_message(&inner, &mut out));
     descriptor.enums().for_each(|inner| write_enum(&inner, &mut out));
@@ -93,6 +97,7 @@ fn collect_options(options: &DynamicMessage, prefix: &str, found: &mut Vec<Strin
     {
         collect_option(&format!("{prefix}{}", field.name()), value, &field.kind(), found);
     }
+
     for (extension, value) in options.extensions() {
         collect_option(
             &format!("{prefix}(.{})", extension.full_name()),
@@ -103,6 +108,8 @@ fn collect_options(options: &DynamicMessage, prefix: &str, found: &mut Vec<Strin
     }
 }
 
+/// Adds `NAME = VALUE` for an option: once for each item of a list, and for each field of a
+/// message.
 fn collect_option(name: &str, value: &Value, kind: &Kind, found: &mut Vec<String>) {
     let written = match value {
         Value::Bool(value) => value.to_string(),
@@ -118,16 +125,24 @@ fn collect_option(name: &str, value: &Value, kind: &Kind, found: &mut Vec<String
             let value = kind.as_enum().and_then(|kind| kind.get_value(*number));
             value.map_or_else(|| number.to_string(), |value| value.name().to_owned())
         }
-        Value::Message(inner) => return collect_options(inner, &format!("{name}."), found),
+        Value::Message(inner) => {
+            collect_options(inner, &format!("{name}."), found);
+            return;
+        }
         Value::List(items) => {
-            return items.iter().for_each(|item| collect_option(name, item, kind, found));
+            for item in items {
+                collect_option(name, item, kind, found);
+            }
+            return;
         }
         // An option cannot express a map.
         Value::Map(_) => return,
     };
+
     found.push(format!("{name} = {written}"));
 }
 
+/// Writes a message with all that it declares, except the entries of its maps.
 fn write_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
     let message = descriptor.descriptor_proto();
     out.write_block(&format!("message {}", message.name()), |out| {
@@ -141,33 +156,13 @@ fn write_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
         for range in &message.extension_range {
             out.write_line(&format!("extensions {} to {};", range.start(), range.end() - 1));
         }
+
         descriptor
             .child_messages()
             .filter(|inner| !inner.is_map_entry())
             .for_each(|inner| self::write_message(&inner, out));
         descriptor.child_enums().for_each(|inner| write_enum(&inner, out));
-        let written = |one: &FieldDescriptorProto, outside_oneof: bool, out: &ProtoSourceWriter| {
-            let known =
-                u32::try_from(one.number()).ok().and_then(|number| descriptor.get_field(number));
-            let options =
-                known.as_ref().map_or_else(Vec::new, |known| format_options(&known.options()));
-            let kind = known.filter(|known| known.is_map()).map(|known| known.kind());
-            let entry =
-                kind.as_ref().and_then(Kind::as_message).map(MessageDescriptor::descriptor_proto);
-            format_field(one, entry, out.is_proto3 || !outside_oneof, options)
-        };
-        let oneof_of =
-            |one: &FieldDescriptorProto| one.oneof_index.filter(|_| !one.proto3_optional());
-        for fields in message.field.chunk_by(|one, other| oneof_of(one) == oneof_of(other)) {
-            match oneof_of(&fields[0])
-                .and_then(|index| message.oneof_decl.get(usize::try_from(index).ok()?))
-            {
-                None => fields.iter().for_each(|one| out.write_line(&written(one, true, out))),
-                Some(oneof) => out.write_block(&format!("oneof {}", oneof.name()), |out| {
-                    fields.iter().for_each(|one| out.write_line(&written(one, false, out)));
-                }),
-            }
-        }
+        write_fields(descriptor, out);
         write_extensions(
             descriptor
                 .child_extensions()
@@ -177,13 +172,42 @@ fn write_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
     });
 }
 
+/// Writes the fields of a message in their order, with a block around those of each `oneof`.
+fn write_fields(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
+    let message = descriptor.descriptor_proto();
+    let written = |one: &FieldDescriptorProto, outside_oneof: bool, out: &ProtoSourceWriter| {
+        let known =
+            u32::try_from(one.number()).ok().and_then(|number| descriptor.get_field(number));
+        let options =
+            known.as_ref().map_or_else(Vec::new, |known| format_options(&known.options()));
+        let kind = known.filter(|known| known.is_map()).map(|known| known.kind());
+        let entry =
+            kind.as_ref().and_then(Kind::as_message).map(MessageDescriptor::descriptor_proto);
+        format_field(one, entry, out.is_proto3 || !outside_oneof, options)
+    };
+
+    // The `oneof` around an optional field of proto3 exists only in descriptors.
+    let oneof_of =
+        |one: &FieldDescriptorProto| if one.proto3_optional() { None } else { one.oneof_index };
+    for fields in message.field.chunk_by(|one, other| oneof_of(one) == oneof_of(other)) {
+        match oneof_of(&fields[0])
+            .and_then(|index| message.oneof_decl.get(usize::try_from(index).ok()?))
+        {
+            None => fields.iter().for_each(|one| out.write_line(&written(one, true, out))),
+            Some(oneof) => out.write_block(&format!("oneof {}", oneof.name()), |out| {
+                fields.iter().for_each(|one| out.write_line(&written(one, false, out)));
+            }),
+        }
+    }
+}
+
 fn write_extensions(
     all: impl Iterator<Item = (FieldDescriptorProto, DynamicMessage)>,
     out: &mut ProtoSourceWriter,
 ) {
-    for (one, of) in all {
-        let line = format_field(&one, None, out.is_proto3, format_options(&of));
-        out.write_block(&format!("extend {}", one.extendee()), |out| out.write_line(&line));
+    for (field, options) in all {
+        let line = format_field(&field, None, out.is_proto3, format_options(&options));
+        out.write_block(&format!("extend {}", field.extendee()), |out| out.write_line(&line));
     }
 }
 
@@ -229,6 +253,7 @@ fn format_field(
     }
     let options =
         if options.is_empty() { String::new() } else { format!(" [{}]", options.join(", ")) };
+
     if let Some([key, value]) = entry.map(|entry| entry.field.as_slice()) {
         return format!(
             "map<{}, {}> {name} = {number}{options};",
@@ -236,6 +261,7 @@ fn format_field(
             field_type_name(value)
         );
     }
+
     let label = match field.label() {
         Label::Repeated => "repeated ",
         Label::Required => "required ",
@@ -255,6 +281,7 @@ fn write_enum(descriptor: &EnumDescriptor, out: &mut ProtoSourceWriter) {
         found.reserved_name.iter().for_each(|name| {
             out.write_line(&format!("reserved {};", quote_string(name.as_bytes())))
         });
+
         for value in &found.value {
             let known = descriptor.get_value_by_name(value.name());
             let options =
@@ -269,18 +296,19 @@ fn write_service(descriptor: &ServiceDescriptor, out: &mut ProtoSourceWriter) {
     out.write_block(&format!("service {}", descriptor.name()), |out| {
         out.write_options(&descriptor.options());
         for method in descriptor.methods() {
-            let stream = |is_one: bool| if is_one { "stream " } else { "" };
+            let stream = |is_streaming: bool| if is_streaming { "stream " } else { "" };
             let input = stream(method.is_client_streaming());
             let output = stream(method.is_server_streaming());
             let proto = method.method_descriptor_proto();
             let from = proto.input_type();
             let to = proto.output_type();
             let head = format!("rpc {}({input}{from}) returns ({output}{to})", method.name());
-            let of = method.options();
-            if format_options(&of).is_empty() {
+
+            let options = method.options();
+            if format_options(&options).is_empty() {
                 out.write_line(&format!("{head};"))
             } else {
-                out.write_block(&head, |out| out.write_options(&of))
+                out.write_block(&head, |out| out.write_options(&options))
             }
         }
     });

@@ -9,14 +9,15 @@ type Token<'a> = (ProtoToken<'a>, usize);
 /// The index of the first of these symbols outside of brackets, or the number of tokens.
 fn find_outer(tokens: &[Token], symbols: &[char]) -> usize {
     let mut depth = 0_usize;
-    let found = tokens.iter().position(|(token, _)| {
-        let Symbol(symbol) = token else { return false };
-        let is_found = depth == 0 && symbols.contains(symbol);
-        depth = (depth + usize::from("([{".contains(*symbol)))
-            .saturating_sub(usize::from(")]}".contains(*symbol)));
-        is_found
-    });
-    found.unwrap_or(tokens.len())
+    for (index, (token, _)) in tokens.iter().enumerate() {
+        match token {
+            Symbol(symbol) if depth == 0 && symbols.contains(symbol) => return index,
+            Symbol('(' | '[' | '{') => depth += 1,
+            Symbol(')' | ']' | '}') => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+    }
+    tokens.len()
 }
 
 /// The options of a field, each with the symbol after it. `tokens` begin after the `[`.
@@ -43,9 +44,13 @@ pub(super) fn remove_imports_and_options(
     let mut copied = 0;
     let mut at = 0;
     let is_removed = |name: &[u8]| imports.iter().any(|import| import.as_bytes() == name);
+
     while at < tokens.len() {
         let starts_statement = at == 0 || matches!(tokens[at - 1].0, Symbol(';' | '{' | '}'));
         let statement = || at + find_outer(&tokens[at..], &[';']);
+
+        // The tokens from `at` to `last` are replaced. Options that imports declare have their
+        // names in parentheses.
         let (last, replacement) = match &tokens[at..] {
             [(Ident("option"), _), (Symbol('('), _), ..] if starts_statement => {
                 (statement(), String::new())
@@ -70,6 +75,8 @@ pub(super) fn remove_imports_and_options(
                 continue;
             }
         };
+
+        // The replacement gets as many line breaks as the text that it replaces.
         let start = tokens[at].1;
         let end = tokens.get(last).map_or(source.len(), |(_, position)| position + 1);
         let lines = source[start..end]
@@ -97,40 +104,43 @@ pub(crate) fn is_same_after_sorting(first: &str, second: &str) -> bool {
 fn sort_block(mut tokens: &[Token], is_enum: bool) -> String {
     let join =
         |tokens: &[Token]| tokens.iter().map(|(token, _)| format!("{token} ")).collect::<String>();
+
     let mut statements = Vec::new();
     while let Some((first, _)) = tokens.first() {
+        // A statement has a head, and can have a block or a list of options as its body.
         let is_option = *first == Ident("option");
         let head = find_outer(tokens, if is_option { &[';'] } else { &[';', '{', '['] });
         let inside = tokens.get(head + 1..).unwrap_or_default();
         let (body, length) = match tokens.get(head) {
             Some((Symbol('{'), _)) => {
                 let length = find_outer(inside, &['}']);
-                (
-                    format!("{{{}}}", sort_block(&inside[..length], *first == Ident("enum"))),
-                    length + 1,
-                )
+                let block = sort_block(&inside[..length], *first == Ident("enum"));
+                (format!("{{{block}}}"), length + 1)
             }
             Some((Symbol('['), _)) => {
                 let mut options = split_field_options(inside);
                 options.sort_by_key(|option| join(&option[..find_outer(option, &['='])]));
                 let length = options.iter().map(|option| option.len()).sum();
-                (
-                    options.iter().map(|option| join(&option[..option.len() - 1]) + ",").collect(),
-                    length,
-                )
+                let texts = options.iter().map(|option| join(&option[..option.len() - 1]) + ",");
+                (texts.collect(), length)
             }
             _ => (String::new(), 0),
         };
-        // The values of a repeated option keep their order too.
+
+        // The sort is stable, so statements with equal keys keep their order. That includes the
+        // values of a repeated option.
         let key = match first {
             _ if is_option => join(&tokens[..find_outer(tokens, &['='])]),
             Ident("message") => String::new(),
             _ if is_enum => String::new(),
             _ => join(&tokens[..head]),
         };
-        statements.extend((head > 0).then(|| (key, format!("{}{body};", join(&tokens[..head])))));
+        if head > 0 {
+            statements.push((key, format!("{}{body};", join(&tokens[..head]))));
+        }
         tokens = inside.get(length..).unwrap_or_default();
     }
+
     statements.sort_by(|(one, _), (other, _)| one.cmp(other));
     statements.into_iter().map(|(_, text)| text).collect()
 }

@@ -13,7 +13,8 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use prost_reflect::prost_types::{Duration, Timestamp};
 use prost_reflect::{DynamicMessage, Kind, MapKey, ReflectMessage, Value};
-use std::fmt::Write;
+use std::collections::HashMap;
+use std::fmt::{Display, Write};
 
 /// The most levels of nested `Any` messages; the next one stays in bytes.
 const ANY_DEPTH_MAX: usize = 16;
@@ -38,6 +39,10 @@ impl ProtoJsonWriter {
     fn size(&self) -> usize {
         self.text.len() + self.fields
     }
+
+    fn push(&mut self, value: impl Display) {
+        let _ = write!(self.text, "{value}");
+    }
 }
 
 /// The text of a message with this many bytes.
@@ -49,13 +54,15 @@ pub(super) fn to_json(message: &DynamicMessage, bytes: usize) -> Result<String, 
     let limit = limits::DECODED_SIZE.for_record(bytes);
     let mut out = ProtoJsonWriter { text, any_depth: 0, depth: 0, fields: 0, limit };
     self::write_message(message, &mut out);
-    limit.check(out.size()).map(|()| out.text)
+    limit.check(out.size())?;
+    Ok(out.text)
 }
 
 fn write_message(message: &DynamicMessage, out: &mut ProtoJsonWriter) {
     if out.size() > out.limit.max {
         return;
     }
+
     out.depth += 1;
     if !try_write_well_known(message, out) {
         out.text.push('{');
@@ -69,12 +76,14 @@ fn write_message(message: &DynamicMessage, out: &mut ProtoJsonWriter) {
 /// precede them.
 fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut ProtoJsonWriter) {
     let mut name = |name: &str, out: &mut ProtoJsonWriter| {
-        if std::mem::replace(&mut needs_comma, true) {
+        if needs_comma {
             out.text.push(',');
         }
+        needs_comma = true;
         write_quoted(name, &mut out.text);
         out.text.push(':');
     };
+
     let descriptor = message.descriptor();
     out.fields += descriptor.fields().len();
     for field in
@@ -86,6 +95,7 @@ fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut Proto
         name(if is_taken { field.json_name() } else { field.name() }, out);
         write_value(&message.get_field(&field), &field.kind(), out);
     }
+
     for (extension, found) in message.extensions() {
         name(extension.json_name(), out);
         write_value(found, &extension.kind(), out);
@@ -96,8 +106,9 @@ fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut Proto
 fn try_write_well_known(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
     let descriptor = message.descriptor();
     let Some(name) = well_known_name(&descriptor) else { return false };
+
     match name {
-        "Any" => return write_any(message, out),
+        "Any" => write_any(message, out),
         "Timestamp" => match message.transcode_to::<Timestamp>() {
             Ok(time) if is_valid_timestamp(&time) => write_quoted(&time.to_string(), &mut out.text),
             _ => return false,
@@ -135,7 +146,9 @@ fn try_write_well_known(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> 
     true
 }
 
-fn write_any(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
+/// Adds an `Any` with its `@type`. Its content stays in Base64 if it is too deep, invalid, or of an
+/// unknown type.
+fn write_any(message: &DynamicMessage, out: &mut ProtoJsonWriter) {
     let get = |name| message.get_field_by_name(name).expect("each Any has it");
     let url = get("type_url");
     let bytes = get("value");
@@ -143,20 +156,26 @@ fn write_any(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
     let bytes = bytes.as_bytes().cloned().unwrap_or_default();
     if url.is_empty() && bytes.is_empty() {
         out.text.push_str("{}");
-        return true;
+        return;
     }
+
     out.text.push_str("{\"@type\":");
     write_quoted(url, &mut out.text);
+
     let known = message.descriptor().parent_pool().get_message_by_name(type_name_from_url(url));
     out.any_depth += 1;
-    match known
-        .filter(|_| out.any_depth <= ANY_DEPTH_MAX && out.depth <= DEPTH_MAX)
-        .and_then(|known| DynamicMessage::decode(known, bytes.clone()).ok())
-    {
+    let inner = match known {
+        Some(known) if out.any_depth <= ANY_DEPTH_MAX && out.depth <= DEPTH_MAX => {
+            DynamicMessage::decode(known, bytes.clone()).ok()
+        }
+        _ => None,
+    };
+    match inner {
         None => {
             let _ = write!(out.text, ",\"value\":\"{}\"", BASE64_STANDARD.encode(&bytes));
         }
         Some(inner) => {
+            // Only a special notation goes into `value`. Other fields follow `@type` directly.
             let before = out.text.len();
             out.text.push_str(",\"value\":");
             if !self::try_write_well_known(&inner, out) {
@@ -166,8 +185,8 @@ fn write_any(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
         }
     }
     out.any_depth -= 1;
+
     out.text.push('}');
-    true
 }
 
 /// `user.display_name` as `user.displayName`, if that is reversible.
@@ -192,63 +211,71 @@ fn write_float(number: f64, shown: &str, out: &mut ProtoJsonWriter) {
     }
 }
 
+/// Adds the value of a field, unless the text has exceeded its limit already.
 fn write_value(found: &Value, kind: &Kind, out: &mut ProtoJsonWriter) {
     if out.size() > out.limit.max {
         return;
     }
-    let _ = match found {
-        Value::Bool(value) => write!(out.text, "{value}"),
-        Value::I32(value) => write!(out.text, "{value}"),
-        Value::I64(value) => write!(out.text, "{value}"),
-        Value::U32(value) => write!(out.text, "{value}"),
-        Value::U64(value) => write!(out.text, "{value}"),
-        Value::F32(value) => return write_float((*value).into(), &format!("{value:?}"), out),
-        Value::F64(value) => return write_float(*value, &format!("{value:?}"), out),
-        Value::String(text) => return write_quoted(text, &mut out.text),
-        Value::Bytes(bytes) => write!(out.text, "\"{}\"", BASE64_STANDARD.encode(bytes)),
+
+    match found {
+        Value::Bool(value) => out.push(value),
+        Value::I32(value) => out.push(value),
+        Value::I64(value) => out.push(value),
+        Value::U32(value) => out.push(value),
+        Value::U64(value) => out.push(value),
+        Value::F32(value) => write_float((*value).into(), &format!("{value:?}"), out),
+        Value::F64(value) => write_float(*value, &format!("{value:?}"), out),
+        Value::String(text) => write_quoted(text, &mut out.text),
+        Value::Bytes(bytes) => out.push(format_args!("\"{}\"", BASE64_STANDARD.encode(bytes))),
         Value::EnumNumber(number) => {
             match kind.as_enum().and_then(|kind| Some((kind, kind.get_value(*number)?))) {
                 Some((kind, _)) if kind.full_name() == "google.protobuf.NullValue" => {
-                    write!(out.text, "null")
+                    out.text.push_str("null")
                 }
-                Some((_, known)) => return write_quoted(known.name(), &mut out.text),
-                None => write!(out.text, "{number}"),
+                Some((_, known)) => write_quoted(known.name(), &mut out.text),
+                None => out.push(number),
             }
         }
-        Value::Message(inner) => return write_message(inner, out),
+        Value::Message(inner) => write_message(inner, out),
         Value::List(items) => {
             out.text.push('[');
             for (index, item) in items.iter().enumerate() {
-                out.text.push_str(if index > 0 { "," } else { "" });
+                if index > 0 {
+                    out.text.push(',');
+                }
                 write_value(item, kind, out);
             }
-            write!(out.text, "]")
+            out.text.push(']');
         }
-        Value::Map(entries) => {
-            let inner = kind
-                .as_message()
-                .expect("a map's entries are messages")
-                .map_entry_value_field()
-                .kind();
-            let name = |key: &MapKey| match key {
-                MapKey::Bool(key) => key.to_string(),
-                MapKey::I32(key) => key.to_string(),
-                MapKey::I64(key) => key.to_string(),
-                MapKey::U32(key) => key.to_string(),
-                MapKey::U64(key) => key.to_string(),
-                MapKey::String(key) => key.clone(),
-            };
-            // Sorted, because a map has no order and a record needs one unique text.
-            let mut entries: Vec<_> = entries.iter().collect();
-            entries.sort_by_key(|(key, _)| *key);
-            out.text.push('{');
-            for (index, (key, item)) in entries.into_iter().enumerate() {
-                out.text.push_str(if index > 0 { "," } else { "" });
-                write_quoted(&name(key), &mut out.text);
-                out.text.push(':');
-                write_value(item, &inner, out);
-            }
-            write!(out.text, "}}")
-        }
+        Value::Map(entries) => write_map(entries, kind, out),
+    }
+}
+
+/// Adds a map as an object. `kind` is the type of its entries.
+fn write_map(entries: &HashMap<MapKey, Value>, kind: &Kind, out: &mut ProtoJsonWriter) {
+    let entry = kind.as_message().expect("a map's entries are messages");
+    let value_kind = entry.map_entry_value_field().kind();
+    let name = |key: &MapKey| match key {
+        MapKey::Bool(key) => key.to_string(),
+        MapKey::I32(key) => key.to_string(),
+        MapKey::I64(key) => key.to_string(),
+        MapKey::U32(key) => key.to_string(),
+        MapKey::U64(key) => key.to_string(),
+        MapKey::String(key) => key.clone(),
     };
+
+    // Sorted, because a map has no order and a record needs one unique text.
+    let mut entries: Vec<_> = entries.iter().collect();
+    entries.sort_by_key(|(key, _)| *key);
+
+    out.text.push('{');
+    for (index, (key, item)) in entries.into_iter().enumerate() {
+        if index > 0 {
+            out.text.push(',');
+        }
+        write_quoted(&name(key), &mut out.text);
+        out.text.push(':');
+        write_value(item, &value_kind, out);
+    }
+    out.text.push('}');
 }

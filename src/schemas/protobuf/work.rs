@@ -42,11 +42,14 @@ impl ParsingWork {
         limits::PARSING_WORK.check(self.steps)
     }
 
+    /// Counts all declarations of a file.
+    ///
     /// # Errors
     /// The limit that the file exceeds, together with those before it.
     pub(crate) fn add_file(&mut self, file: &FileDescriptorProto) -> Result<(), String> {
         limits::REFERENCES.check(file.dependency.len().max(file.public_dependency.len()))?;
         self.file_name_bytes = file.name().len();
+
         let package =
             self.add_name(NameSize { bytes: 0, parts: 0 }, file.package(), options!(file))?;
         file.message_type.iter().try_for_each(|message| self.add_message(package, message, 1))?;
@@ -54,11 +57,11 @@ impl ParsingWork {
         file.extension.iter().try_for_each(|field| self.add_field(package, field))?;
         for service in &file.service {
             let scope = self.add_name(package, service.name(), options!(service))?;
-            service
-                .method
-                .iter()
-                .try_for_each(|it| self.add_name(scope, it.name(), options!(it)).map(drop))?;
+            for method in &service.method {
+                self.add_name(scope, method.name(), options!(method))?;
+            }
         }
+
         // The default of an enum field is searched among the values, and an extension in the ranges
         // of a message that is not resolved yet.
         let searches = self.defaults.saturating_mul(self.enum_values) / 4;
@@ -79,6 +82,7 @@ impl ParsingWork {
             parts: scope.parts + name.split('.').count(),
         };
         limits::NAME_LENGTH.check(size.bytes - 1)?;
+
         let mut lookups = 1;
         for option in options {
             limits::DECLARATION_DEPTH.check(option.name.len())?;
@@ -95,6 +99,7 @@ impl ParsingWork {
         self.add((field.type_name().len() + field.extendee().len()).saturating_mul(size.parts))
     }
 
+    /// Counts a message and all that it declares. At the top of a file, `depth` is 1.
     fn add_message(
         &mut self,
         scope: NameSize,
@@ -102,10 +107,10 @@ impl ParsingWork {
         depth: usize,
     ) -> Result<(), String> {
         // The entry of a map is one level below its field.
-        limits::DECLARATION_DEPTH.check(
-            depth - usize::from(message.options.as_ref().is_some_and(|it| it.map_entry())),
-        )?;
+        let is_map_entry = message.options.as_ref().is_some_and(|it| it.map_entry());
+        limits::DECLARATION_DEPTH.check(if is_map_entry { depth - 1 } else { depth })?;
         let scope = self.add_name(scope, message.name(), options!(message))?;
+
         let reserved = message
             .reserved_range
             .iter()
@@ -123,32 +128,33 @@ impl ParsingWork {
             self.add_name(scope, "", options!(range))?;
             self.add(range.encoded_len())?;
         }
-        message
-            .field
-            .iter()
-            .chain(&message.extension)
-            .try_for_each(|field| self.add_field(scope, field))?;
-        message
-            .oneof_decl
-            .iter()
-            .try_for_each(|it| self.add_name(scope, it.name(), options!(it)).map(drop))?;
+
+        for field in message.field.iter().chain(&message.extension) {
+            self.add_field(scope, field)?;
+        }
+        for oneof in &message.oneof_decl {
+            self.add_name(scope, oneof.name(), options!(oneof))?;
+        }
         message.enum_type.iter().try_for_each(|it| self.add_enum(scope, it))?;
         message.nested_type.iter().try_for_each(|nested| self.add_message(scope, nested, depth + 1))
     }
 
     fn add_enum(&mut self, scope: NameSize, declared: &EnumDescriptorProto) -> Result<(), String> {
         self.add_name(scope, declared.name(), options!(declared))?;
+
         let count = declared.value.len();
         self.enum_values += count;
         // Each value is inserted into a sorted list.
         self.add(count.saturating_mul(count) / 64)?;
+
         let ranges: Vec<(i32, i32)> =
             declared.reserved_range.iter().map(|it| (it.start(), it.end())).collect();
         self.add_ranges(declared.value.iter().map(|value| value.number()), &ranges)?;
-        declared
-            .value
-            .iter()
-            .try_for_each(|it| self.add_name(scope, it.name(), options!(it)).map(drop))
+
+        for value in &declared.value {
+            self.add_name(scope, value.name(), options!(value))?;
+        }
+        Ok(())
     }
 
     /// `ranges` have their first and last numbers.

@@ -36,6 +36,7 @@ impl RegistrySchemaIndex {
     /// Adds or replaces a version.
     pub(crate) fn insert(&mut self, subject: &str, version: i32, mut new: SchemaVersion) {
         self.last_id = self.last_id.max(new.id);
+
         let fingerprint = new.source.fingerprint();
         match self.schemas.get(&new.id) {
             // Two registries have used the same id: the first schema stays, as there may be records
@@ -53,10 +54,12 @@ impl RegistrySchemaIndex {
                 self.ids_by_guid.insert((new.source.guid(), new.id));
             }
         }
+
         let key = (subject.to_owned(), version);
         if self.version(&key).is_some_and(|old| old.id != new.id) {
             self.remove(subject, version);
         }
+
         for reference in &new.source.references {
             let referrers = self
                 .referenced_by
@@ -75,6 +78,7 @@ impl RegistrySchemaIndex {
         if versions.is_empty() {
             self.subjects.remove(subject);
         }
+
         let key = (subject.to_owned(), version);
         for reference in &removed.source.references {
             let at = (reference.subject.clone(), reference.version);
@@ -85,6 +89,7 @@ impl RegistrySchemaIndex {
                 }
             }
         }
+
         let known = self.schemas.get_mut(&removed.id).expect("each version has one");
         known.versions.remove(&key);
         if known.versions.is_empty() {

@@ -79,6 +79,7 @@ impl SharedSchemaRegistryState {
                     format!("the topic {SCHEMAS_TOPIC} does not answer{reason}"),
                 ));
             }
+
             replayed =
                 self.changed.wait_timeout(replayed, left).unwrap_or_else(PoisonError::into_inner).0;
         }
@@ -167,6 +168,7 @@ impl SchemaRegistry {
         if plan.records.is_empty() {
             return Ok(plan.response);
         }
+
         self.update(|state| {
             let is_current = self.shared.lock().next_offset == offset;
             if is_current { Ok(plan) } else { state.plan_register(subject, request) }
@@ -186,13 +188,17 @@ impl SchemaRegistry {
                 SubjectConfig { compatibility: Some(level), ..SubjectConfig::default() };
             let is_set =
                 state.explicit_config("").is_some_and(|config| config.compatibility.is_some());
-            // A read-only registry keeps its settings.
-            let plan = state.plan_set_config("", requested).ok().filter(|_| !is_set);
-            Ok(plan.unwrap_or(PlannedRegistryWrite { records: Vec::new(), response: requested }))
+
+            // A read-only registry refuses the change, and keeps its settings.
+            if !is_set && let Ok(plan) = state.plan_set_config("", requested) {
+                return Ok(plan);
+            }
+            Ok(PlannedRegistryWrite { records: Vec::new(), response: requested })
         })
         .map(drop)
     }
 
+    /// Writes the records of a change, and returns its response once they have been read back.
     fn write<T>(
         &self,
         PlannedRegistryWrite { records, response }: PlannedRegistryWrite<T>,

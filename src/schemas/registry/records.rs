@@ -28,6 +28,13 @@ pub struct SchemasTopicRecord {
     pub value: Option<Json>,
 }
 
+impl SchemasTopicRecord {
+    /// The record that removes a key.
+    pub(super) fn tombstone(key: SchemasTopicKey) -> SchemasTopicRecord {
+        SchemasTopicRecord { key, value: None }
+    }
+}
+
 /// A field of an object.
 pub(super) fn new_json_field(name: &str, value: impl Into<Json>) -> (String, Json) {
     (name.to_owned(), value.into())
@@ -64,8 +71,11 @@ impl SchemasTopicKey {
             }
             SchemasTopicKey::Noop => ("NOOP", "", None, 0),
         };
+
         let mut fields = vec![new_json_field("keytype", kind)];
-        fields.extend((!subject.is_empty()).then(|| new_json_field("subject", subject)));
+        if !subject.is_empty() {
+            fields.push(new_json_field("subject", subject));
+        }
         fields.extend(version.map(|version| new_json_field("version", version)));
         fields.push(new_json_field("magic", magic));
         Json::Object(fields).to_string()
@@ -90,13 +100,11 @@ impl RawSchema {
     /// # Errors
     /// If there is none, or its language is unknown.
     pub(crate) fn from_json(json: &Json) -> Result<RawSchema, super::RegistryError> {
-        RawSchema::from_partial_json(json).and_then(|text| {
-            if text.schema.is_empty() {
-                Err(registry_error(42201, "there is no schema in it"))
-            } else {
-                Ok(text)
-            }
-        })
+        let text = RawSchema::from_partial_json(json)?;
+        if text.schema.is_empty() {
+            return Err(registry_error(42201, "there is no schema in it"));
+        }
+        Ok(text)
     }
 
     /// The same for a request, which may omit the schema to keep the last one: then it is empty.
@@ -108,9 +116,11 @@ impl RawSchema {
                 format!("Invalid schema type {name}: write AVRO, JSON or PROTOBUF"),
             )
         })?;
+
         // Editors on Windows add a byte-order mark.
         let schema = json.get_str("schema").unwrap_or_default().trim_start_matches('\u{feff}');
         let schema = if schema.trim().is_empty() { String::new() } else { schema.to_owned() };
+
         let wrong = || invalid_schema_error("a reference has a name, a subject and a version");
         let references = parse_references(json).ok_or_else(wrong)?;
         let optional = |name| json.get(name).filter(|json| **json != Json::Null).cloned();
@@ -142,6 +152,7 @@ impl RawSchema {
                 Json::List(self.references.iter().map(write).collect()),
             ));
         }
+
         fields.extend(self.metadata.clone().map(|metadata| new_json_field("metadata", metadata)));
         fields.extend(self.rule_set.clone().map(|rules| new_json_field("ruleSet", rules)));
         fields.push(new_json_field("schema", self.schema.as_str()));

@@ -51,16 +51,17 @@ impl RegisterSchemaRequest {
     pub fn from_json(body: &Json, normalize: bool) -> Result<RegisterSchemaRequest, RegistryError> {
         let number = |name: &str| match body.get(name).and_then(Json::as_i64) {
             None | Some(-1 | 0) => Ok(None),
-            Some(given) => {
-                i32::try_from(given).ok().filter(|given| *given > 0).map(Some).ok_or_else(|| {
-                    registry_error(42201, format!("`{name}` is not a positive number"))
-                })
-            }
+            Some(given) => match i32::try_from(given) {
+                Ok(given) if given > 0 => Ok(Some(given)),
+                _ => Err(registry_error(42201, format!("`{name}` is not a positive number"))),
+            },
         };
+
         let mut source = RawSchema::from_partial_json(body)?;
         for reference in &mut source.references {
             reference.subject = without_default_context(&reference.subject).to_owned();
         }
+
         let limit = if source.kind == SchemaType::Protobuf {
             limits::PROTOBUF_SIZE
         } else {
@@ -68,6 +69,7 @@ impl RegisterSchemaRequest {
         };
         let too_large = |reason| registry_error(413, format!("The schema is too large: {reason}"));
         limit.check(source.size_bytes()).map_err(too_large)?;
+
         Ok(RegisterSchemaRequest {
             source,
             id: number("id")?,
@@ -91,6 +93,7 @@ impl RegisterSchemaRequest {
             text.schema = last.schema.clone();
             text.references = last.references.clone();
         }
+
         text.metadata = text.metadata.take().or_else(|| last?.metadata.clone());
         text.rule_set = text.rule_set.take().or_else(|| last?.rule_set.clone());
         Ok(self)

@@ -108,18 +108,16 @@ impl RegistryState {
     pub fn apply(&mut self, key: SchemasTopicKey, value: Option<&Json>) {
         match (key, value) {
             (SchemasTopicKey::Schema(subject, version), Some(value)) => {
-                SchemaVersion::from_json(value)
-                    .into_iter()
-                    .for_each(|it| self.index.insert(&subject, version, it));
+                if let Some(stored) = SchemaVersion::from_json(value) {
+                    self.index.insert(&subject, version, stored);
+                }
             }
             (SchemasTopicKey::Schema(subject, version), None) => {
                 self.index.remove(&subject, version)
             }
             (SchemasTopicKey::DeleteSubject(subject), Some(value)) => {
-                self.index.mark_deleted(
-                    &subject,
-                    value.get("version").and_then(Json::as_i64).unwrap_or(0),
-                );
+                let until = value.get("version").and_then(Json::as_i64).unwrap_or(0);
+                self.index.mark_deleted(&subject, until);
             }
             (SchemasTopicKey::Config(subject), Some(value)) => {
                 let compatibility =
@@ -130,7 +128,9 @@ impl RegistryState {
                 self.configs
                     .insert(subject, SubjectConfig { compatibility, is_lenient, normalize });
             }
-            (SchemasTopicKey::Config(subject), None) => drop(self.configs.remove(&subject)),
+            (SchemasTopicKey::Config(subject), None) => {
+                self.configs.remove(&subject);
+            }
             (SchemasTopicKey::Mode(subject), Some(value)) => {
                 let mode = value
                     .get_str("mode")
@@ -138,7 +138,9 @@ impl RegistryState {
                     .unwrap_or(RegistryMode::ReadOnly);
                 self.modes.insert(subject, mode);
             }
-            (SchemasTopicKey::Mode(subject), None) => drop(self.modes.remove(&subject)),
+            (SchemasTopicKey::Mode(subject), None) => {
+                self.modes.remove(&subject);
+            }
             (SchemasTopicKey::DeleteSubject(_), None) | (SchemasTopicKey::Noop, _) => {}
         }
     }
@@ -154,9 +156,10 @@ impl RegistryState {
     pub fn ids_of_guid(&self, guid: &str) -> Result<Vec<i32>, RegistryError> {
         let ids: Vec<i32> =
             guid.parse().into_iter().flat_map(|guid| self.index.ids_by_guid(guid)).collect();
-        Some(ids)
-            .filter(|ids| !ids.is_empty())
-            .ok_or_else(|| registry_error(40403, format!("Schema {guid} not found")))
+        if ids.is_empty() {
+            return Err(registry_error(40403, format!("Schema {guid} not found")));
+        }
+        Ok(ids)
     }
 
     /// The subject that a name stands for. Earlier versions have stored `:.:NAME` as a subject of
@@ -227,6 +230,7 @@ impl RegistryState {
             Some(version) => versions.iter().find(|(other, _)| *other == version),
             None => versions.last(),
         };
+
         let missing = || version.map_or_else(|| "latest".to_owned(), |version| version.to_string());
         found.copied().ok_or_else(|| {
             registry_error(40402, format!("Version {} not found. Subject: '{subject}'", missing()))
@@ -244,6 +248,7 @@ impl RegistryState {
             subject,
             if deleted { SoftDeleteFilter::Include } else { SoftDeleteFilter::Exclude },
         )?;
+
         let has_all = |(_, it): &&(i32, &SchemaVersion)| {
             let properties =
                 it.source.metadata.as_ref().and_then(|metadata| metadata.get("properties"));
@@ -333,6 +338,7 @@ impl RegistryState {
         if schema.kind != SchemaType::Protobuf || format != Some("serialized") {
             return Ok(Arc::clone(schema));
         }
+
         let mut text = RawSchema::clone(schema);
         let parsed = self.parse_and_canonicalize(&mut text, false)?;
         Ok(Arc::new(RawSchema {
@@ -360,6 +366,7 @@ impl RegistryState {
             }
             None => {}
         }
+
         let mut found = Vec::new();
         for (version, old) in versions.into_iter().rev() {
             let old = self.parse_and_canonicalize(&mut RawSchema::clone(&old.source), false)?;
@@ -375,6 +382,7 @@ impl RegistryState {
                 break;
             }
         }
+
         if !found.is_empty() {
             found.push(format!("compatibility of {subject}: {}", level.name()));
         }
@@ -395,23 +403,39 @@ impl RegistryState {
         let candidates =
             || self.index.versions(subject).rev().filter(|(_, it)| deleted || !it.is_deleted);
         let fingerprint = schema.fingerprint();
-        let same = candidates().find(|(_, it)| self.index.fingerprint(it.id) == Some(&fingerprint));
-        let is_same = |it: &SchemaVersion| {
-            let has_same_metadata = it.source.kind == schema.kind
-                && it.source.metadata == schema.metadata
-                && it.source.rule_set == schema.rule_set;
-            let is_sorted_same = || {
-                let may_be = normalize
-                    && schema.kind == SchemaType::Protobuf
-                    && it.source.references == schema.references;
-                may_be && is_same_after_sorting(&it.source.schema, &schema.schema)
-            };
-            has_same_metadata
-                && ((!it.source.references.is_empty() && self.is_equivalent(&it.source, schema))
-                    || is_sorted_same())
-        };
-        same.or_else(|| candidates().find(|(_, it)| is_same(it)))
-            .map(|(version, it)| (*version, it))
+        if let Some((version, stored)) =
+            candidates().find(|(_, it)| self.index.fingerprint(it.id) == Some(&fingerprint))
+        {
+            return Some((*version, stored));
+        }
+
+        let (version, stored) = candidates()
+            .find(|(_, it)| self.is_same_in_other_form(&it.source, schema, normalize))?;
+        Some((*version, stored))
+    }
+
+    /// Whether two schemas differ only in how they name their references or, with `normalize`, in
+    /// the order of Protobuf's options and fields.
+    fn is_same_in_other_form(
+        &self,
+        known: &RawSchema,
+        schema: &RawSchema,
+        normalize: bool,
+    ) -> bool {
+        if known.kind != schema.kind
+            || known.metadata != schema.metadata
+            || known.rule_set != schema.rule_set
+        {
+            return false;
+        }
+        if !known.references.is_empty() && self.is_equivalent(known, schema) {
+            return true;
+        }
+
+        normalize
+            && schema.kind == SchemaType::Protobuf
+            && known.references == schema.references
+            && is_same_after_sorting(&known.schema, &schema.schema)
     }
 
     /// Whether a schema with references equals another one without them, or with other references
@@ -424,6 +448,7 @@ impl RegistryState {
                 .and_then(|others| ParsedSchema::inline_references(known, &others, false));
             return resolved.is_some_and(|resolved| resolved == schema.schema);
         }
+
         let number = |reference: &SchemaReference| {
             let last =
                 self.index.latest_undeleted(&reference.subject).map_or(LATEST, |(last, _)| last);
@@ -481,9 +506,14 @@ impl RegistryState {
     ) -> Option<PlannedRegistryWrite<(i32, SchemaVersion)>> {
         let (latest, known) =
             self.version_with_schema(subject, &request.source, false, request.normalize)?;
+
         // An import can give a schema several versions.
         let version = request.version.unwrap_or(latest);
-        let is_same = request.id.map_or(request.version.is_none(), |id| id == known.id)
+        let is_requested = match request.id {
+            Some(id) => id == known.id,
+            None => request.version.is_none(),
+        };
+        let is_same = is_requested
             && self.version(subject, Some(version), false).is_ok_and(|(_, it)| it.id == known.id);
         is_same.then(|| PlannedRegistryWrite {
             records: Vec::new(),
@@ -500,26 +530,32 @@ impl RegistryState {
         mut request: RegisterSchemaRequest,
     ) -> Result<PlannedRegistryWrite<(i32, SchemaVersion)>, RegistryError> {
         request.normalize |= self.effective_config(subject).normalize;
-        let has_text = !request.source.schema.is_empty();
-        let parsed = has_text
-            .then(|| self.parse_and_canonicalize(&mut request.source, request.normalize))
-            .transpose()?;
+        let parsed = if request.source.schema.is_empty() {
+            None
+        } else {
+            Some(self.parse_and_canonicalize(&mut request.source, request.normalize)?)
+        };
         if let Some(known) = self.find_registered(subject, &request) {
             return Ok(known);
         }
+
         let mode = self.check_register_mode(subject, request.id.is_some())?;
-        let last = self.index.latest_undeleted(subject).filter(|_| mode != RegistryMode::Import);
+        let last =
+            if mode == RegistryMode::Import { None } else { self.index.latest_undeleted(subject) };
         let mut request = request.inherit_from(last.map(|(_, it)| &*it.source))?;
-        let schema = parsed.map_or_else(
-            || self.parse_and_canonicalize(&mut request.source, request.normalize),
-            Ok,
-        )?;
+        let schema = match parsed {
+            Some(schema) => schema,
+            None => self.parse_and_canonicalize(&mut request.source, request.normalize)?,
+        };
+
         match self.find_registered(subject, &request) {
             Some(known) => Ok(known),
             None => self.plan_new_version(subject, request, &schema, mode),
         }
     }
 
+    /// Checks a schema that the subject lacks, and gives it its version and its id. An imported
+    /// schema, which has an id, is not refused for a limit or an incompatibility.
     fn plan_new_version(
         &self,
         subject: &str,
@@ -527,7 +563,9 @@ impl RegistryState {
         schema: &ParsedSchema,
         mode: RegistryMode,
     ) -> Result<PlannedRegistryWrite<(i32, SchemaVersion)>, RegistryError> {
-        if let Some(error) = schema.registration_error(normalize).filter(|_| id.is_none()) {
+        if let Some(error) = schema.registration_error(normalize)
+            && id.is_none()
+        {
             return Err(invalid_format_error(source.kind, &error));
         }
         if mode != RegistryMode::Import {
@@ -536,6 +574,7 @@ impl RegistryState {
                 return Err(incompatible_schema_error(subject, &conflicts));
             }
         }
+
         let last = self.index.versions(subject).next_back().map_or(0, |(last, _)| *last);
         let number = match version {
             Some(version) if mode != RegistryMode::Import && version != last + 1 => {
@@ -546,6 +585,7 @@ impl RegistryState {
             }
             given => given.unwrap_or(last + 1),
         };
+
         let fingerprint = source.fingerprint();
         let id = id
             .or_else(|| self.index.id_by_fingerprint(&fingerprint))
@@ -563,17 +603,17 @@ impl RegistryState {
             Some(known) => Arc::clone(known),
             None => source.into(),
         };
+
         let new = SchemaVersion { id, source, is_deleted: false };
         let mut records = vec![new.to_record(subject, number)];
-        // This one replaces an older version that was deleted.
-        let older = self.index.versions(subject).filter(|(_, it)| it.is_deleted && it.id == id);
-        let older = older.map(|(version, _)| *version).filter(|older| *older < number);
-        let free =
-            older.filter(|older| self.referencing_schema_ids(subject, *older, true).is_empty());
-        records.extend(free.map(|older| SchemasTopicRecord {
-            key: SchemasTopicKey::Schema(subject.to_owned(), older),
-            value: None,
-        }));
+        // The new version replaces deleted older ones with its schema, unless they are referenced.
+        for (&older, stored) in self.index.versions(subject) {
+            let is_replaced = stored.is_deleted && stored.id == id && older < number;
+            if is_replaced && self.referencing_schema_ids(subject, older, true).is_empty() {
+                let key = SchemasTopicKey::Schema(subject.to_owned(), older);
+                records.push(SchemasTopicRecord::tombstone(key));
+            }
+        }
         Ok(PlannedRegistryWrite { records, response: (number, new) })
     }
 
@@ -621,13 +661,13 @@ impl RegistryState {
             }
             _ => self.check_unreferenced(subject, version, is_permanent)?,
         }
+
         let records = if is_permanent {
-            let mut records = vec![SchemasTopicRecord {
-                key: SchemasTopicKey::Schema(subject.to_owned(), version),
-                value: None,
-            }];
-            let is_last = self.index.versions(subject).len() == 1;
-            records.extend(is_last.then(|| self.config_tombstones(subject)).into_iter().flatten());
+            let key = SchemasTopicKey::Schema(subject.to_owned(), version);
+            let mut records = vec![SchemasTopicRecord::tombstone(key)];
+            if self.index.versions(subject).len() == 1 {
+                records.extend(self.config_tombstones(subject));
+            }
             records
         } else {
             vec![SchemaVersion { is_deleted: true, ..found.clone() }.to_record(subject, version)]
@@ -637,10 +677,14 @@ impl RegistryState {
 
     /// The settings that are removed with the last version of a subject.
     fn config_tombstones(&self, subject: &str) -> Vec<SchemasTopicRecord> {
-        let mode = self.explicit_mode(subject).map(|_| SchemasTopicKey::Mode(subject.to_owned()));
-        let config =
-            self.explicit_config(subject).map(|_| SchemasTopicKey::Config(subject.to_owned()));
-        mode.into_iter().chain(config).map(|key| SchemasTopicRecord { key, value: None }).collect()
+        let mut keys = Vec::new();
+        if self.modes.contains_key(subject) {
+            keys.push(SchemasTopicKey::Mode(subject.to_owned()));
+        }
+        if self.configs.contains_key(subject) {
+            keys.push(SchemasTopicKey::Config(subject.to_owned()));
+        }
+        keys.into_iter().map(SchemasTopicRecord::tombstone).collect()
     }
 
     /// Marks all versions of a subject as deleted, or removes those that are marked.
@@ -665,25 +709,21 @@ impl RegistryState {
                 format!("Subject '{subject}' was not deleted first: omit permanent=true"),
             ));
         }
+
         let versions =
             if is_permanent { all.iter().map(|(version, _)| *version).collect() } else { live };
-        let own =
+        // A schema that only this subject has is deleted with it, so its references do not count.
+        let is_own =
             |id: &i32| self.versions_with_schema_id(*id, true).all(|(other, _)| other == subject);
         for version in &versions {
-            if self
-                .referencing_schema_ids(subject, *version, is_permanent)
-                .iter()
-                .any(|id| !own(id))
-            {
+            if !self.referencing_schema_ids(subject, *version, is_permanent).iter().all(is_own) {
                 self.check_unreferenced(subject, *version, is_permanent)?;
             }
         }
+
         let records = if is_permanent {
             let key = |version: &i32| SchemasTopicKey::Schema(subject.to_owned(), *version);
-            let removed = versions
-                .iter()
-                .rev()
-                .map(|version| SchemasTopicRecord { key: key(version), value: None });
+            let removed = versions.iter().rev().map(key).map(SchemasTopicRecord::tombstone);
             removed.chain(self.config_tombstones(subject)).collect()
         } else {
             let until = new_json_field("version", *versions.last().expect("some are live"));
@@ -709,8 +749,11 @@ impl RegistryState {
             is_lenient: requested.is_lenient.or(old.is_lenient),
             normalize: requested.normalize.or(old.normalize),
         };
+
         let mut fields = Vec::new();
-        fields.extend((!subject.is_empty()).then(|| new_json_field("subject", subject)));
+        if !subject.is_empty() {
+            fields.push(new_json_field("subject", subject));
+        }
         fields.extend(config.normalize.map(|normalize| new_json_field("normalize", normalize)));
         fields.extend(
             config.compatibility.map(|level| new_json_field("compatibilityLevel", level.name())),
@@ -718,6 +761,7 @@ impl RegistryState {
         fields.extend(config.is_lenient.map(|is_lenient| {
             new_json_field("compatibilityPolicy", compatibility_policy_name(is_lenient))
         }));
+
         let entry = SchemasTopicRecord {
             key: SchemasTopicKey::Config(subject.to_owned()),
             value: Some(Json::Object(fields)),
@@ -740,13 +784,9 @@ impl RegistryState {
             }
             old => old.unwrap_or_default(),
         };
-        Ok(PlannedRegistryWrite {
-            records: vec![SchemasTopicRecord {
-                key: SchemasTopicKey::Config(subject.to_owned()),
-                value: None,
-            }],
-            response: old,
-        })
+
+        let tombstone = SchemasTopicRecord::tombstone(SchemasTopicKey::Config(subject.to_owned()));
+        Ok(PlannedRegistryWrite { records: vec![tombstone], response: old })
     }
 
     /// Sets the mode of a subject, or of all.
@@ -760,12 +800,16 @@ impl RegistryState {
         let mode = RegistryMode::from_name(name).ok_or_else(|| {
             registry_error(42204, format!("Invalid mode: {name} is none of {names}"))
         })?;
+
         let begins_import =
             mode == RegistryMode::Import && self.effective_mode(subject) != mode && !is_forced;
         let mut records =
             if begins_import { self.plan_clear_for_import(subject)? } else { Vec::new() };
+
         let mut fields = Vec::new();
-        fields.extend((!subject.is_empty()).then(|| new_json_field("subject", subject)));
+        if !subject.is_empty() {
+            fields.push(new_json_field("subject", subject));
+        }
         fields.push(new_json_field("mode", mode.name()));
         records.push(SchemasTopicRecord {
             key: SchemasTopicKey::Mode(subject.to_owned()),
@@ -785,6 +829,7 @@ impl RegistryState {
             .index
             .subjects_with_prefix(subject)
             .filter(|(name, _)| subject.is_empty() || *name == subject);
+
         for (name, versions) in subjects {
             for (version, entry) in versions {
                 if !entry.is_deleted {
@@ -795,10 +840,9 @@ impl RegistryState {
                 if !subject.is_empty() {
                     self.check_unreferenced(name, *version, true)?;
                 }
-                records.push(SchemasTopicRecord {
-                    key: SchemasTopicKey::Schema(name.to_owned(), *version),
-                    value: None,
-                });
+
+                let key = SchemasTopicKey::Schema(name.to_owned(), *version);
+                records.push(SchemasTopicRecord::tombstone(key));
             }
         }
         Ok(records)
@@ -818,12 +862,8 @@ impl RegistryState {
             }
             old => old.unwrap_or(RegistryMode::ReadWrite),
         };
-        Ok(PlannedRegistryWrite {
-            records: vec![SchemasTopicRecord {
-                key: SchemasTopicKey::Mode(subject.to_owned()),
-                value: None,
-            }],
-            response: old,
-        })
+
+        let tombstone = SchemasTopicRecord::tombstone(SchemasTopicKey::Mode(subject.to_owned()));
+        Ok(PlannedRegistryWrite { records: vec![tombstone], response: old })
     }
 }

@@ -58,6 +58,8 @@ pub(super) struct SchemasTopicThread {
 }
 
 impl SchemasTopicThread {
+    /// Starts the thread. It retries until the topic exists and its leader is ready, and then reads
+    /// and writes it.
     pub(super) fn start(
         servers: &str,
         replicas: i16,
@@ -66,6 +68,7 @@ impl SchemasTopicThread {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (requests, receiver) = mpsc::unbounded_channel();
         let is_stopped = Arc::new(AtomicBool::new(false));
+
         let servers = servers.to_owned();
         let ending = Arc::clone(&is_stopped);
         let thread = std::thread::Builder::new().name("schemas".to_owned()).spawn(move || {
@@ -73,7 +76,8 @@ impl SchemasTopicThread {
                 match ensure_topic(&servers, replicas).and_then(|()| check_high_watermark(&servers))
                 {
                     Ok(()) => {
-                        return runtime.block_on(run_topic_client(&servers, &shared, receiver));
+                        runtime.block_on(run_topic_client(&servers, &shared, receiver));
+                        return;
                     }
                     Err(reason) => shared.lock().error = Some(reason),
                 }
@@ -103,6 +107,7 @@ impl Drop for SchemasTopicThread {
 /// Creates the topic if it does not exist.
 fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
     let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
+
     let config = |name, value: String| {
         CreatableTopicConfig::default()
             .with_name(StrBytes::from_static_str(name))
@@ -117,6 +122,7 @@ fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
         .with_num_partitions(1)
         .with_replication_factor(replicas)
         .with_configs(configs);
+
     let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(5_000);
     let Response::CreateTopics(response) =
         transport.send(DestinationBroker::Any, Request::CreateTopics(request))?
@@ -139,6 +145,7 @@ fn check_high_watermark(servers: &str) -> Result<(), String> {
     const LATEST: i64 = -1;
     let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
     let name = || TopicName(StrBytes::from_static_str(SCHEMAS_TOPIC));
+
     let request = MetadataRequest::default()
         .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name()))]));
     let Response::Metadata(metadata) =
@@ -155,6 +162,7 @@ fn check_high_watermark(servers: &str) -> Result<(), String> {
         .map(|it| it.leader_id.0)
         .filter(|leader| *leader >= 0)
         .ok_or("it has no leader")?;
+
     let topic = ListOffsetsTopic::default()
         .with_name(name())
         .with_partitions(vec![ListOffsetsPartition::default().with_timestamp(LATEST)]);
@@ -165,13 +173,8 @@ fn check_high_watermark(servers: &str) -> Result<(), String> {
     else {
         return Err("the answer to ListOffsets is of another kind".to_owned());
     };
-    match offsets
-        .topics
-        .iter()
-        .flat_map(|topic| &topic.partitions)
-        .next()
-        .map(|it| ErrorCode::from_code(it.error_code))
-    {
+    let partition = offsets.topics.iter().flat_map(|topic| &topic.partitions).next();
+    match partition.map(|it| ErrorCode::from_code(it.error_code)) {
         Some(ErrorCode::None) => Ok(()),
         error => {
             Err(format!("its leader reports {}", error.unwrap_or(ErrorCode::UnknownServerError)))
@@ -212,12 +215,14 @@ async fn run_topic_client(
         servers,
         CLIENT_ID,
     );
+
     let producer_options = ProducerOptions {
         delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
         creates_topics: false,
         ..ProducerOptions::default()
     };
     let mut writer = TcpClientDriver::new(Producer::new(producer_options), servers, CLIENT_ID);
+
     let mut in_flight: VecDeque<PendingRegistryWrite> = VecDeque::new();
     loop {
         tokio::select! {
@@ -227,7 +232,8 @@ async fn run_topic_client(
             },
             () = writer.step(POLL_TIMEOUT), if !in_flight.is_empty() => {
                 for delivery in writer.client.take_delivery_reports() {
-                    on_delivery(&mut in_flight, delivery.record, delivery.outcome.map_err(write_error));
+                    let outcome = delivery.outcome.map_err(write_error);
+                    on_delivery(&mut in_flight, delivery.record, outcome);
                 }
             }
             () = reader.step(POLL_TIMEOUT) => apply_records(&mut reader, shared),
@@ -248,6 +254,7 @@ fn start_write(
         headers: Vec::new(),
         timestamp_ms: wall_ms(),
     };
+
     let unacked =
         request.entries.iter().map(|entry| writer.client.send(now_ms, record(entry))).collect();
     PendingRegistryWrite { request, unacked, last_offset: -1, failure: None }
@@ -267,7 +274,7 @@ fn write_error(error: DeliveryError) -> RegistryError {
     }
 }
 
-/// Notes the result of a record.
+/// Notes the result of a record, and answers its request once all its records have a result.
 fn on_delivery(
     in_flight: &mut VecDeque<PendingRegistryWrite>,
     record: u64,
@@ -276,12 +283,14 @@ fn on_delivery(
     let Some(index) = in_flight.iter().position(|writing| writing.unacked.contains(&record)) else {
         return;
     };
+
     let writing = &mut in_flight[index];
     writing.unacked.retain(|left| *left != record);
     match outcome {
         Ok(offset) => writing.last_offset = writing.last_offset.max(offset),
         Err(reason) => writing.failure = Some(reason),
     }
+
     if writing.unacked.is_empty()
         && let Some(PendingRegistryWrite { request, last_offset, failure, .. }) =
             in_flight.remove(index)
@@ -291,11 +300,12 @@ fn on_delivery(
     }
 }
 
-/// Applies new records.
+/// Applies new records to the shared state, and wakes the requests that wait for it.
 fn apply_records(reader: &mut TcpClientDriver<Consumer>, shared: &SharedSchemaRegistryState) {
     let records = reader.client.take_records();
     let error = reader.client.take_errors().into_iter().next().map(|error| error.message);
     let error = error.or_else(|| reader.last_connection_failure().map(str::to_owned));
+
     let mut replayed = shared.lock();
     for record in records {
         let record = record.record;
@@ -310,6 +320,7 @@ fn apply_records(reader: &mut TcpClientDriver<Consumer>, shared: &SharedSchemaRe
             Some(_) => {}
         }
     }
+
     replayed.error = error;
     replayed.is_caught_up |= reader.client.is_at_end();
     drop(replayed);

@@ -34,7 +34,7 @@ pub(crate) struct ReferencedTables {
 /// Finds the tables that a statement references, with SQLite's authorizer.
 ///
 /// # Errors
-/// If it is none.
+/// If the statement is invalid.
 pub(crate) fn referenced_tables(
     db: &mut Connection,
     sql: &str,
@@ -44,18 +44,23 @@ pub(crate) fn referenced_tables(
     db.authorizer(Some(move |context: AuthContext<'_>| {
         let mut collected = super::super::lock_unpoisoned(&collected);
         match context.action {
-            AuthAction::Read { table_name, .. } => _ = collected.read.insert(table_name.to_owned()),
+            AuthAction::Read { table_name, .. } => {
+                collected.read.insert(table_name.to_owned());
+            }
             AuthAction::Insert { table_name } => {
-                _ = collected.written.insert(table_name.to_owned())
+                collected.written.insert(table_name.to_owned());
             }
             AuthAction::Update { .. } | AuthAction::Delete { .. } => collected.modifies_rows = true,
             _ => {}
         }
         Authorization::Allow
     }))?;
+
+    // SQLite calls the authorizer while it prepares. It is removed after an error too.
     let prepared = db.prepare(sql).map(drop);
     db.authorizer(None::<fn(AuthContext<'_>) -> Authorization>)?;
     prepared?;
+
     let mut tables = std::mem::take(&mut *super::super::lock_unpoisoned(&found));
     tables.read.extend(scanned_tables(db, sql)?);
     tables.read.retain(|name| !name.starts_with("sqlite_"));
@@ -73,7 +78,8 @@ fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
             .next()
             .map(str::to_owned)
     });
-    // Other names are those that the statement itself gives.
+
+    // The plan also has aliases and subqueries, which are not in the schema.
     let is_table = "select 1 from sqlite_schema where name = ?1 union all select 1 from \
                     temp.sqlite_schema where name = ?1";
     let mut is_table = db.prepare(is_table)?;
@@ -89,14 +95,15 @@ fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
 /// Whether a statement has a word outside of brackets, quotes and comments.
 fn has_top_level_keyword(sql: &str, word: &str) -> bool {
     let mut depth = 0_u32;
-    tokenize(sql).into_iter().any(|token| {
-        depth = match token {
-            "(" => depth + 1,
-            ")" => depth.saturating_sub(1),
-            _ => depth,
-        };
-        depth == 0 && token.eq_ignore_ascii_case(word)
-    })
+    for token in tokenize(sql) {
+        match token {
+            "(" => depth += 1,
+            ")" => depth = depth.saturating_sub(1),
+            _ if depth == 0 && token.eq_ignore_ascii_case(word) => return true,
+            _ => {}
+        }
+    }
+    false
 }
 
 /// Refuses a statement that needs more than one record of a stream at a time.
@@ -114,6 +121,8 @@ pub(crate) fn validate_stateless(db: &Connection, sql: &str) -> Result<(), Query
             });
         }
     }
+
+    // The plan does not show every aggregate or window, but the compiled program does.
     let mut program = db.prepare(&format!("explain {sql}"))?;
     let mut steps = program.query([])?;
     while let Some(step) = steps.next()? {
@@ -122,6 +131,7 @@ pub(crate) fn validate_stateless(db: &Connection, sql: &str) -> Result<(), Query
             return reject(what);
         }
     }
+
     if has_top_level_keyword(sql, "limit") { reject("it counts to a limit") } else { Ok(()) }
 }
 

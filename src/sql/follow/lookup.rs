@@ -35,7 +35,7 @@ impl Drop for CompactedTopicTable {
     }
 }
 
-/// Reads new records, after the first ones.
+/// Sends the records that follow `ends`, until an error occurs or the receiver is dropped.
 async fn follow_topic_updates(
     config: ConnectionConfig,
     ends: PartitionOffsetRanges,
@@ -47,6 +47,7 @@ async fn follow_topic_updates(
     for (partition, (_, end)) in ends {
         driver.client.assign(partition, StartOffset::Offset(end), -1);
     }
+
     loop {
         driver.step(POLL_TIMEOUT).await;
         let records = driver.client.take_records();
@@ -55,6 +56,7 @@ async fn follow_topic_updates(
             None if records.is_empty() => continue,
             None => Ok(records),
         };
+
         let is_over = update.is_err();
         if updates.send(update).await.is_err() || is_over {
             return;
@@ -76,18 +78,22 @@ impl CompactedTopicTable {
                        key, value text, headers text, topic text";
         let make = format!("create temp table {} ({columns})", quote_identifier(topic));
         db.execute_batch(&make).map_err(|error| sqlite_error_message(&error))?;
+
+        // The task starts at the offsets at which the reader below ends.
         let (sender, updates) = mpsc::channel(CHANNEL_CAPACITY);
         let task = shared
             .runtime
             .spawn(follow_topic_updates(shared.config.clone(), shared.offset_bounds(topic), sender))
             .abort_handle();
         let lookup = CompactedTopicTable { topic: topic.to_owned(), updates, task };
-        let mut feed = shared.open_reader(topic, &TopicScanRange::default());
-        while let Some((partition, records)) = feed.next_records()? {
-            records
-                .iter()
-                .try_for_each(|record| lookup.upsert(db, shared, partition, record))
-                .map_err(|error| sqlite_error_message(&error))?;
+
+        let mut reader = shared.open_reader(topic, &TopicScanRange::default());
+        while let Some((partition, records)) = reader.next_records()? {
+            for record in &records {
+                lookup
+                    .upsert(db, shared, partition, record)
+                    .map_err(|error| sqlite_error_message(&error))?;
+            }
         }
         Ok(lookup)
     }
@@ -110,6 +116,7 @@ impl CompactedTopicTable {
         Ok(())
     }
 
+    /// Replaces the row of a record's key, or deletes it for a tombstone.
     fn upsert(
         &self,
         db: &Connection,
@@ -120,19 +127,17 @@ impl CompactedTopicTable {
         let table = quote_identifier(&self.topic);
         let key = shared.decoder.decode_part(&self.topic, KeyOrValue::Key, record);
         if record.value.is_none() {
-            return db
-                .prepare_cached(&format!("delete from temp.{table} where key = ?1"))?
-                .execute([key])
-                .map(drop);
+            let delete = format!("delete from temp.{table} where key = ?1");
+            db.prepare_cached(&delete)?.execute([key])?;
+            return Ok(());
         }
+
         let value = shared.decoder.decode_part(&self.topic, KeyOrValue::Value, record);
         let headers = decoding::headers_to_json(&record.headers);
         let row =
             params![partition, record.offset, record.timestamp, key, value, headers, self.topic];
-        db.prepare_cached(&format!(
-            "replace into temp.{table} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)"
-        ))?
-        .execute(row)
-        .map(drop)
+        let replace = format!("replace into temp.{table} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)");
+        db.prepare_cached(&replace)?.execute(row)?;
+        Ok(())
     }
 }

@@ -60,6 +60,7 @@ impl SqlSession {
         self.shared.begin_statement(sql);
         let mut statement = self.db.prepare(sql)?;
         let transactional_id = format!("{group}-{}", new_member_id());
+
         let mut progress = StreamQueryProgress::default();
         while !self.shared.monitor.should_stop() {
             let mut processor = SqlTransactionalProcessor::open(
@@ -76,6 +77,7 @@ impl SqlSession {
                 &mut progress,
                 on_progress,
             );
+
             self.shared.runtime.block_on(processor.leave_group());
             if let Some(reason) = ended.map_err(QueryError::Query)? {
                 on_progress(progress, Some(&reason));
@@ -103,6 +105,7 @@ impl SqlSession {
                     return Ok(None);
                 }
             }
+
             match self.shared.runtime.block_on(processor.poll())? {
                 StreamQueryPollResult::Continue => {}
                 StreamQueryPollResult::Committed(count) => {
@@ -112,6 +115,8 @@ impl SqlSession {
                 StreamQueryPollResult::Restart(reason) => return Ok(Some(reason)),
             }
             on_progress(*progress, None);
+
+            // After the user has ended the query, only the open transaction is completed.
             if leaving.is_some() {
                 continue;
             }
@@ -119,11 +124,12 @@ impl SqlSession {
             if batch.is_empty() {
                 continue;
             }
+
             let records =
                 batch.iter().map(|read| (read.partition.partition, read.record.clone())).collect();
-            plan.lookups
-                .iter_mut()
-                .try_for_each(|lookup| lookup.apply_updates(&self.db, &self.shared))?;
+            for lookup in &mut plan.lookups {
+                lookup.apply_updates(&self.db, &self.shared)?;
+            }
             let outputs = self.process_batch(&plan.stream, Arc::new(records), statement)?;
             in_flight = outputs.len() as u64;
             processor.write_results(&outputs)?;
@@ -143,6 +149,7 @@ impl SqlSession {
             state.overrides.insert(stream.to_owned(), records);
             state.insert_target = SqlInsertDestination::Collected(Vec::new());
         }
+
         statement.raw_execute().map_err(|error| super::sqlite_error_message(&error))?;
         match std::mem::take(&mut lock_unpoisoned(&self.shared.state).insert_target) {
             SqlInsertDestination::Collected(records) => Ok(records),
@@ -162,20 +169,19 @@ impl SqlSession {
         if count != 1 {
             return reject("--follow takes one statement".to_owned());
         }
+
         let named = checks::referenced_tables(&mut self.db, sql)?;
         let is_topic = |name: &&String| self.catalog.topic_tables().contains(*name);
-        let Some(target) = named
-            .written
-            .iter()
-            .find(is_topic)
-            .filter(|_| named.written.len() == 1 && !named.modifies_rows)
-        else {
+        let is_single_insert = named.written.len() == 1 && !named.modifies_rows;
+        let target = if is_single_insert { named.written.iter().find(is_topic) } else { None };
+        let Some(target) = target else {
             return reject(
                 "--follow takes an insert into a topic: insert into big_orders (key, value) \
                  select …"
                     .to_owned(),
             );
         };
+
         let topics: Vec<String> =
             named.read.iter().filter(is_topic).filter(|name| *name != target).cloned().collect();
         if named.read.contains(target) {
@@ -183,7 +189,25 @@ impl SqlSession {
                 "{target} would be read and written, for ever: insert into another topic"
             ));
         }
-        let settings = topic_copy::fetch_topic_configs(&topics, self.catalog.transport())
+        let stream = self.choose_stream(&topics, sql)?;
+
+        let mut lookups = Vec::new();
+        for name in topics.iter().filter(|name| *name != stream) {
+            self.db.execute_batch(&format!("drop table temp.{}", quote_identifier(name)))?;
+            lookups.push(CompactedTopicTable::create_and_load(&self.db, &self.shared, name)?);
+        }
+
+        checks::validate_stateless(&self.db, sql)?;
+        Ok(StreamQueryPlan { stream: stream.to_owned(), lookups })
+    }
+
+    /// The topic to follow among those that a statement reads: the only one that is not compacted.
+    fn choose_stream<'a>(
+        &mut self,
+        topics: &'a [String],
+        sql: &str,
+    ) -> Result<&'a str, QueryError> {
+        let settings = topic_copy::fetch_topic_configs(topics, self.catalog.transport())
             .map_err(QueryError::Query)?;
         let is_compacted = |name: &&String| {
             let own = settings
@@ -194,31 +218,19 @@ impl SqlSession {
                 .any(|setting| setting.key == "cleanup.policy" && setting.value.contains("compact"))
         };
         let streams: Vec<&String> = topics.iter().filter(|name| !is_compacted(name)).collect();
-        // If all topics are compacted, the first that is named is the stream.
-        let position = |name: &&String| sql.find(name.as_str());
-        let stream = match streams[..] {
-            [stream] => stream,
-            [] => match topics.iter().min_by_key(position) {
-                Some(stream) => stream,
-                None => return reject("--follow needs a topic to read".to_owned()),
+
+        match streams[..] {
+            [stream] => Ok(stream),
+            // If all topics are compacted, the first that is named is the stream.
+            [] => match topics.iter().min_by_key(|name| sql.find(name.as_str())) {
+                Some(stream) => Ok(stream),
+                None => Err(QueryError::Query("--follow needs a topic to read".to_owned())),
             },
-            [one, other, ..] => {
-                return reject(format!(
-                    "{one} and {other} are streams, and joining them needs state over time: \
-                     docs/reference/systems.md has the settings for Flink SQL. A topic with \
-                     cleanup.policy=compact can be looked up"
-                ));
-            }
-        };
-        let mut lookups = Vec::new();
-        for name in topics.iter().filter(|name| *name != stream) {
-            self.db.execute_batch(&format!("drop table temp.{}", quote_identifier(name)))?;
-            lookups.push(
-                CompactedTopicTable::create_and_load(&self.db, &self.shared, name)
-                    .map_err(QueryError::Query)?,
-            );
+            [one, other, ..] => Err(QueryError::Query(format!(
+                "{one} and {other} are streams, and joining them needs state over time: \
+                 docs/reference/systems.md has the settings for Flink SQL. A topic with \
+                 cleanup.policy=compact can be looked up"
+            ))),
         }
-        checks::validate_stateless(&self.db, sql)?;
-        Ok(StreamQueryPlan { stream: stream.clone(), lookups })
     }
 }

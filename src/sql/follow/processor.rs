@@ -81,36 +81,54 @@ fn record_size(record: &ConsumerRecord) -> usize {
 
 /// Whether an event takes a partition away.
 fn revokes_partition(event: &GroupMemberClientEvent, partition: &TopicPartition) -> bool {
-    matches!(event, GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) if revoked.contains(partition))
+    match event {
+        GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) => {
+            revoked.contains(partition)
+        }
+        _ => false,
+    }
 }
 
+/// The batches of one partition while they are built.
+struct PartitionBatches {
+    full: Vec<Batch>,
+    open: BatchBuilder,
+    open_bytes: usize,
+}
+
+/// Groups records into batches of up to [`BATCH_BYTES`] for each partition, in their order.
 fn build_batches(
     records: &[ProducerRecord],
 ) -> Result<BTreeMap<TopicPartition, Vec<Batch>>, String> {
-    let mut open: BTreeMap<TopicPartition, (BatchBuilder, usize, Vec<Batch>)> = BTreeMap::new();
+    let mut partitions = BTreeMap::new();
     let build = |builder: BatchBuilder| builder.build().map_err(|error| error.to_string());
     for record in records {
         let at = TopicPartition::new(&record.topic, record.partition.expect("it was given one"));
-        let (builder, bytes, full) =
-            open.entry(at).or_insert_with(|| (BatchBuilder::new(), 0, Vec::new()));
-        if *bytes > 0 && *bytes + record.estimated_size() > BATCH_BYTES {
-            full.push(build(std::mem::take(builder))?);
-            *bytes = 0;
+        let batches = partitions.entry(at).or_insert_with(|| PartitionBatches {
+            full: Vec::new(),
+            open: BatchBuilder::new(),
+            open_bytes: 0,
+        });
+        if batches.open_bytes > 0 && batches.open_bytes + record.estimated_size() > BATCH_BYTES {
+            batches.full.push(build(std::mem::take(&mut batches.open))?);
+            batches.open_bytes = 0;
         }
-        *bytes += record.estimated_size();
-        builder.push(
+
+        batches.open_bytes += record.estimated_size();
+        batches.open.push(
             record.timestamp_ms,
             record.key.as_deref(),
             record.value.as_deref(),
             &record.headers,
         );
     }
-    let close =
-        |(at, (builder, _, mut full)): (TopicPartition, (BatchBuilder, usize, Vec<Batch>))| {
-            full.push(build(builder)?);
-            Ok((at, full))
-        };
-    open.into_iter().map(close).collect()
+
+    let mut finished = BTreeMap::new();
+    for (partition, PartitionBatches { mut full, open, .. }) in partitions {
+        full.push(build(open)?);
+        finished.insert(partition, full);
+    }
+    Ok(finished)
 }
 
 impl SqlTransactionalProcessor {
@@ -141,6 +159,7 @@ impl SqlTransactionalProcessor {
             request_timeout_ms: 10_000,
             retry_backoff_ms: 20,
         };
+
         SqlTransactionalProcessor {
             group: group.to_owned(),
             source: TcpClientDriver::from_config(
@@ -159,7 +178,8 @@ impl SqlTransactionalProcessor {
         }
     }
 
-    /// Waits until something has happened, and takes it in.
+    /// Waits for the consumer or the producer, and handles rebalances, new records and the end of
+    /// the open transaction.
     ///
     /// # Errors
     /// A permanent error.
@@ -170,20 +190,24 @@ impl SqlTransactionalProcessor {
             () = self.source.step(POLL_TIMEOUT) => {}
             () = self.target.step(POLL_TIMEOUT), if in_transaction => {}
         }
+
         let events = self.source.client.take_events();
         if self.handle_rebalance(&events) {
             return Ok(StreamQueryPollResult::Restart(
                 "partitions came back while what was made of them was under way".to_owned(),
             ));
         }
+
         let mut errors = self.source.client.take_errors();
         errors.extend(self.source.client.member().fatal_error().cloned());
         if let Some(error) = errors.into_iter().next() {
             return Err(error.message);
         }
+
         let records = self.source.client.take_records(usize::MAX);
         self.waiting_bytes += records.iter().map(record_size).sum::<usize>();
         self.waiting.extend(records);
+
         self.send_offsets();
         self.handle_transaction_outcome()
     }
@@ -196,13 +220,13 @@ impl SqlTransactionalProcessor {
         let mut must_restart = false;
         for event in events {
             self.waiting.retain(|read| !revokes_partition(event, &read.partition));
-            match self.attempt.as_ref().filter(|_| self.target.client.has_transaction()) {
-                None => self.has_lost_partitions = false,
-                Some(attempt) => {
+            match &self.attempt {
+                Some(attempt) if self.target.client.has_transaction() => {
                     self.has_lost_partitions |= attempt
                         .positions
                         .keys()
                         .any(|partition| revokes_partition(event, partition));
+
                     let is_back = match event {
                         GroupMemberClientEvent::Joined { generation, .. } => {
                             *generation == attempt.generation
@@ -217,9 +241,11 @@ impl SqlTransactionalProcessor {
                     };
                     must_restart |= is_back && self.has_lost_partitions;
                 }
+                _ => self.has_lost_partitions = false,
             }
             self.batch.retain(|read| !revokes_partition(event, &read.partition));
         }
+
         if !events.is_empty() {
             self.waiting_bytes = self.waiting.iter().map(record_size).sum();
         }
@@ -241,11 +267,14 @@ impl SqlTransactionalProcessor {
         });
     }
 
+    /// Returns how to go on if the open transaction has ended. Fails after an abort that a retry
+    /// cannot fix.
     fn handle_transaction_outcome(&mut self) -> Result<StreamQueryPollResult, String> {
         let Some(outcome) = self.target.client.take_outcome() else {
             return Ok(StreamQueryPollResult::Continue);
         };
         let attempt = self.attempt.take().expect("a transaction was under way");
+
         match outcome {
             TransactionOutcome::Committed(_) => {
                 let count = self.batch.len();
@@ -276,6 +305,7 @@ impl SqlTransactionalProcessor {
         {
             return &[];
         }
+
         let mut bytes = self.batch.iter().map(record_size).sum::<usize>();
         while self.batch.len() < RECORDS_MAX && bytes < BYTES_MAX {
             let Some(read) = self.waiting.pop_front() else { break };
@@ -294,6 +324,7 @@ impl SqlTransactionalProcessor {
         let member = self.source.client.member();
         // The group may have removed it meanwhile: then the records come again.
         let Some(generation) = member.owned_partitions_generation() else { return Ok(()) };
+
         let next_position = |read: &ConsumerRecord| {
             let position =
                 OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
@@ -305,6 +336,7 @@ impl SqlTransactionalProcessor {
             positions: self.batch.iter().map(next_position).collect(),
             started_at: Instant::now(),
         });
+
         self.has_lost_partitions = false;
         self.target.client.begin_with_batches(build_batches(records)?);
         Ok(())

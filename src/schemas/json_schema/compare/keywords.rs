@@ -15,7 +15,8 @@ const OTHER_ITEMS: [&str; 3] = ["items", "unevaluatedItems", "additionalItems"];
 const DEPENDENT_SCHEMAS: [&str; 2] = ["dependentSchemas", "dependencies"];
 
 impl<'a> JsonCompatChecker<'a> {
-    /// Compares two schemas, each with its type.
+    /// Compares two schemas, each with the name of its type, which is empty for any type. If the
+    /// types are compatible, it compares the keywords that apply to them.
     pub(super) fn compare_plain(
         &mut self,
         (old, before): (SchemaView<'a>, &str),
@@ -28,24 +29,28 @@ impl<'a> JsonCompatChecker<'a> {
         } else {
             before
         };
+
         if before != after && (before, after) != ("integer", "number") && !after.is_empty() {
             // Kafka Connect has changed the type of its decimals.
             if old.node.is_connect_bytes && new.node.is_connect_bytes {
                 return;
             }
+
             let kind = if (before, after) == ("number", "integer") {
                 "TYPE_NARROWED"
             } else {
                 "TYPE_CHANGED"
             };
             let before = if before.is_empty() { "any type" } else { before };
-            return self
-                .report(kind, format_args!("{writer} has {before} here, and {reader} {after}"));
+            self.report(kind, format_args!("{writer} has {before} here, and {reader} {after}"));
+            return;
         }
+
         if !self.spend((old.node.size_bytes + new.node.size_bytes) / 8) {
             return;
         }
         self.compare_values(old, new);
+
         let applies_to = |name: &str| before == name || (is_untyped && new.node.types.is_empty());
         if applies_to("string") {
             self.compare_strings(old, new);
@@ -66,11 +71,13 @@ impl<'a> JsonCompatChecker<'a> {
         let reader = self.context.reader;
         let Some(after) = &new.node.values else { return };
         let Some(before) = &old.node.values else {
-            return self.report(
+            self.report(
                 "ENUM_ARRAY_NARROWED",
                 format_args!("{reader} has only some of the values"),
             );
+            return;
         };
+
         let missing = before.iter().filter(|(text, _)| !after.contains_key(*text));
         let missing = Json::List(missing.map(|(_, value)| value.clone()).collect());
         if !missing.items().is_empty() {
@@ -106,9 +113,12 @@ impl<'a> JsonCompatChecker<'a> {
     fn compare_strings(&mut self, old: SchemaView<'a>, new: SchemaView<'a>) {
         let reader = self.context.reader;
         self.compare_limits(old, new, ["minLength", "maxLength"]);
+
         let [before, after] =
             [old, new].map(|schema| schema.node.pattern.as_ref().map(|pattern| &pattern.source));
-        if let Some(source) = after.filter(|_| before != after) {
+        if let Some(source) = after
+            && before != after
+        {
             let kind = if before.is_some() { "PATTERN_CHANGED" } else { "PATTERN_ADDED" };
             self.report(
                 kind,
@@ -121,15 +131,18 @@ impl<'a> JsonCompatChecker<'a> {
         let reader = self.context.reader;
         self.compare_limits(old, new, ["minimum", "maximum"]);
         self.compare_limits(old, new, ["exclusiveMinimum", "exclusiveMaximum"]);
+
         let Some(step) = new.node.limit("multipleOf") else { return };
-        let before = old.node.limit("multipleOf");
-        if !before.is_some_and(|before| {
-            self.spend(division_steps(before, step)) && is_multiple_of(before, step)
-        }) {
-            self.report("MULTIPLE_OF_CHANGED", format_args!("{reader} wants multiples of {step}"));
+        if let Some(before) = old.node.limit("multipleOf")
+            && self.spend(division_steps(before, step))
+            && is_multiple_of(before, step)
+        {
+            return;
         }
+        self.report("MULTIPLE_OF_CHANGED", format_args!("{reader} wants multiples of {step}"));
     }
 
+    /// Compares the keywords for arrays: their limits, `contains`, and the schemas of their items.
     fn compare_arrays(&mut self, old: SchemaView<'a>, new: SchemaView<'a>) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         self.compare_limits(old, new, ["minItems", "maxItems"]);
@@ -137,9 +150,11 @@ impl<'a> JsonCompatChecker<'a> {
         if new.node.has_unique_items && !old.node.has_unique_items {
             self.report("UNIQUE_ITEMS_ADDED", format_args!("{reader} wants each item once"));
         }
+
         if let [Some(before), Some(after)] =
             [old, new].map(|schema| schema.named_child("contains", ""))
         {
+            // With a maximum, an old array can also fail because more of its items are counted.
             let has_maximum = new.node.limit("maxContains").is_some();
             if !self.is_subset(before, after) || (has_maximum && !self.is_subset(after, before)) {
                 self.report(
@@ -148,6 +163,8 @@ impl<'a> JsonCompatChecker<'a> {
                 );
             }
         }
+
+        // Where only one schema has a prefix item, the other one's schema for the rest applies.
         let old_rest = old.child_or_any(&OTHER_ITEMS);
         let new_rest = new.child_or_any(&OTHER_ITEMS);
         let only_old = old.children("prefixItems").skip(new.children("prefixItems").count());
@@ -159,9 +176,11 @@ impl<'a> JsonCompatChecker<'a> {
         self.compare_below("items", old_rest, new_rest);
     }
 
+    /// Compares the keywords for objects: their limits, and the schemas of all their fields.
     fn compare_objects(&mut self, old: SchemaView<'a>, new: SchemaView<'a>) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         self.compare_limits(old, new, ["minProperties", "maxProperties"]);
+
         for (name, after) in new.children("properties") {
             self.below("properties", Some(name), |checker| {
                 checker.compare_property(old, new, name, after)
@@ -176,14 +195,17 @@ impl<'a> JsonCompatChecker<'a> {
                 checker.compare_removed(before, after, name)
             });
         }
+
         if self.mode.is_exact && !new.node.required.is_subset(&old.node.required) {
             self.report(
                 "REQUIRED_ATTRIBUTE_ADDED",
                 format_args!("{reader} requires more fields than {writer}"),
             );
         }
+
         self.compare_pattern_properties(old, new);
         self.compare_dependencies(old, new);
+
         if let Some(after) = new.named_child("propertyNames", "") {
             let before = old.child_or_any(&["propertyNames"]);
             // Every name is a string, so `{"type": "string"}` forbids none.
@@ -192,8 +214,16 @@ impl<'a> JsonCompatChecker<'a> {
                 self.compare_below("propertyNames", before, after);
             }
         }
+
+        self.compare_other_fields(old, new);
+    }
+
+    /// Compares the schemas for the fields that neither a name nor a pattern matches.
+    fn compare_other_fields(&mut self, old: SchemaView<'a>, new: SchemaView<'a>) {
+        let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let before = old.child_or_any(&OTHER_FIELDS);
         let after = new.child_or_any(&OTHER_FIELDS);
+
         if after.node.is_never && !before.node.is_never {
             let reason =
                 format_args!("{writer} lets in other fields than its own, and {reader} does not");
@@ -219,6 +249,7 @@ impl<'a> JsonCompatChecker<'a> {
         let is_newly_required = new.node.required.contains(name)
             && !old.node.required.contains(name)
             && !after.node.has_default;
+
         if let Some(before) = old.named_child("properties", name) {
             if is_newly_required {
                 let reason = format_args!(
@@ -226,8 +257,10 @@ impl<'a> JsonCompatChecker<'a> {
                 );
                 self.report("REQUIRED_ATTRIBUTE_ADDED", reason);
             }
-            return self.compare(before, after);
+            self.compare(before, after);
+            return;
         }
+
         let before = self.schema_of_undeclared(old, name);
         self.compare_added(before, after, name);
         if is_newly_required {
@@ -281,6 +314,8 @@ impl<'a> JsonCompatChecker<'a> {
         object.child_or_any(&OTHER_FIELDS)
     }
 
+    /// Compares the schemas of equal patterns. A pattern that only one side has counts as an added
+    /// or a removed field.
     fn compare_pattern_properties(&mut self, old: SchemaView<'a>, new: SchemaView<'a>) {
         const KEYWORD: &str = "patternProperties";
         let only_in = |one: SchemaView<'a>, other: SchemaView<'a>| {
@@ -288,11 +323,13 @@ impl<'a> JsonCompatChecker<'a> {
                 .filter(|(source, _)| other.named_child(KEYWORD, source).is_none())
                 .collect::<Vec<_>>()
         };
+
         for (source, after) in new.children(KEYWORD) {
             if let Some(before) = old.named_child(KEYWORD, source) {
                 self.below(KEYWORD, Some(source), |checker| checker.compare(before, after));
             }
         }
+
         let removed = only_in(old, new);
         let added = only_in(new, old);
         // A new pattern can replace an old one. Which names both match is not known, and Confluent
@@ -300,6 +337,7 @@ impl<'a> JsonCompatChecker<'a> {
         if !removed.is_empty() && !added.is_empty() && !self.mode.is_exact {
             return;
         }
+
         let old_rest = old.child_or_any(&OTHER_FIELDS);
         let new_rest = new.child_or_any(&OTHER_FIELDS);
         for (source, after) in added {
@@ -333,6 +371,7 @@ impl<'a> JsonCompatChecker<'a> {
                 self.below("dependencies", Some(name), |checker| checker.report(kind, reason));
             }
         }
+
         for (name, after) in DEPENDENT_SCHEMAS.into_iter().flat_map(|keyword| new.children(keyword))
         {
             let before: Vec<_> = DEPENDENT_SCHEMAS

@@ -101,6 +101,7 @@ impl JsonSchema {
             checker.compare(SchemaView::new(&old, ROOT), SchemaView::new(&new, ROOT));
             checker.cancelled.map_or(Ok(checker.incompatibilities), Err)
         };
+
         on_large_stack(compare).and_then(|result| result).unwrap_or_else(|reason| {
             let reason = format!("the schemas cannot be compared: {reason}");
             vec![SchemaIncompatibility { kind: "TYPE_CHANGED", path: "#".to_owned(), reason }]
@@ -114,6 +115,7 @@ impl<'a> JsonCompatChecker<'a> {
         if self.context.is_lenient && !self.mode.is_exact && IGNORED_IF_LENIENT.contains(&kind) {
             return;
         }
+
         self.has_failed = true;
         if !self.mode.is_silent && self.incompatibilities.len() < REPORTED_MAX {
             let segments =
@@ -131,7 +133,8 @@ impl<'a> JsonCompatChecker<'a> {
     fn spend(&mut self, steps: usize) -> bool {
         match self.steps_left.checked_sub(steps) {
             Some(left) => self.steps_left = left,
-            None => drop(self.cancelled.get_or_insert_with(|| COMPARISON_WORK.exceeded())),
+            None if self.cancelled.is_none() => self.cancelled = Some(COMPARISON_WORK.exceeded()),
+            None => {}
         }
         self.cancelled.is_none()
     }
@@ -163,14 +166,20 @@ impl<'a> JsonCompatChecker<'a> {
         self.try_in(Mode { is_silent: true, is_exact: true }, narrow, wide)
     }
 
+    /// Whether a pair is compatible in another mode. The result does not affect the current pair.
     fn try_in(&mut self, mode: Mode, old: SchemaView<'a>, new: SchemaView<'a>) -> bool {
-        let outer = (std::mem::replace(&mut self.mode, mode), std::mem::take(&mut self.has_failed));
+        let outer_mode = std::mem::replace(&mut self.mode, mode);
+        let had_failed = std::mem::take(&mut self.has_failed);
+
         self.compare(old, new);
         let is_compatible = !self.has_failed;
-        (self.mode, self.has_failed) = outer;
+
+        self.mode = outer_mode;
+        self.has_failed = had_failed;
         is_compatible
     }
 
+    /// Compares a pair unless its verdict is known, and sets `has_failed` if it is incompatible.
     fn compare(&mut self, old: SchemaView<'a>, new: SchemaView<'a>) {
         if let Err(reason) = COMPARISON_DEPTH.check(self.depth) {
             self.cancelled = Some(reason);
@@ -179,48 +188,61 @@ impl<'a> JsonCompatChecker<'a> {
             self.has_failed = true;
             return;
         }
+
         let key = (old.identity(), new.identity(), self.mode.is_exact);
         match self.verdicts.get_mut(&key) {
             Some(Verdict::Compatible) => return,
-            Some(Verdict::Pending { is_assumed }) => return *is_assumed = true,
-            Some(Verdict::Incompatible { is_reported }) if *is_reported || self.mode.is_silent => {
-                return self.has_failed = true;
+            Some(Verdict::Pending { is_assumed }) => {
+                *is_assumed = true;
+                return;
             }
-            _ => {}
+            Some(Verdict::Incompatible { is_reported }) if *is_reported || self.mode.is_silent => {
+                self.has_failed = true;
+                return;
+            }
+            // A pair that has failed silently is compared again, to report the reasons.
+            Some(Verdict::Incompatible { .. }) | None => {}
         }
+
         self.verdicts.insert(key, Verdict::Pending { is_assumed: false });
         let had_failed = std::mem::take(&mut self.has_failed);
         let known = self.compatible.len();
         self.depth += 1;
         self.compare_shapes(old, new);
         self.depth -= 1;
-        if !self.has_failed {
+
+        if self.has_failed {
+            let verdict = Verdict::Incompatible { is_reported: !self.mode.is_silent };
+            let previous = self.verdicts.insert(key, verdict);
+            if previous == Some(Verdict::Pending { is_assumed: true }) {
+                // The verdicts since then can rest on the assumption that this pair is compatible.
+                for doubtful in self.compatible.drain(known..) {
+                    self.verdicts.remove(&doubtful);
+                }
+            }
+        } else {
             self.verdicts.insert(key, Verdict::Compatible);
             self.compatible.push(key);
-        } else if self
-            .verdicts
-            .insert(key, Verdict::Incompatible { is_reported: !self.mode.is_silent })
-            == Some(Verdict::Pending { is_assumed: true })
-        {
-            // These verdicts can rest on the wrong assumption.
-            for doubtful in self.compatible.drain(known..) {
-                self.verdicts.remove(&doubtful);
-            }
         }
         self.has_failed |= had_failed;
     }
 
+    /// Compares a pair by the way in which each schema combines others. An empty arm accepts the
+    /// pair.
     fn compare_shapes(&mut self, old: SchemaView<'a>, new: SchemaView<'a>) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         if let Some(reason) = old.node.error.as_ref().or(new.node.error.as_ref()) {
-            return self.report("TYPE_CHANGED", format_args!("{reason}"));
+            self.report("TYPE_CHANGED", format_args!("{reason}"));
+            return;
         }
+
         let shapes = (old.shape(), new.shape());
         for shape in [&shapes.0, &shapes.1] {
             if let Shape::Sum(parts, _) | Shape::Product(parts) = shape {
                 self.spend(parts.len());
             }
         }
+
         match shapes {
             (_, Shape::Any) | (Shape::Never, _) => {}
             (Shape::Alias(before), Shape::Alias(after)) => self.compare(before, after),
@@ -253,6 +275,8 @@ impl<'a> JsonCompatChecker<'a> {
             (Shape::Conditional, Shape::Conditional) => {
                 let [(before, after), then, otherwise] = ["if", "then", "else"]
                     .map(|keyword| (old.child_or_any(&[keyword]), new.child_or_any(&[keyword])));
+
+                // The conditions have to be equivalent, so that each value takes the same branch.
                 let pairs = [(before, after), (after, before), then, otherwise];
                 if !pairs.into_iter().all(|(narrow, wide)| self.is_subset(narrow, wide)) {
                     self.report(
@@ -315,14 +339,22 @@ impl<'a> JsonCompatChecker<'a> {
         for (index, other) in many.iter().enumerate().rev() {
             similar.entry(other.signature(&mut steps)).or_default().push(index);
         }
+
         let mut matching = Matching { few, many, fits, holders: vec![None; many.len()], next: 0 };
-        (0..few.len()).all(|one| {
+        for (one, schema) in few.iter().enumerate() {
             // Most alternatives keep their signature or their order, so the first candidate fits.
-            let alike = similar.get_mut(&few[one].signature(&mut steps)).and_then(Vec::pop);
-            self.spend(std::mem::take(&mut steps))
-                && (matching.take_free(self, one, alike)
-                    || matching.take_held(self, one, &mut vec![false; many.len()]))
-        })
+            let alike = similar.get_mut(&schema.signature(&mut steps)).and_then(Vec::pop);
+            if !self.spend(std::mem::take(&mut steps)) {
+                return false;
+            }
+
+            let is_matched = matching.take_free(self, one, alike)
+                || matching.take_held(self, one, &mut vec![false; many.len()]);
+            if !is_matched {
+                return false;
+            }
+        }
+        true
     }
 }
 
@@ -371,21 +403,22 @@ impl<'a> Matching<'a, '_> {
         one: usize,
         tried: &mut [bool],
     ) -> bool {
-        checker.spend(self.many.len())
-            && (0..self.many.len()).any(|other| {
-                let Some(holder) = self.holders[other].filter(|_| !tried[other]) else {
-                    return false;
-                };
-                if !(self.fits)(checker, self.few[one], self.many[other]) {
-                    return false;
-                }
-                tried[other] = true;
-                let has_moved =
-                    self.take_free(checker, holder, None) || self.take_held(checker, holder, tried);
-                if has_moved {
-                    self.holders[other] = Some(one);
-                }
-                has_moved
-            })
+        if !checker.spend(self.many.len()) {
+            return false;
+        }
+
+        for (other, &candidate) in self.many.iter().enumerate() {
+            let Some(holder) = self.holders[other] else { continue };
+            if tried[other] || !(self.fits)(checker, self.few[one], candidate) {
+                continue;
+            }
+
+            tried[other] = true;
+            if self.take_free(checker, holder, None) || self.take_held(checker, holder, tried) {
+                self.holders[other] = Some(one);
+                return true;
+            }
+        }
+        false
     }
 }

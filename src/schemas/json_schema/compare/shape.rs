@@ -82,26 +82,27 @@ impl<'a> SchemaView<'a> {
         matches!(self.shape(), Shape::Any)
     }
 
+    /// How this part combines other schemas. A whole subschema is the product of its references,
+    /// its `allOf` and its own parts.
     pub(crate) fn shape(self) -> Shape<'a> {
         let node = self.node;
         let part = |part: Part| SchemaView { part, ..self };
         let list =
             |keyword: &str| self.children(keyword).map(|(_, child)| child).collect::<Vec<_>>();
+
         let shape = match self.part {
             _ if node.is_never => Shape::Never,
             Part::Whole => {
                 let has = |keyword: &str| node.child(keyword).is_some();
+                let is_plain = !node.types.is_empty()
+                    || node.values.is_some()
+                    || !implied_type(node).is_empty();
                 let own = [
                     (Part::AnyOf, has("anyOf")),
                     (Part::OneOf, has("oneOf")),
                     (Part::Not, has("not")),
                     (Part::Conditional, has("if") && (has("then") || has("else"))),
-                    (
-                        Part::Plain,
-                        !node.types.is_empty()
-                            || node.values.is_some()
-                            || !implied_type(node).is_empty(),
-                    ),
+                    (Part::Plain, is_plain),
                 ];
                 let own =
                     own.into_iter().filter(|(_, is_there)| *is_there).map(|(own, _)| part(own));
@@ -121,6 +122,7 @@ impl<'a> SchemaView<'a> {
             Part::Not => Shape::Not(self.child_or_any(&["not"])),
             Part::Conditional => Shape::Conditional,
         };
+
         match shape {
             Shape::Product(parts) if parts.is_empty() => Shape::Any,
             Shape::Product(parts) | Shape::Sum(parts, _) if parts.len() == 1 => {
@@ -169,9 +171,11 @@ fn implied_type(node: &Subschema) -> &'static str {
         "minItems",
         "maxItems",
     ];
+
     let has_any = |keywords: &[&str]| {
         keywords.iter().any(|it| node.limit(it).is_some() || node.named_children(it).is_some())
     };
+
     if node.children.is_empty() && node.size_bytes == 0 && !node.has_unique_items {
         ""
     } else if has_any(&OBJECT) || !node.required.is_empty() || !node.dependent_required.is_empty() {

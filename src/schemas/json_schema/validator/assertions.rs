@@ -49,10 +49,14 @@ impl Assertion {
         &self.graph.nodes[self.id]
     }
 
+    /// The first assertion of the node that a value violates. Cancels the check if the node is
+    /// unusable.
     fn find_violation(&self, value: &Json) -> Option<Violation<'_>> {
         spend(1);
         let node = self.node();
+
         if let AssertionKind::Names = self.kind {
+            // The results do not matter: a match that exceeds a limit cancels the check.
             for pattern in &node.name_patterns {
                 spend(1);
                 for (name, _) in value.fields() {
@@ -61,19 +65,19 @@ impl Assertion {
             }
             return None;
         }
+
         if let Some(reason) = &node.error {
             cancel(reason.clone());
         }
         if node.is_never {
             return Some(Violation::Never);
         }
-        if node
-            .values
-            .as_ref()
-            .is_some_and(|values| !values.contains_key(&paid_canonical_text(value)))
+        if let Some(values) = &node.values
+            && !values.contains_key(&paid_canonical_text(value))
         {
             return Some(Violation::Values);
         }
+
         match (value, &node.pattern) {
             (Json::Text(text), Some(pattern)) if !is_match(pattern, text) => {
                 Some(Violation::Pattern(&pattern.source))
@@ -85,6 +89,7 @@ impl Assertion {
         }
     }
 
+    /// The reason for an error message, with long values abbreviated.
     fn describe(&self, violation: &Violation<'_>, value: &Json) -> String {
         let shown = abbreviated(&value.to_string());
         match violation {
@@ -134,10 +139,10 @@ fn check_number<'a>(number: &Decimal, keyword: &str, limit: &'a Decimal) -> Opti
 
 impl<'i> Keyword<'i, Record> for Assertion {
     fn validate(&self, Instance(value): Instance<'i>) -> Result<(), ValidationError<'i>> {
-        let violation = self.find_violation(value);
-        violation.map_or(Ok(()), |violation| {
-            Err(ValidationError::custom(self.describe(&violation, value)))
-        })
+        match self.find_violation(value) {
+            Some(violation) => Err(ValidationError::custom(self.describe(&violation, value))),
+            None => Ok(()),
+        }
     }
 
     fn is_valid(&self, Instance(value): Instance<'i>) -> bool {

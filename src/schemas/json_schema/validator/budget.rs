@@ -44,9 +44,11 @@ pub(super) fn within_budget<T>(
     // An error can have a copy of any name in the record or the schema.
     ERRORS_LEFT.set(16 + ERRORS_BYTES_MAX / (1_000 + record_bytes + schema_bytes));
     STACK_START.set(stack_position());
+
     let result = catch_unwind(AssertUnwindSafe(check));
     SORTED_FIELDS.take();
     RESULTS.take();
+
     result.map_err(|cause| {
         cause.downcast::<Cancelled>().map_or("an internal error occurred".to_owned(), |it| it.0)
     })
@@ -85,23 +87,27 @@ pub(super) fn spend_error() {
 pub(super) fn remembered(id: NodeId, value: &Json, is_valid: impl FnOnce() -> bool) -> bool {
     const STEPS_WORTH_KEEPING: usize = 200;
     const RESULTS_MAX: usize = 500_000;
+
     spend(5);
     // The address of another value can be that of a temporary name.
     if !matches!(value, Json::List(_) | Json::Object(_)) {
         return is_valid();
     }
+
     let key = (id, std::ptr::from_ref(value));
+    if let Some(known) = RESULTS.with_borrow(|results| results.get(&key).copied()) {
+        return known;
+    }
+
     let steps_before = STEPS_LEFT.get();
-    RESULTS.with_borrow(|results| results.get(&key).copied()).unwrap_or_else(|| {
-        let result = is_valid();
-        RESULTS.with_borrow_mut(|results| {
-            if steps_before - STEPS_LEFT.get() >= STEPS_WORTH_KEEPING && results.len() < RESULTS_MAX
-            {
-                results.insert(key, result);
-            }
-        });
-        result
-    })
+    let result = is_valid();
+    let steps = steps_before - STEPS_LEFT.get();
+    RESULTS.with_borrow_mut(|results| {
+        if steps >= STEPS_WORTH_KEEPING && results.len() < RESULTS_MAX {
+            results.insert(key, result);
+        }
+    });
+    result
 }
 
 /// Pays for a match, and runs it.
@@ -122,12 +128,14 @@ pub(super) fn find_field<'a>(fields: &'a [(String, Json)], name: &str) -> Option
     if fields.len() <= UNSORTED_MAX {
         return fields.iter().rev().find_map(|(other, value)| (other == name).then_some(value));
     }
+
     SORTED_FIELDS.with_borrow_mut(|objects| {
         let sorted = objects.entry(fields.as_ptr()).or_insert_with(|| {
             let mut indexes: Vec<usize> = (0..fields.len()).collect();
             indexes.sort_by_key(|index| &fields[*index].0);
             indexes
         });
+
         let end = sorted.partition_point(|index| fields[*index].0.as_str() <= name);
         let (other, value) = &fields[*sorted[..end].last()?];
         (other == name).then_some(value)

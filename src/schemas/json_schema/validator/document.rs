@@ -53,6 +53,7 @@ impl DocumentWriter<'_> {
         DocumentWriter { graph, uses, called: IndexSet::from([ROOT]), written: 0 }
     }
 
+    /// A child as it appears in its parent: written in place, or as a call of its own document.
     fn write_child(&mut self, keyword: &str, name: &str, id: NodeId, parent: Position) -> Value {
         let node = &self.graph.nodes[id];
         // For these the validator reports which fields are too many.
@@ -64,6 +65,7 @@ impl DocumentWriter<'_> {
         {
             return false.into();
         }
+
         let path_bytes = parent.path_bytes + keyword.len() + name.len() + 2;
         let is_observed = parent.is_observed && keyword != "not" && IN_PLACE.contains(&keyword);
         // An observed parent can have copies, and each error of `not` has a copy of its subschema.
@@ -72,14 +74,17 @@ impl DocumentWriter<'_> {
         if is_observed || is_tiny || (is_single && path_bytes <= PATH_BYTES_MAX) {
             return self.write(id, Position { path_bytes, is_observed });
         }
+
         self.called.insert(id);
         json!({CALL_KEYWORD: id})
     }
 
+    /// A node as a schema of draft 2020-12. Its references become parts of `allOf`.
     fn write(&mut self, id: NodeId, mut position: Position) -> Value {
         let node = &self.graph.nodes[id];
         position.is_observed |= node.has_unevaluated_keyword();
         let mut schema = write_assertions(node, id);
+
         let mut all = Vec::new();
         for (keyword, children) in &node.children {
             let mut written = children
@@ -99,6 +104,7 @@ impl DocumentWriter<'_> {
             };
             schema.insert((*keyword).to_owned(), value);
         }
+
         if node.has_unevaluated_contains && position.is_observed && schema.contains_key("contains")
         {
             let keywords = ["contains", "minContains", "maxContains"];
@@ -110,10 +116,11 @@ impl DocumentWriter<'_> {
         if !all.is_empty() {
             schema.insert("allOf".to_owned(), all.into());
         }
+
         if node.name_patterns.is_empty() {
             return schema.into();
         }
-        // In one schema a custom keyword runs last.
+        // The names have to be checked first, but within one schema a custom keyword runs last.
         Value::from_iter([(
             "allOf",
             vec![json!({AssertionKind::Names.keyword(): id}), schema.into()],
@@ -126,12 +133,14 @@ impl DocumentWriter<'_> {
 fn write_assertions(node: &Subschema, id: NodeId) -> Map<String, Value> {
     let mut schema = Map::new();
     let mut put = |keyword: &str, value: Value| schema.insert(keyword.to_owned(), value);
+
     let has_number_limit = node.limits.iter().any(|(keyword, _)| NUMBER_LIMITS.contains(keyword));
     let has_assertion =
         has_number_limit || node.values.is_some() || node.pattern.is_some() || node.error.is_some();
     if has_assertion || node.is_never || node.types.is_empty() {
         put(AssertionKind::Value.keyword(), id.into());
     }
+
     if !node.types.is_empty() {
         put("type", json!(node.types));
     }
@@ -148,6 +157,7 @@ fn write_assertions(node: &Subschema, id: NodeId) -> Map<String, Value> {
             .map(|(name, needed)| (name, Value::from_iter(needed.clone())));
         put("dependentRequired", lists.collect());
     }
+
     for (keyword, limit) in
         node.limits.iter().filter(|(keyword, _)| !NUMBER_LIMITS.contains(keyword))
     {

@@ -55,11 +55,15 @@ impl<'a> Node<'a, Record> for Instance<'a> {
     }
 
     fn as_string(&self) -> Option<Cow<'a, str>> {
-        self.read().as_str().inspect(|text| spend(text.len() / 64)).map(Cow::Borrowed)
+        let text = self.read().as_str()?;
+        spend(text.len() / 64);
+        Some(Cow::Borrowed(text))
     }
 
     fn as_number(&self) -> Option<Digits<'a>> {
-        self.read().as_number().inspect(|number| spend(number.as_str().len() / 4)).map(Digits)
+        let number = self.read().as_number()?;
+        spend(number.as_str().len() / 4);
+        Some(Digits(number))
     }
 
     fn as_boolean(&self) -> Option<bool> {

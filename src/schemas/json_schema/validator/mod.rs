@@ -63,6 +63,7 @@ impl RecordValidator {
         if is_valid.map_err(|reason| unchecked_error(&reason))? {
             return Ok(());
         }
+
         // The search for the reason takes more work, and can exceed the budget by itself.
         let mut path = Vec::new();
         let reason =
@@ -88,6 +89,7 @@ impl RecordValidator {
                 };
                 path.push(name);
             }
+
             match failed_target(error.kind()) {
                 Some(target) => id = target,
                 None => return Some(describe(error.kind(), value)),
@@ -102,6 +104,7 @@ impl fmt::Debug for RecordValidator {
     }
 }
 
+/// Compiles the document of the root and of each called subschema, with the custom keywords.
 fn compile(graph: &Arc<SchemaGraph>) -> Result<Arc<Documents>, String> {
     let node_id = |id: &Value| {
         id.as_u64().and_then(|id| NodeId::try_from(id).ok()).expect("the id of a node")
@@ -110,6 +113,7 @@ fn compile(graph: &Arc<SchemaGraph>) -> Result<Arc<Documents>, String> {
         .backtrack_limit(BACKTRACKING.max)
         .size_limit(PATTERN_MEMORY.max)
         .dfa_size_limit(DFA_CACHE_BYTES);
+
     let documents = Arc::new(Documents::new());
     let weak = Arc::downgrade(&documents);
     let mut options = jsonschema::options_for::<Record>()
@@ -126,6 +130,7 @@ fn compile(graph: &Arc<SchemaGraph>) -> Result<Arc<Documents>, String> {
             Ok(Box::new(Assertion { graph: Arc::clone(&graph), id: node_id(id), kind }))
         });
     }
+
     let compiled = DocumentWriter::new(graph)
         .map(|(id, document)| {
             Ok((id, options.build(&document).map_err(|error| abbreviated(&error.to_string()))?))
@@ -146,6 +151,7 @@ fn describe(kind: &ValidationErrorKind, value: &Json) -> String {
     let characters = value.as_str().map_or(0, |text| text.chars().count());
     let items = value.items().len();
     let fields = value.fields().len();
+
     match kind {
         Kind::Custom { message, .. } => message.clone(),
         Kind::Type { kind } => {

@@ -144,37 +144,16 @@ pub(in super::super) fn convert_edition_file(
     file: &FileDescriptorProto,
     is_2024: bool,
 ) -> Result<(FileDescriptorProto, Option<String>), String> {
-    let lower = |mut file: FileDescriptorProto, is_proto3| {
-        let mut converter = ProtoEditionConverter { is_proto3, ..ProtoEditionConverter::default() };
-        converter.collect_types(&file.enum_type, &file.message_type);
-        let features = converter.apply(
-            ProtoEditionFeatures { checks_names: is_2024, ..DEFAULT_FEATURES },
-            "the file",
-            options!(file),
-            &FEATURES.map(|(name, _)| name),
-        )?;
-        let is_required = features.presence == ProtoFieldPresence::Required;
-        converter.note_violation(is_required, "the file", "only a field can be LEGACY_REQUIRED");
-        file.enum_type.iter_mut().try_for_each(|one| converter.convert_enum(one, features))?;
-        file.message_type
-            .iter_mut()
-            .try_for_each(|one| converter.convert_message(one, features))?;
-        file.extension.iter_mut().try_for_each(|one| converter.convert_field(one, features))?;
-        for service in &mut file.service {
-            let features = converter.apply(features, "a service", options!(service), &[])?;
-            converter.check_name(features, service.name(), NamingStyle::Title);
-            for method in &mut service.method {
-                let features = converter.apply(features, "a method", options!(method), &[])?;
-                converter.check_name(features, method.name(), NamingStyle::Title);
-            }
-        }
-        file.syntax = is_proto3.then(|| "proto3".to_owned());
-        Ok::<_, String>((file, converter))
-    };
-    let (as_proto2, converter) = lower(file.clone(), false)?;
-    let is_proto3 =
-        converter.has_implicit && enums_start_at_zero(&file.enum_type, &file.message_type);
-    Ok((if is_proto3 { lower(file.clone(), true)?.0 } else { as_proto2 }, converter.violation))
+    // Only a conversion shows whether a field has implicit presence, which needs proto3.
+    let mut to_proto2 = ProtoEditionConverter::default();
+    let mut converted = to_proto2.convert_file(file.clone(), is_2024)?;
+
+    if to_proto2.has_implicit && enums_start_at_zero(&file.enum_type, &file.message_type) {
+        let mut to_proto3 =
+            ProtoEditionConverter { is_proto3: true, ..ProtoEditionConverter::default() };
+        converted = to_proto3.convert_file(file.clone(), is_2024)?;
+    }
+    Ok((converted, to_proto2.violation))
 }
 
 /// Whether all enums begin with zero, as proto3 requires.
@@ -198,6 +177,36 @@ struct ProtoEditionConverter {
 }
 
 impl ProtoEditionConverter {
+    /// The file in the converter's syntax, without the features of any declaration.
+    fn convert_file(
+        &mut self,
+        mut file: FileDescriptorProto,
+        is_2024: bool,
+    ) -> Result<FileDescriptorProto, String> {
+        self.collect_types(&file.enum_type, &file.message_type);
+
+        let defaults = ProtoEditionFeatures { checks_names: is_2024, ..DEFAULT_FEATURES };
+        let allowed = FEATURES.map(|(name, _)| name);
+        let features = self.apply(defaults, "the file", options!(file), &allowed)?;
+        let is_required = features.presence == ProtoFieldPresence::Required;
+        self.note_violation(is_required, "the file", "only a field can be LEGACY_REQUIRED");
+
+        file.enum_type.iter_mut().try_for_each(|one| self.convert_enum(one, features))?;
+        file.message_type.iter_mut().try_for_each(|one| self.convert_message(one, features))?;
+        file.extension.iter_mut().try_for_each(|one| self.convert_field(one, features))?;
+        for service in &mut file.service {
+            let features = self.apply(features, "a service", options!(service), &[])?;
+            self.check_name(features, service.name(), NamingStyle::Title);
+            for method in &mut service.method {
+                let features = self.apply(features, "a method", options!(method), &[])?;
+                self.check_name(features, method.name(), NamingStyle::Title);
+            }
+        }
+
+        file.syntax = self.is_proto3.then(|| "proto3".to_owned());
+        Ok(file)
+    }
+
     fn collect_types(&mut self, enums: &[EnumDescriptorProto], messages: &[DescriptorProto]) {
         self.enums.extend(enums.iter().map(|one| one.name().to_owned()));
         self.map_entries.extend(
@@ -232,6 +241,7 @@ impl ProtoEditionConverter {
             );
             let is_allowed = allowed.contains(&name.as_str()) || name == "enforce_naming_style";
             self.note_violation(!is_allowed, owner, format_args!("it cannot have features.{name}"));
+
             match (name.as_str(), value.as_str()) {
                 ("field_presence" | "repeated_field_encoding" | "message_encoding", _)
                     if !is_known =>
@@ -267,6 +277,7 @@ impl ProtoEditionConverter {
     ) -> Result<(), String> {
         let name = one.name().to_owned();
         let features = self.apply(features, &name, options!(one), &["enum_type", "json_format"])?;
+
         let starts_at_zero = one.value.first().is_none_or(|first| first.number() == 0);
         self.note_violation(
             !features.is_closed_enum && !starts_at_zero,
@@ -274,6 +285,7 @@ impl ProtoEditionConverter {
             "the first value of an open enum is 0",
         );
         self.check_name(features, &name, NamingStyle::Title);
+
         for value in &mut one.value {
             let features = self.apply(features, &name, options!(value), &[])?;
             self.check_name(features, value.name(), NamingStyle::UpperSnake);
@@ -281,6 +293,7 @@ impl ProtoEditionConverter {
         Ok(())
     }
 
+    /// Converts a message and all that it declares, which inherits its features.
     fn convert_message(
         &mut self,
         message: &mut DescriptorProto,
@@ -289,29 +302,34 @@ impl ProtoEditionConverter {
         let name = message.name().to_owned();
         let features = self.apply(features, &name, options!(message), &["json_format"])?;
         self.check_name(features, &name, NamingStyle::Title);
+
         message.enum_type.iter_mut().try_for_each(|one| self.convert_enum(one, features))?;
         for nested in &mut message.nested_type {
             if is_map_entry(nested) {
                 // protoc copies the features of a map to its key and value.
-                nested.field.iter_mut().for_each(|field| drop(take_features(options!(field))));
+                for field in &mut nested.field {
+                    take_features(options!(field));
+                }
             } else {
                 self.convert_message(nested, features)?;
             }
         }
+
         message.extension.iter_mut().try_for_each(|one| self.convert_field(one, features))?;
         for oneof in &mut message.oneof_decl {
             let features = self.apply(features, &name, options!(oneof), &[])?;
             self.check_name(features, oneof.name(), NamingStyle::LowerSnake);
         }
-        message
-            .extension_range
-            .iter_mut()
-            .try_for_each(|it| self.apply(features, &name, options!(it), &[]).map(drop))?;
+        for range in &mut message.extension_range {
+            self.apply(features, &name, options!(range), &[])?;
+        }
+
         message.field.iter_mut().try_for_each(|one| self.convert_field(one, features))?;
         add_synthetic_oneofs(message);
         Ok(())
     }
 
+    /// Replaces the features of a field by the type, label and options with the same effect.
     fn convert_field(
         &mut self,
         field: &mut FieldDescriptorProto,
@@ -321,11 +339,14 @@ impl ProtoEditionConverter {
         // A source file has types only for scalars and maps.
         let kind = field.r#type.map(|_| field.r#type());
         let is_map = kind == Some(Type::Message) && self.map_entries.contains(short);
-        let is_message = kind
-            .map_or_else(|| !self.enums.contains(short), |kind| kind == Type::Message && !is_map);
+        let is_message = match kind {
+            Some(kind) => kind == Type::Message && !is_map,
+            None => !self.enums.contains(short),
+        };
         let name = field.name().to_owned();
         let is_repeated = field.label() == Label::Repeated;
         let is_plain = field.oneof_index.is_none() && field.extendee.is_none();
+
         let allowed = [
             ("field_presence", is_plain && !is_repeated),
             ("repeated_field_encoding", is_repeated),
@@ -338,6 +359,7 @@ impl ProtoEditionConverter {
             .collect();
         let features = self.apply(features, &name, options!(field), &allowed)?;
         self.check_name(features, &name, NamingStyle::LowerSnake);
+
         if is_message && features.is_delimited {
             field.r#type = Some(Type::Group.into());
         }
@@ -346,11 +368,15 @@ impl ProtoEditionConverter {
             let is_number = kind.is_some_and(|kind| {
                 !matches!(kind, Type::String | Type::Bytes | Type::Message | Type::Group)
             });
+
+            // Only a difference from the default needs the option: proto3 packs, and proto2 does
+            // not.
             if is_number && features.is_packed != self.is_proto3 {
                 field.options.get_or_insert_default().packed = Some(features.is_packed);
             }
             return Ok(());
         }
+
         if features.presence == ProtoFieldPresence::Required && is_plain {
             field.label = Some(Label::Required.into());
         }
@@ -360,6 +386,7 @@ impl ProtoEditionConverter {
         self.has_implicit |= is_implicit;
         let has_default = is_implicit && is_plain && field.default_value.is_some();
         self.note_violation(has_default, &name, "a field with implicit presence has no default");
+
         let has_presence = features.presence != ProtoFieldPresence::Implicit && is_plain;
         field.proto3_optional = (self.is_proto3 && has_presence).then_some(true);
         Ok(())

@@ -22,9 +22,9 @@ use prost_reflect::prost_types::descriptor_proto::{ExtensionRange, ReservedRange
 use prost_reflect::prost_types::enum_descriptor_proto::EnumReservedRange;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{
-    DescriptorProto, EnumDescriptorProto, EnumValueDescriptorProto, FieldDescriptorProto,
-    FileDescriptorProto, MessageOptions, MethodDescriptorProto, OneofDescriptorProto,
-    ServiceDescriptorProto,
+    DescriptorProto, EnumDescriptorProto, EnumValueDescriptorProto, EnumValueOptions,
+    ExtensionRangeOptions, FieldDescriptorProto, FileDescriptorProto, MessageOptions,
+    MethodDescriptorProto, OneofDescriptorProto, ServiceDescriptorProto,
 };
 use std::collections::HashSet;
 use std::fmt;
@@ -95,10 +95,12 @@ pub(super) fn parse(name: &str, source: &str) -> Result<ParsedProtoFile, String>
         copied_bytes: 0,
         violation,
     };
+
     let proto = FileDescriptorProto { name: Some(name.to_owned()), ..parser.parse_file()? };
     if parser.syntax != ProtoSyntax::Edition {
         return Ok(ParsedProtoFile { proto, edition_source: None, violation: parser.violation });
     }
+
     let (converted, violation) = convert_edition_file(&proto, parser.is_2024)?;
     Ok(ParsedProtoFile {
         proto: converted,
@@ -122,6 +124,7 @@ fn add_synthetic_oneofs(message: &mut DescriptorProto) {
     let names = message.field.iter().map(FieldDescriptorProto::name);
     let mut taken: HashSet<String> =
         names.chain(message.oneof_decl.iter().map(|it| it.name())).map(str::to_owned).collect();
+
     for field in message
         .field
         .iter_mut()
@@ -204,13 +207,17 @@ impl<'a> ProtoParser<'a> {
 
     fn consume_symbol(&mut self, symbol: char) -> bool {
         let is_there = self.next_is_symbol(symbol);
-        self.next += usize::from(is_there);
+        if is_there {
+            self.next += 1;
+        }
         is_there
     }
 
     fn consume_keyword(&mut self, name: &str) -> bool {
         let is_there = self.next_is_keyword(name);
-        self.next += usize::from(is_there);
+        if is_there {
+            self.next += 1;
+        }
         is_there
     }
 
@@ -270,6 +277,7 @@ impl<'a> ProtoParser<'a> {
         let ProtoToken::Integer(number) = *self.peek() else {
             return self.unexpected_token_error("a whole number");
         };
+
         let number = i128::from(number) * if is_negative { -1 } else { 1 };
         match i32::try_from(number).ok().filter(|number| (min..=max).contains(number)) {
             Some(number) => {
@@ -283,9 +291,11 @@ impl<'a> ProtoParser<'a> {
         }
     }
 
+    /// Parses the syntax statement and all declarations, up to the end of the source.
     fn parse_file(&mut self) -> ParseResult<FileDescriptorProto> {
         let mut file = FileDescriptorProto::default();
         self.parse_syntax(&mut file)?;
+
         while *self.peek() != ProtoToken::End {
             let ProtoToken::Ident(keyword) = *self.peek() else {
                 self.expect_symbol(';')?;
@@ -320,11 +330,13 @@ impl<'a> ProtoParser<'a> {
         Ok(file)
     }
 
+    /// Parses `syntax = "…";` or `edition = "…";`. A file without either is proto2.
     fn parse_syntax(&mut self, file: &mut FileDescriptorProto) -> ParseResult<()> {
         let is_edition = self.next_is_keyword("edition");
         if !is_edition && !self.next_is_keyword("syntax") {
             return Ok(());
         }
+
         self.next += 1;
         self.expect_symbol('=')?;
         let at = self.next;
@@ -340,8 +352,11 @@ impl<'a> ProtoParser<'a> {
                 ));
             }
         };
+
         self.is_2024 = is_edition && version != "2023";
-        file.syntax = Some(version).filter(|_| self.syntax == ProtoSyntax::Proto3);
+        if self.syntax == ProtoSyntax::Proto3 {
+            file.syntax = Some(version);
+        }
         self.expect_symbol(';')
     }
 
@@ -356,6 +371,7 @@ impl<'a> ProtoParser<'a> {
         } else if self.syntax == ProtoSyntax::Edition && self.consume_keyword("option") {
             self.note_violation(!self.is_2024, "`import option` needs edition 2024");
         }
+
         limits::REFERENCES.check(file.dependency.len() + 1)?;
         let name = self.parse_string()?;
         if file.dependency.contains(&name) {
@@ -381,15 +397,18 @@ impl<'a> ProtoParser<'a> {
             self.depth == limits::DECLARATION_DEPTH.max,
             "protoc limits the `declaration depth` to 31 levels",
         );
+
         self.expect_symbol('{')?;
         while !self.consume_symbol('}') {
             self.parse_member(&mut message)?;
         }
         self.depth -= 1;
+
         add_synthetic_oneofs(&mut message);
         Ok(message)
     }
 
+    /// Parses one statement in the body of a message, and adds it to the message.
     fn parse_member(&mut self, message: &mut DescriptorProto) -> ParseResult<()> {
         let keyword = match *self.peek() {
             ProtoToken::Ident(keyword) => keyword,
@@ -397,6 +416,7 @@ impl<'a> ProtoParser<'a> {
             ProtoToken::End => return self.unexpected_token_error("`}`"),
             _ => "",
         };
+
         match keyword {
             "message" => message.nested_type.push(self.parse_message()?),
             "enum" => message.enum_type.push(self.parse_enum()?),
@@ -433,11 +453,13 @@ impl<'a> ProtoParser<'a> {
         Ok(())
     }
 
+    /// Parses `oneof NAME { … }`. Its fields become fields of the message, with its index.
     fn parse_oneof(&mut self, message: &mut DescriptorProto) -> ParseResult<()> {
         self.next += 1;
         let index = i32::try_from(message.oneof_decl.len()).ok();
         let mut oneof = OneofDescriptorProto { name: Some(self.parse_ident()?), options: None };
         self.expect_symbol('{')?;
+
         let before = message.field.len();
         while !self.consume_symbol('}') {
             if self.next_is_keyword("option") {
@@ -450,6 +472,7 @@ impl<'a> ProtoParser<'a> {
                 message.field.push(FieldDescriptorProto { oneof_index: index, ..field });
             }
         }
+
         if message.field.len() == before {
             self.next -= 1;
             return self.error(format!("{} has no field to choose", oneof.name()));
@@ -466,6 +489,7 @@ impl<'a> ProtoParser<'a> {
         self.next += 1;
         let extendee = self.parse_dotted_name()?;
         self.expect_symbol('{')?;
+
         self.note_violation(self.next_is_symbol('}'), "`extend` needs a field");
         while !self.consume_symbol('}') {
             self.note_violation(self.next_is_symbol(';'), "`extend` has no empty statements");
@@ -479,22 +503,23 @@ impl<'a> ProtoParser<'a> {
         Ok(())
     }
 
+    /// Parses `extensions 100 to 199 [OPTIONS];`. In a descriptor, the end of a range is exclusive.
     fn parse_extensions(&mut self, message: &mut DescriptorProto) -> ParseResult<()> {
         self.next += 1;
         if self.syntax == ProtoSyntax::Proto3 {
             self.next -= 1;
             return self.error("proto3 has no extensions but options");
         }
+
         let ranges = self.parse_ranges(1, FIELD_NUMBER_MAX, RANGE_NUMBER_MAX)?;
         let start = self.tokens[self.next].1;
-        let (options, _) = self.parse_bracket_options(None)?;
+        let options = self.parse_bracket_options(None)?.others;
         // Each range gets the options, which take far more memory than their text.
         let bytes = self.tokens[self.next].1 - start;
         self.add_copied_bytes(ranges.len().saturating_mul(bytes * 32))?;
-        let options =
-            (!options.is_empty()).then_some(prost_reflect::prost_types::ExtensionRangeOptions {
-                uninterpreted_option: options,
-            });
+
+        let options = (!options.is_empty())
+            .then_some(ExtensionRangeOptions { uninterpreted_option: options });
         message.extension_range.extend(ranges.into_iter().map(|(start, end)| ExtensionRange {
             start: Some(start),
             end: Some(end + 1),
@@ -526,6 +551,7 @@ impl<'a> ProtoParser<'a> {
         if !matches!(self.peek(), ProtoToken::Ident(_) | ProtoToken::Text(_)) {
             return Ok(None);
         }
+
         let mut names = Vec::new();
         loop {
             names.push(if self.syntax == ProtoSyntax::Edition {
@@ -539,18 +565,20 @@ impl<'a> ProtoParser<'a> {
         }
     }
 
-    /// The label of a field, which depends on the syntax.
+    /// Parses the label of a field, if the syntax allows it. Also returns whether it is an explicit
+    /// `optional` of proto3.
     fn parse_label(&mut self, outside_oneof: bool) -> ParseResult<(Label, bool)> {
         const LABELS: [(&str, Label); 3] = [
             ("optional", Label::Optional),
             ("required", Label::Required),
             ("repeated", Label::Repeated),
         ];
-        let found = LABELS.into_iter().find(|(name, _)| self.next_is_keyword(name));
-        // A type can have this name.
-        let found = found.filter(|_| {
-            matches!(self.peek_second(), ProtoToken::Ident(_) | ProtoToken::Symbol('.'))
-        });
+
+        // Unless a name follows, the word is not a label: a type can have this name.
+        let precedes_name =
+            matches!(self.peek_second(), ProtoToken::Ident(_) | ProtoToken::Symbol('.'));
+        let found =
+            LABELS.into_iter().find(|(name, _)| precedes_name && self.next_is_keyword(name));
         let Some((name, label)) = found else {
             let is_map = self.next_is_map();
             if self.syntax == ProtoSyntax::Proto2 && outside_oneof && !is_map {
@@ -558,6 +586,7 @@ impl<'a> ProtoParser<'a> {
             }
             return Ok((Label::Optional, false));
         };
+
         match (self.syntax, label) {
             _ if !outside_oneof => return self.error(format!("a choice has no {name} fields")),
             (ProtoSyntax::Proto3, Label::Required) => {
@@ -569,6 +598,7 @@ impl<'a> ProtoParser<'a> {
             }
             _ => {}
         }
+
         self.next += 1;
         Ok((label, label == Label::Optional && self.syntax == ProtoSyntax::Proto3))
     }
@@ -586,6 +616,7 @@ impl<'a> ProtoParser<'a> {
             self.note_violation(!outside_oneof, "a oneof has no maps");
             return self.parse_map(types);
         }
+
         let is_group =
             self.next_is_keyword("group") && matches!(self.peek_second(), ProtoToken::Ident(_));
         let (kind, type_name) = if is_group {
@@ -597,6 +628,7 @@ impl<'a> ProtoParser<'a> {
         } else {
             self.parse_type()?
         };
+
         let name = self.parse_ident()?;
         let is_capitalized = name.starts_with(|first: char| first.is_ascii_uppercase());
         self.note_violation(
@@ -605,6 +637,7 @@ impl<'a> ProtoParser<'a> {
         );
         self.expect_symbol('=')?;
         let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
+
         let mut field = FieldDescriptorProto {
             name: Some(if is_group { name.to_lowercase() } else { name.clone() }),
             number: Some(number),
@@ -615,6 +648,7 @@ impl<'a> ProtoParser<'a> {
             ..FieldDescriptorProto::default()
         };
         self.parse_field_options(&mut field, kind)?;
+
         if is_group {
             types.push(self.parse_message_body(name.clone())?);
             field.type_name = Some(name);
@@ -627,13 +661,16 @@ impl<'a> ProtoParser<'a> {
     /// A type: a scalar one, or the name of another.
     fn parse_type(&mut self) -> ParseResult<(Option<Type>, Option<String>)> {
         let scalar = SCALARS.into_iter().find(|(name, _)| self.next_is_keyword(name));
-        if let Some((_, kind)) = scalar.filter(|_| *self.peek_second() != ProtoToken::Symbol('.')) {
+        if let Some((_, kind)) = scalar
+            && *self.peek_second() != ProtoToken::Symbol('.')
+        {
             self.next += 1;
             return Ok((Some(kind), None));
         }
         Ok((None, Some(self.parse_dotted_name()?)))
     }
 
+    /// Parses `map<KEY, VALUE> NAME = NUMBER;`, and adds the type of its entries to `types`.
     fn parse_map(&mut self, types: &mut Vec<DescriptorProto>) -> ParseResult<FieldDescriptorProto> {
         self.next += 2;
         let key = self.parse_type()?;
@@ -641,12 +678,15 @@ impl<'a> ProtoParser<'a> {
             self.next -= 1;
             return self.error("a map's keys are whole numbers, truth values or strings");
         }
+
         self.expect_symbol(',')?;
         let value = self.parse_type()?;
         self.expect_symbol('>')?;
         let name = self.parse_ident()?;
         self.expect_symbol('=')?;
         let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
+
+        // In a descriptor, a map is a repeated field of a message with a key and a value.
         let entry = name.split('_').map(super::pool::capitalize).collect::<String>() + "Entry";
         let part = |name: &str, number: i32, (kind, type_name): (Option<Type>, Option<String>)| {
             FieldDescriptorProto {
@@ -664,6 +704,7 @@ impl<'a> ProtoParser<'a> {
             options: Some(MessageOptions { map_entry: Some(true), ..MessageOptions::default() }),
             ..DescriptorProto::default()
         });
+
         let mut field = part(&name, number, (Some(Type::Message), Some(entry)));
         field.label = Some(Label::Repeated.into());
         self.parse_field_options(&mut field, None)?;
@@ -671,17 +712,20 @@ impl<'a> ProtoParser<'a> {
         Ok(field)
     }
 
+    /// Parses `enum NAME { … }` with its options, reservations and values.
     fn parse_enum(&mut self) -> ParseResult<EnumDescriptorProto> {
         self.next += 1;
         let mut found = EnumDescriptorProto {
             name: Some(self.parse_ident()?),
             ..EnumDescriptorProto::default()
         };
+
         self.expect_symbol('{')?;
         while !self.consume_symbol('}') {
             if self.consume_symbol(';') {
                 continue;
             }
+
             let is_value = *self.peek_second() == ProtoToken::Symbol('=');
             if self.next_is_keyword("option") && !is_value {
                 let option = self.parse_option_statement()?;
@@ -698,26 +742,26 @@ impl<'a> ProtoParser<'a> {
                 }
                 self.expect_symbol(';')?;
             } else {
-                let is_keyword = self.next_is_keyword("option") || self.next_is_keyword("reserved");
-                self.note_violation(is_keyword, "this keyword cannot be the name of a value");
-                let name = self.parse_ident()?;
-                self.expect_symbol('=')?;
-                let number = self.parse_int(i32::MIN, i32::MAX)?;
-                let (options, _) = self.parse_bracket_options(None)?;
-                let options =
-                    (!options.is_empty()).then(|| prost_reflect::prost_types::EnumValueOptions {
-                        uninterpreted_option: options,
-                        ..Default::default()
-                    });
-                found.value.push(EnumValueDescriptorProto {
-                    name: Some(name),
-                    number: Some(number),
-                    options,
-                });
-                self.expect_symbol(';')?;
+                found.value.push(self.parse_enum_value()?);
             }
         }
         Ok(found)
+    }
+
+    /// Parses `NAME = NUMBER [OPTIONS];`.
+    fn parse_enum_value(&mut self) -> ParseResult<EnumValueDescriptorProto> {
+        let is_keyword = self.next_is_keyword("option") || self.next_is_keyword("reserved");
+        self.note_violation(is_keyword, "this keyword cannot be the name of a value");
+
+        let name = self.parse_ident()?;
+        self.expect_symbol('=')?;
+        let number = self.parse_int(i32::MIN, i32::MAX)?;
+        let options = self.parse_bracket_options(None)?.others;
+        self.expect_symbol(';')?;
+
+        let options = (!options.is_empty())
+            .then(|| EnumValueOptions { uninterpreted_option: options, ..Default::default() });
+        Ok(EnumValueDescriptorProto { name: Some(name), number: Some(number), options })
     }
 
     fn parse_service(&mut self) -> ParseResult<ServiceDescriptorProto> {
@@ -726,6 +770,7 @@ impl<'a> ProtoParser<'a> {
             name: Some(self.parse_ident()?),
             ..ServiceDescriptorProto::default()
         };
+
         self.expect_symbol('{')?;
         while !self.consume_symbol('}') {
             if self.next_is_keyword("option") {
@@ -740,29 +785,43 @@ impl<'a> ProtoParser<'a> {
         Ok(service)
     }
 
+    /// Parses `(TYPE)` or `(stream TYPE)`. Returns the type, and whether it is a stream.
+    fn parse_method_type(&mut self) -> ParseResult<(String, bool)> {
+        self.expect_symbol('(')?;
+
+        // A message can have this name, too.
+        let is_stream =
+            self.next_is_keyword("stream") && *self.peek_second() != ProtoToken::Symbol(')');
+        if is_stream {
+            self.next += 1;
+        }
+
+        let name = self.parse_dotted_name()?;
+        self.expect_symbol(')')?;
+        Ok((name, is_stream))
+    }
+
+    /// Parses what follows `rpc`: `NAME (INPUT) returns (OUTPUT)`, and `;` or options in braces.
     fn parse_method(&mut self) -> ParseResult<MethodDescriptorProto> {
-        let mut method = MethodDescriptorProto {
-            name: Some(self.parse_ident()?),
-            ..MethodDescriptorProto::default()
-        };
-        let message = |parser: &mut ProtoParser<'a>| {
-            parser.expect_symbol('(')?;
-            // A message can have this name, too.
-            let is_stream = parser.next_is_keyword("stream")
-                && !matches!(parser.peek_second(), ProtoToken::Symbol(')'));
-            let is_stream = is_stream && parser.consume_keyword("stream");
-            let name = parser.parse_dotted_name()?;
-            parser.expect_symbol(')')?;
-            Ok::<_, String>((Some(name), is_stream.then_some(true)))
-        };
-        (method.input_type, method.client_streaming) = message(self)?;
+        let name = self.parse_ident()?;
+        let (input_type, is_input_stream) = self.parse_method_type()?;
         if !self.consume_keyword("returns") {
             return self.unexpected_token_error("`returns`");
         }
-        (method.output_type, method.server_streaming) = message(self)?;
+        let (output_type, is_output_stream) = self.parse_method_type()?;
+
+        let mut method = MethodDescriptorProto {
+            name: Some(name),
+            input_type: Some(input_type),
+            client_streaming: is_input_stream.then_some(true),
+            output_type: Some(output_type),
+            server_streaming: is_output_stream.then_some(true),
+            options: None,
+        };
         if self.consume_symbol(';') {
             return Ok(method);
         }
+
         self.expect_symbol('{')?;
         while !self.consume_symbol('}') {
             if self.next_is_keyword("option") {

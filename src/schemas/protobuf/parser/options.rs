@@ -7,6 +7,14 @@ use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::uninterpreted_option::NamePart;
 use prost_reflect::prost_types::{FieldDescriptorProto, UninterpretedOption};
 
+/// The options in brackets after a declaration. Descriptors have their own fields for two of them.
+#[derive(Default)]
+pub(super) struct BracketOptions {
+    default: Option<String>,
+    json_name: Option<String>,
+    pub others: Vec<UninterpretedOption>,
+}
+
 impl ProtoParser<'_> {
     /// `option (shop.owner).team = "billing";`
     pub(super) fn parse_option_statement(&mut self) -> ParseResult<UninterpretedOption> {
@@ -16,6 +24,7 @@ impl ProtoParser<'_> {
         Ok(option)
     }
 
+    /// Parses `NAME = VALUE`.
     fn parse_option(&mut self) -> ParseResult<UninterpretedOption> {
         let mut name = Vec::new();
         loop {
@@ -30,9 +39,17 @@ impl ProtoParser<'_> {
                 break;
             }
         }
-        let first = &name[0];
+        self.check_option_name(&name[0]);
+
+        self.expect_symbol('=')?;
+        self.parse_option_value(UninterpretedOption { name, ..UninterpretedOption::default() })
+    }
+
+    /// Notes a violation if this file cannot have an option whose name begins with this part.
+    fn check_option_name(&mut self, first: &NamePart) {
         let is_edition = self.syntax == ProtoSyntax::Edition;
         let is_named = |option: &str| !first.is_extension && first.name_part == option;
+
         self.note_violation(is_named("features") && !is_edition, "only editions have features");
         self.note_violation(
             is_named("packed") && is_edition,
@@ -46,15 +63,15 @@ impl ProtoParser<'_> {
             is_named("uninterpreted_option") || is_named("php_generic_services"),
             "there is no such option",
         );
+
         let is_removed = is_named("ctype") || is_named("java_multiple_files");
         self.note_violation(
             is_removed && self.is_2024,
             "edition 2024 has replaced this option by a feature",
         );
-        self.expect_symbol('=')?;
-        self.parse_option_value(UninterpretedOption { name, ..UninterpretedOption::default() })
     }
 
+    /// Parses a value, and returns `option` with it in the field for its kind.
     fn parse_option_value(
         &mut self,
         mut option: UninterpretedOption,
@@ -67,11 +84,13 @@ impl ProtoParser<'_> {
             option.string_value = Some(self.parse_bytes()?);
             return Ok(option);
         }
+
         let is_negative = self.consume_symbol('-');
         if !is_negative && self.consume_symbol('+') {
             self.note_violation(true, "a number has no plus sign");
         }
         let sign = if is_negative { -1.0 } else { 1.0 };
+
         match *self.peek() {
             ProtoToken::Ident("inf") if is_negative => {
                 option.double_value = Some(f64::NEG_INFINITY)
@@ -79,7 +98,9 @@ impl ProtoParser<'_> {
             ProtoToken::Ident("nan") if is_negative => option.double_value = Some(f64::NAN),
             ProtoToken::Ident(word) if !is_negative => {
                 // The type of the option decides whether these are numbers or names.
-                option.double_value = word.parse().ok().filter(|_| matches!(word, "inf" | "nan"));
+                if matches!(word, "inf" | "nan") {
+                    option.double_value = word.parse().ok();
+                }
                 option.identifier_value = Some(self.parse_dotted_name()?);
                 return Ok(option);
             }
@@ -106,21 +127,25 @@ impl ProtoParser<'_> {
         let begin = self.tokens[self.next].1 + 1;
         let mut open = Vec::new();
         loop {
-            let closes = match self.peek() {
-                ProtoToken::Symbol('{') => Some('}'),
-                ProtoToken::Symbol('[') => Some(']'),
-                ProtoToken::Symbol('<') => Some('>'),
-                _ => None,
-            };
-            open.extend(closes);
+            match self.peek() {
+                ProtoToken::Symbol('{') => open.push('}'),
+                ProtoToken::Symbol('[') => open.push(']'),
+                ProtoToken::Symbol('<') => open.push('>'),
+                _ => {}
+            }
             limits::OPTION_DEPTH.check(open.len()).or_else(|reason| self.error(reason))?;
+
             match *self.peek() {
                 ProtoToken::End => return self.unexpected_token_error("`}`"),
-                ProtoToken::Symbol(sign @ ('}' | ']' | '>')) if open.pop() != Some(sign) => {
-                    return self.error(format!("nothing was opened that `{sign}` closes"));
+                ProtoToken::Symbol(sign @ ('}' | ']' | '>')) => {
+                    let expected = open.pop();
+                    if expected != Some(sign) {
+                        return self.error(format!("nothing was opened that `{sign}` closes"));
+                    }
                 }
                 _ => {}
             }
+
             self.next += 1;
             if open.is_empty() {
                 return Ok(self.source[begin..self.tokens[self.next - 1].1].trim().to_owned());
@@ -133,13 +158,14 @@ impl ProtoParser<'_> {
     pub(super) fn parse_bracket_options(
         &mut self,
         kind: Option<Type>,
-    ) -> ParseResult<(Vec<UninterpretedOption>, [Option<String>; 2])> {
+    ) -> ParseResult<BracketOptions> {
         let mut options = Vec::new();
         let mut default = None;
         let mut json_name = None;
         if !self.consume_symbol('[') {
-            return Ok((options, [None, None]));
+            return Ok(BracketOptions::default());
         }
+
         loop {
             let at = self.next;
             let option = self.parse_option()?;
@@ -147,6 +173,7 @@ impl ProtoParser<'_> {
                 [part] if !part.is_extension => part.name_part.as_str(),
                 _ => "",
             };
+
             let is_repeated = (name == "default" && default.is_some())
                 || (name == "json_name" && json_name.is_some());
             self.note_violation(is_repeated, "this option is set twice");
@@ -154,27 +181,14 @@ impl ProtoParser<'_> {
                 matches!(name, "default" | "json_name") && kind.is_none(),
                 "only a field has this option",
             );
+
             match name {
                 "default" => {
                     if self.syntax == ProtoSyntax::Proto3 {
                         self.next = at;
                         return self.error("proto3 has no defaults of one's own");
                     }
-                    let is_text = matches!(kind, Some(Type::String | Type::Bytes));
-                    let is_word = option
-                        .identifier_value
-                        .as_deref()
-                        .is_some_and(|word| !matches!(word, "inf" | "nan"));
-                    let fits = match kind {
-                        Some(Type::Float | Type::Double) => !is_word,
-                        Some(Type::Uint32 | Type::Uint64 | Type::Fixed32 | Type::Fixed64) => {
-                            option.positive_int_value.is_some()
-                        }
-                        _ => option.double_value.is_none() || option.identifier_value.is_some(),
-                    };
-                    let fits = fits
-                        && is_text == option.string_value.is_some()
-                        && option.aggregate_value.is_none();
+                    let fits = default_fits_type(&option, kind);
                     self.note_violation(!fits, "the default does not fit the type of its field");
                     default = Some(format_default(&option, kind == Some(Type::Bytes)));
                 }
@@ -188,9 +202,10 @@ impl ProtoParser<'_> {
                 }
                 _ => options.push(option),
             }
+
             if !self.consume_symbol(',') {
                 self.expect_symbol(']')?;
-                return Ok((options, [default, json_name]));
+                return Ok(BracketOptions { default, json_name, others: options });
             }
         }
     }
@@ -200,7 +215,8 @@ impl ProtoParser<'_> {
         field: &mut FieldDescriptorProto,
         kind: Option<Type>,
     ) -> ParseResult<()> {
-        let (options, [default, json_name]) =
+        // A named type is not resolved yet, and can only have a default if it is an enum.
+        let BracketOptions { default, json_name, others: options } =
             self.parse_bracket_options(kind.or(Some(Type::Enum)))?;
         field.default_value = default;
         field.json_name = json_name;
@@ -208,6 +224,24 @@ impl ProtoParser<'_> {
             field.options.get_or_insert_default().uninterpreted_option = options;
         }
         Ok(())
+    }
+}
+
+/// Whether the value of the option `default` has the notation that this type needs.
+fn default_fits_type(option: &UninterpretedOption, kind: Option<Type>) -> bool {
+    let is_text = matches!(kind, Some(Type::String | Type::Bytes));
+    if is_text != option.string_value.is_some() || option.aggregate_value.is_some() {
+        return false;
+    }
+
+    match kind {
+        Some(Type::Float | Type::Double) => {
+            matches!(option.identifier_value.as_deref(), None | Some("inf" | "nan"))
+        }
+        Some(Type::Uint32 | Type::Uint64 | Type::Fixed32 | Type::Fixed64) => {
+            option.positive_int_value.is_some()
+        }
+        _ => option.double_value.is_none() || option.identifier_value.is_some(),
     }
 }
 
@@ -225,6 +259,7 @@ fn format_default(option: &UninterpretedOption, is_bytes: bool) -> String {
             String::from_utf8_lossy(text).into_owned()
         };
     }
+
     let numbers = option.positive_int_value.map(|number| number.to_string());
     let numbers = numbers.or_else(|| option.negative_int_value.map(|number| number.to_string()));
     let float = |number: f64| match number {

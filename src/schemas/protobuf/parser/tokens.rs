@@ -62,6 +62,7 @@ pub(in super::super) fn tokenize(
             found.push((ProtoToken::End, at));
             return Ok((found, violation));
         };
+
         let is_number = first.is_ascii_digit()
             || (first == '.' && rest[1..].starts_with(|next: char| next.is_ascii_digit()));
         let (token, length) = if first.is_ascii_alphabetic() || first == '_' {
@@ -78,6 +79,7 @@ pub(in super::super) fn tokenize(
         } else {
             (ProtoToken::Symbol(first), first.len_utf8())
         };
+
         found.push((token, at));
         limits::TOKENS.check(found.len())?;
         at += length;
@@ -94,23 +96,24 @@ fn skip_trivia(
         let rest =
             source[at..].trim_start_matches([' ', '\t', '\r', '\n', '\u{b}', '\u{c}', '\u{feff}']);
         at = source.len() - rest.len();
+
         at += if rest.starts_with("//") {
             rest.find('\n').unwrap_or(rest.len())
         } else if let Some(comment) = rest.strip_prefix("/*") {
             let length = comment
                 .find("*/")
                 .ok_or_else(|| syntax_error(source, at, "this comment has no end"))?;
-            if comment[..length].contains("/*") {
-                violation
-                    .get_or_insert_with(|| syntax_error(source, at, "this comment contains `/*`"));
+            if violation.is_none() && comment[..length].contains("/*") {
+                *violation = Some(syntax_error(source, at, "this comment contains `/*`"));
             }
-            length + 4
+            length + "/**/".len()
         } else {
             return Ok(at);
         };
     }
 }
 
+/// The number at the start of a text, and its length in bytes. `None` if it is invalid.
 fn lex_number(rest: &str) -> Option<(ProtoToken<'static>, usize)> {
     let is_exponent =
         |at: usize| matches!(rest.as_bytes()[at - 1], b'e' | b'E') && !rest.starts_with("0x");
@@ -122,6 +125,7 @@ fn lex_number(rest: &str) -> Option<(ProtoToken<'static>, usize)> {
         })
         .map_or(rest.len(), |(at, _)| at);
     let text = &rest[..length];
+
     let hex = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));
     let is_octal =
         text.len() > 1 && text.starts_with('0') && text.bytes().all(|digit| digit.is_ascii_digit());
@@ -133,10 +137,12 @@ fn lex_number(rest: &str) -> Option<(ProtoToken<'static>, usize)> {
     if let Some(integer) = integer {
         return Some((ProtoToken::Integer(integer), length));
     }
-    // Rust also parses words such as `inf`, and C allows a suffix `f`.
-    let is_decimal = hex.is_none() && !is_octal && !text.contains('_');
-    let float =
-        text.strip_suffix(['f', 'F']).unwrap_or(text).parse().ok().filter(|_| is_decimal)?;
+
+    if hex.is_some() || is_octal || text.contains('_') {
+        return None;
+    }
+    // As in C, a float can have the suffix `f`.
+    let float = text.strip_suffix(['f', 'F']).unwrap_or(text).parse().ok()?;
     Some((ProtoToken::Float(float), length))
 }
 
@@ -156,58 +162,71 @@ fn lex_string(rest: &str, quote: char) -> Result<(Vec<u8>, usize), (usize, &'sta
             text.extend_from_slice(&rest.as_bytes()[begin..at]);
             continue;
         }
-        let escaped = rest[at..].chars().next().ok_or((0, NO_END))?;
-        let unknown = (begin, "there is no such escape sequence");
-        // Reads up to `most` digits of a number system.
-        let mut code = |skipped: usize, most: usize, radix: u32| {
-            let digits = &rest[at + skipped..];
-            let length = digits
-                .bytes()
-                .take(most)
-                .take_while(|digit| char::from(*digit).is_digit(radix))
-                .count();
-            at += skipped + length;
-            u32::from_str_radix(&digits[..length], radix)
-                .map(|code| (code, length))
-                .map_err(|_| unknown)
-        };
-        match escaped {
-            // protoc drops the ninth bit.
-            '0'..='7' => text.push(code(0, 3, 8)?.0.to_le_bytes()[0]),
-            'x' | 'X' => text.push(u8::try_from(code(1, 2, 16)?.0).expect("two digits")),
-            'u' | 'U' => {
-                let most = if escaped == 'u' { 4 } else { 8 };
-                let ch = code(1, most, 16).ok().filter(|(_, length)| *length == most);
-                let mut code = ch.ok_or(unknown)?.0;
-                // A pair of UTF-16.
-                let low = rest[at..]
-                    .strip_prefix("\\u")
-                    .and_then(|low| u32::from_str_radix(low.get(..4)?, 16).ok());
-                if let (0xD800..0xDC00, Some(low @ 0xDC00..0xE000)) = (code, low) {
-                    code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
-                    at += 6;
-                }
-                let ch = char::from_u32(code).ok_or(unknown)?;
-                text.extend_from_slice(ch.encode_utf8(&mut [0; 4]).as_bytes());
-            }
-            other => {
-                const PLAIN: [(char, u8); 11] = [
-                    ('a', 7),
-                    ('b', 8),
-                    ('f', 12),
-                    ('n', b'\n'),
-                    ('r', b'\r'),
-                    ('t', b'\t'),
-                    ('v', 11),
-                    ('?', b'?'),
-                    ('\\', b'\\'),
-                    ('\'', b'\''),
-                    ('"', b'"'),
-                ];
-                let plain = PLAIN.iter().find(|(name, _)| *name == other).ok_or(unknown)?;
-                text.push(plain.1);
-                at += 1;
-            }
+
+        if at == rest.len() {
+            return Err((0, NO_END));
         }
+        at += lex_escape(&rest[at..], &mut text)
+            .ok_or((begin, "there is no such escape sequence"))?;
     }
+}
+
+/// Appends the value of an escape sequence to `text`, and returns its length in bytes. `rest`
+/// begins after the backslash. `None` if the sequence is invalid.
+fn lex_escape(rest: &str, text: &mut Vec<u8>) -> Option<usize> {
+    let (byte, length) = match *rest.as_bytes().first()? {
+        b'0'..=b'7' => {
+            let (code, digits) = lex_digits(rest, 3, 8)?;
+            // protoc drops the ninth bit.
+            (code.to_le_bytes()[0], digits)
+        }
+        b'x' | b'X' => {
+            let (code, digits) = lex_digits(&rest[1..], 2, 16)?;
+            (u8::try_from(code).expect("two digits"), 1 + digits)
+        }
+        b'u' | b'U' => {
+            let (ch, length) = lex_unicode_escape(rest)?;
+            text.extend_from_slice(ch.encode_utf8(&mut [0; 4]).as_bytes());
+            return Some(length);
+        }
+        b'a' => (0x07, 1),
+        b'b' => (0x08, 1),
+        b'f' => (0x0c, 1),
+        b'n' => (b'\n', 1),
+        b'r' => (b'\r', 1),
+        b't' => (b'\t', 1),
+        b'v' => (0x0b, 1),
+        literal @ (b'?' | b'\\' | b'\'' | b'"') => (literal, 1),
+        _ => return None,
+    };
+
+    text.push(byte);
+    Some(length)
+}
+
+/// The character of `u` with four digits or `U` with eight, and the length of that text.
+fn lex_unicode_escape(rest: &str) -> Option<(char, usize)> {
+    let expected_digits = if rest.starts_with('u') { 4 } else { 8 };
+    let (mut code, digits) = lex_digits(&rest[1..], expected_digits, 16)?;
+    if digits != expected_digits {
+        return None;
+    }
+    let mut length = 1 + digits;
+
+    // A second escape sequence can complete a surrogate pair of UTF-16.
+    let low = rest[length..]
+        .strip_prefix("\\u")
+        .and_then(|low| u32::from_str_radix(low.get(..4)?, 16).ok());
+    if let (0xD800..0xDC00, Some(low @ 0xDC00..0xE000)) = (code, low) {
+        code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
+        length += "\\uDC00".len();
+    }
+    Some((char::from_u32(code)?, length))
+}
+
+/// The value of up to `most` digits at the start of a text, and their count. `None` without any.
+fn lex_digits(rest: &str, most: usize, radix: u32) -> Option<(u32, usize)> {
+    let count =
+        rest.bytes().take(most).take_while(|digit| char::from(*digit).is_digit(radix)).count();
+    Some((u32::from_str_radix(&rest[..count], radix).ok()?, count))
 }

@@ -54,12 +54,14 @@ pub(super) fn check_file(
     let features =
         InheritedFeatures { is_implicit: false, is_legacy_json: is_proto2 }.with(options!(file));
     let package = file.package();
+
     validator.options.check(package, OptionTarget::File, options!(file))?;
     file.message_type
         .iter()
         .try_for_each(|message| validator.check_message(package, message, features))?;
     file.enum_type.iter().try_for_each(|declared| validator.check_enum(package, declared))?;
     file.extension.iter().try_for_each(|field| validator.check_extension(package, field))?;
+
     for service in &file.service {
         let name = qualified_name(package, service.name());
         validator.options.check(&name, OptionTarget::Service, options!(service))?;
@@ -75,6 +77,7 @@ pub(super) fn check_file(
 }
 
 impl DeclarationValidator<'_> {
+    /// Checks a message and all that it declares. `features` are those of the scope around it.
     fn check_message(
         &mut self,
         scope: &str,
@@ -87,10 +90,12 @@ impl DeclarationValidator<'_> {
             .pool
             .get_message_by_name(&name)
             .ok_or_else(|| format!("{name} is not resolved"))?;
+
         self.options.check(&name, OptionTarget::Message, options!(message))?;
         if !is_set(&resolved.options(), LEGACY_JSON_OPTION) {
             check_json_names(&name, &message.field, features.is_legacy_json)?;
         }
+
         for field in &message.field {
             let Some(known) = resolved.get_field_by_name(field.name()) else { continue };
             let kind = known.kind();
@@ -105,6 +110,7 @@ impl DeclarationValidator<'_> {
                 self.check_field(known.full_name(), field, &kind)?;
             }
         }
+
         for oneof in &message.oneof_decl {
             self.options.check(
                 &qualified_name(&name, oneof.name()),
@@ -115,6 +121,7 @@ impl DeclarationValidator<'_> {
         for range in &message.extension_range {
             self.options.check(&name, OptionTarget::ExtensionRange, options!(range))?;
         }
+
         message
             .nested_type
             .iter()
@@ -132,6 +139,7 @@ impl DeclarationValidator<'_> {
         self.check_field(&name, field, &resolved.kind())
     }
 
+    /// Checks the options of a field, and that its features fit its resolved type.
     fn check_field(
         &mut self,
         name: &str,
@@ -139,12 +147,14 @@ impl DeclarationValidator<'_> {
         kind: &Kind,
     ) -> CheckResult {
         self.options.check(name, OptionTarget::Field, options!(field))?;
+
         let is_message = kind.as_message().is_some();
         let is_packable = !matches!(kind, Kind::String | Kind::Bytes | Kind::Message(_));
         let has_text = match kind.as_message().filter(|message| message.is_map_entry()) {
             Some(entry) => entry.fields().any(|field| field.kind() == Kind::String),
             None => *kind == Kind::String,
         };
+
         for (feature, value) in features(options!(field)) {
             first_broken(
                 name,
@@ -201,11 +211,13 @@ fn check_json_names(
         let has_brackets =
             custom.as_ref().is_some_and(|name| name.starts_with('[') && name.ends_with(']'));
         let name = custom.unwrap_or_else(|| default.clone());
+
         let is_other_custom = is_custom_by_name.get(&name).copied();
         is_custom_by_name.entry(name).or_insert(is_custom);
         let is_taken = !defaults.insert(default) || is_other_custom.is_some();
         let is_conflict =
             if is_legacy { is_custom && is_other_custom == Some(true) } else { is_taken };
+
         first_broken(
             &qualified_name(message, field.name()),
             [

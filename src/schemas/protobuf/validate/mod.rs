@@ -45,6 +45,7 @@ pub(super) fn validate(
     let is_proto3 = source.proto.syntax() == "proto3" && !is_edition;
     let mut validator =
         ProtoValidator { pool, is_proto3, is_edition, types: 0, extensions: HashSet::new() };
+
     let is_lite = |file: &FileDescriptor| {
         file.file_descriptor_proto()
             .options
@@ -58,19 +59,21 @@ pub(super) fn validate(
             lite.name()
         ));
     }
+
     file.messages().try_for_each(|message| validator.check_message(&message))?;
     file.enums().try_for_each(|it| validator.check_enum(&it))?;
     file.extensions().try_for_each(|extension| validator.check_extension(&extension))?;
+
     let written = source.edition_source.as_ref().unwrap_or(&source.proto);
     declarations::check_file(written, !is_proto3 && !is_edition, pool)
 }
 
 /// Fails with the first rule that is broken.
 fn first_broken<const N: usize>(name: &str, rules: [(bool, &str); N]) -> CheckResult {
-    rules
-        .iter()
-        .find(|(is_broken, _)| *is_broken)
-        .map_or(Ok(()), |(_, rule)| Err(format!("{name}: {rule}")))
+    match rules.iter().find(|(is_broken, _)| *is_broken) {
+        Some((_, rule)) => Err(format!("{name}: {rule}")),
+        None => Ok(()),
+    }
 }
 
 /// Whether an option is true. `prost-types` lacks the newer ones.
@@ -100,23 +103,29 @@ fn check_reserved_names<'a>(
 ) -> CheckResult {
     let names: HashSet<&str> = reserved.iter().map(String::as_str).collect();
     first_broken(owner, [(names.len() < reserved.len(), "a name is reserved twice")])?;
-    used.find(|name| names.contains(name))
-        .map_or(Ok(()), |name| Err(format!("{owner}: the name {name} is reserved")))
+
+    match used.find(|name| names.contains(name)) {
+        Some(name) => Err(format!("{owner}: the name {name} is reserved")),
+        None => Ok(()),
+    }
 }
 
 /// The name of an enum's value in generated code: in PascalCase, and without the enum's name at its
 /// start.
 fn generated_value_name(enum_name: &str, value: &str) -> String {
-    let strip = |rest: &'_ str, letter: char| -> Option<usize> {
-        let trimmed = rest.trim_start_matches('_');
-        trimmed
-            .starts_with(|first: char| first.eq_ignore_ascii_case(&letter))
-            .then(|| rest.len() - trimmed.len() + letter.len_utf8())
-    };
-    let mut letters = enum_name.chars().filter(|letter| *letter != '_');
-    let prefix = letters.try_fold(0, |at, letter| Some(at + strip(&value[at..], letter)?));
-    let rest = prefix.map(|at| value[at..].trim_start_matches('_')).filter(|rest| !rest.is_empty());
-    rest.unwrap_or(value).to_ascii_lowercase().split('_').map(capitalize).collect()
+    let name = strip_enum_prefix(enum_name, value).unwrap_or(value);
+    name.to_ascii_lowercase().split('_').map(capitalize).collect()
+}
+
+/// What follows the enum's name in the name of a value, ignoring case and underscores. `None` if
+/// the value has no such prefix, or nothing after it.
+fn strip_enum_prefix<'a>(enum_name: &str, value: &'a str) -> Option<&'a str> {
+    let mut rest = value.trim_start_matches('_');
+    for letter in enum_name.chars().filter(|letter| *letter != '_') {
+        rest = rest.strip_prefix(|first: char| first.eq_ignore_ascii_case(&letter))?;
+        rest = rest.trim_start_matches('_');
+    }
+    (!rest.is_empty()).then_some(rest)
 }
 
 impl ProtoValidator<'_> {
@@ -125,10 +134,12 @@ impl ProtoValidator<'_> {
         limits::TYPES.check(self.types)
     }
 
+    /// Checks the ranges, reserved names and fields of a message, and all that it declares.
     fn check_message(&mut self, message: &MessageDescriptor) -> CheckResult {
         self.count_type()?;
         let proto = message.descriptor_proto();
         let name = message.full_name();
+
         let reserved =
             proto.reserved_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
         let extensions = proto
@@ -158,9 +169,11 @@ impl ProtoValidator<'_> {
             &proto.reserved_name,
             proto.field.iter().map(FieldDescriptorProto::name),
         )?;
+
         for field in message.fields() {
             let kind = field.kind();
             self.check_field(field.full_name(), field.field_descriptor_proto(), &kind)?;
+
             let is_other_entry =
                 kind.as_message().filter(|it| it.is_map_entry()).is_some_and(|entry| {
                     let name =
@@ -180,11 +193,13 @@ impl ProtoValidator<'_> {
                 ],
             )?;
         }
+
         message.child_messages().try_for_each(|nested| self.check_message(&nested))?;
         message.child_enums().try_for_each(|it| self.check_enum(&it))?;
         message.child_extensions().try_for_each(|extension| self.check_extension(&extension))
     }
 
+    /// Checks that the options, default and label of a field fit its type and the file's syntax.
     fn check_field(&self, name: &str, field: &FieldDescriptorProto, kind: &Kind) -> CheckResult {
         let none = FieldOptions::default();
         let options = field.options.as_ref().unwrap_or(&none);
@@ -196,6 +211,7 @@ impl ProtoValidator<'_> {
             Kind::Int64 | Kind::Uint64 | Kind::Sint64 | Kind::Fixed64 | Kind::Sfixed64
         );
         let is_closed_enum = kind.as_enum().is_some_and(|it| self.pool.is_closed_enum(it));
+
         first_broken(
             name,
             [
@@ -222,10 +238,12 @@ impl ProtoValidator<'_> {
         )
     }
 
+    /// Checks an extension as a field, and against the message that it extends.
     fn check_extension(&mut self, extension: &ExtensionDescriptor) -> CheckResult {
         let field = extension.field_descriptor_proto();
         let extended = extension.containing_message();
         self.check_field(extension.full_name(), field, &extension.kind())?;
+
         let is_option =
             extended.package_name() == "google.protobuf" && extended.name().ends_with("Options");
         let is_taken =
@@ -249,10 +267,12 @@ impl ProtoValidator<'_> {
         )
     }
 
+    /// Checks the aliases, names and reservations of an enum's values.
     fn check_enum(&mut self, declared: &EnumDescriptor) -> CheckResult {
         self.count_type()?;
         let proto = declared.enum_descriptor_proto();
         let name = declared.full_name();
+
         let has_aliases = proto.value.iter().map(|it| it.number()).collect::<HashSet<_>>().len()
             < proto.value.len();
         let allows_alias = proto.options.as_ref().and_then(|options| options.allow_alias);
@@ -265,6 +285,7 @@ impl ProtoValidator<'_> {
         });
         let is_legacy =
             is_set(&declared.options(), LEGACY_JSON_OPTION) && !self.is_proto3 && !self.is_edition;
+
         first_broken(
             name,
             [
@@ -286,6 +307,7 @@ impl ProtoValidator<'_> {
                 ),
             ],
         )?;
+
         check_reserved_names(
             name,
             &proto.reserved_name,

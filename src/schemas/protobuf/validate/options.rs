@@ -156,6 +156,8 @@ impl<'a> OptionValidator<'a> {
         Ok(())
     }
 
+    /// Follows the parts of an option's name to its field, checking their targets, and then checks
+    /// a value in braces.
     fn check_option(&mut self, owner: &str, option: &UninterpretedOption) -> CheckResult {
         let name = format!("google.protobuf.{:?}Options", self.target);
         let mut message = self
@@ -163,16 +165,19 @@ impl<'a> OptionValidator<'a> {
             .pool()
             .get_message_by_name(&name)
             .or_else(|| well_known_pool().get_message_by_name(&name));
+
         for part in &option.name {
             let Some(parent) = message else { return Ok(()) };
-            let field = match part.is_extension {
-                true => self.find_extension(owner, &part.name_part, &parent)?,
-                false => parent.get_field_by_name(&part.name_part).map(OptionField::from),
+            let field = if part.is_extension {
+                self.find_extension(owner, &part.name_part, &parent)?
+            } else {
+                parent.get_field_by_name(&part.name_part).map(OptionField::from)
             };
             let Some(field) = field else { return Ok(()) };
             self.check_targets(&field)?;
             message = field.kind.as_message().cloned();
         }
+
         let Some((message, text)) = message.zip(option.aggregate_value.as_deref()) else {
             return Ok(());
         };
@@ -195,19 +200,22 @@ impl<'a> OptionValidator<'a> {
     ) -> Result<Option<OptionField>, String> {
         let (scope, name) = name.strip_prefix('.').map_or((scope, name), |name| ("", name));
         let outer = scope.rmatch_indices('.').map(|(at, _)| &scope[..at]);
+
         for scope in iter::once(scope).chain(outer).chain([""]) {
             self.work.add(STEPS_PER_LOOKUP + scope.len() + name.len())?;
             let name = qualified_name(scope, name);
             let mut found = self.builder.pool().get_extension_by_name(&name);
+
             // An item of a message set has the name of its type, which declares the extension.
-            if let Some(item) =
-                self.builder.pool().get_message_by_name(&name).filter(|_| is_message_set(message))
+            if is_message_set(message)
+                && let Some(item) = self.builder.pool().get_message_by_name(&name)
             {
                 self.work.add(STEPS_PER_LOOKUP * item.child_extensions().len())?;
                 found = item
                     .child_extensions()
                     .find(|extension| extension.containing_message() == *message);
             }
+
             if let Some(extension) =
                 found.filter(|extension| extension.containing_message() == *message)
             {
@@ -219,6 +227,7 @@ impl<'a> OptionValidator<'a> {
 
     fn check_targets(&mut self, field: &OptionField) -> CheckResult {
         self.work.add(STEPS_PER_LOOKUP * (1 + field.options.encoded_len()) + field.name.len())?;
+
         let targets = field.options.get_field_by_name("targets");
         let targets = targets.as_deref().and_then(|targets| targets.as_list()).unwrap_or_default();
         if targets.is_empty()
@@ -240,12 +249,15 @@ impl<'a> OptionValidator<'a> {
         limits::OPTION_DEPTH.check(depth)?;
         let declared = message.descriptor_proto();
         self.work.add(STEPS_PER_LOOKUP * declared.field.len())?;
+
+        // The numbers of the fields that are set, each with the name of its oneof.
         let mut seen: HashMap<u32, Option<String>> = HashMap::new();
         loop {
             let token = tokens.next();
             if token == *end {
                 break;
             }
+
             match self.find_field(tokens, token, message)? {
                 None => tokens.skip_value(),
                 Some(field) => {
@@ -253,28 +265,33 @@ impl<'a> OptionValidator<'a> {
                     let is_twice = field.has_presence
                         && !field.is_repeated
                         && seen.contains_key(&field.number);
-                    if is_twice
-                        || (field.oneof.is_some()
-                            && seen.values().any(|oneof| *oneof == field.oneof))
-                    {
+                    let is_oneof_set =
+                        field.oneof.is_some() && seen.values().any(|oneof| *oneof == field.oneof);
+                    if is_twice || is_oneof_set {
                         return Err(format!(
                             "{} is set twice",
                             field.oneof.as_ref().unwrap_or(&field.name)
                         ));
                     }
+
                     self.work.add(seen.len())?;
                     self.check_values(tokens, &field, depth)?;
                     seen.insert(field.number, field.oneof);
                 }
             }
-            let _ = tokens.consume(',') || tokens.consume(';');
+
+            // The separator after a field is optional.
+            if !tokens.consume(',') {
+                tokens.consume(';');
+            }
         }
+
         let mut required =
             message.fields().filter(|field| field.cardinality() == Cardinality::Required);
-        let missing = required.find(|field| !seen.contains_key(&field.number()));
-        missing.map_or(Ok(()), |field| {
-            Err(format!("the required field {} is missing", field.full_name()))
-        })
+        match required.find(|field| !seen.contains_key(&field.number())) {
+            Some(field) => Err(format!("the required field {} is missing", field.full_name())),
+            None => Ok(()),
+        }
     }
 
     /// The field whose name begins with `first`; `None` if the name is reserved.
@@ -296,6 +313,7 @@ impl<'a> OptionValidator<'a> {
                 if let Some(field) = message.get_field_by_name(name).or_else(group) {
                     return Ok(Some(field.into()));
                 }
+
                 let reserved = &message.descriptor_proto().reserved_name;
                 self.work.add(STEPS_PER_LOOKUP * reserved.len())?;
                 if reserved.iter().any(|other| other == name) {
@@ -306,11 +324,9 @@ impl<'a> OptionValidator<'a> {
             }
             ProtoToken::Symbol('[') => {
                 let name = tokens.bracketed_name()?;
-                let found = match name
-                    .rsplit_once('/')
-                    .filter(|_| message.full_name() == "google.protobuf.Any")
-                {
-                    Some((_, packed)) => {
+                let found = match name.rsplit_once('/') {
+                    // A URL stands for the value of an `Any`, as a message of that type.
+                    Some((_, packed)) if message.full_name() == "google.protobuf.Any" => {
                         let both = self
                             .builder
                             .pool()
@@ -321,7 +337,7 @@ impl<'a> OptionValidator<'a> {
                             ..value.into()
                         })
                     }
-                    None => self.find_extension(message.full_name(), &name, message)?,
+                    _ => self.find_extension(message.full_name(), &name, message)?,
                 };
                 found.map(Some).ok_or_else(|| unknown(&name))
             }
@@ -342,6 +358,7 @@ impl<'a> OptionValidator<'a> {
         if !field.is_repeated || !tokens.consume('[') {
             return self.check_value(tokens, field, depth);
         }
+
         let mut is_first = true;
         while !tokens.consume(']') {
             if !is_first && !tokens.consume(',') {
@@ -353,6 +370,7 @@ impl<'a> OptionValidator<'a> {
         Ok(())
     }
 
+    /// Consumes one value, and checks that it fits the type of its field.
     fn check_value(
         &mut self,
         tokens: &mut TextFormatTokens,
@@ -368,6 +386,7 @@ impl<'a> OptionValidator<'a> {
             _ => None,
         };
         let as_i32 = integer.and_then(|number| i32::try_from(number).ok());
+
         let fits = match (&field.kind, &token) {
             (Kind::Double | Kind::Float, ProtoToken::Integer(_) | ProtoToken::Float(_)) => true,
             (Kind::Double | Kind::Float, ProtoToken::Ident(word)) => word.parse::<f64>().is_ok(),
@@ -391,6 +410,7 @@ impl<'a> OptionValidator<'a> {
                 values.get_value_by_name(name).is_some()
             }
             (Kind::String | Kind::Bytes, ProtoToken::Text(_)) => {
+                // Consecutive strings are one value.
                 while tokens.0.next_if(|token| matches!(token, ProtoToken::Text(_))).is_some() {}
                 true
             }
@@ -400,6 +420,7 @@ impl<'a> OptionValidator<'a> {
             }
             _ => false,
         };
+
         if fits { Ok(()) } else { Err(format!("{token} does not fit the type of {}", field.name)) }
     }
 }
