@@ -31,6 +31,7 @@ mod protobuf;
 pub mod registry;
 mod round_trip;
 mod sample;
+mod schema_file;
 mod serializer;
 mod topic_schemas;
 mod value_types;
@@ -38,8 +39,9 @@ pub mod wire;
 
 pub use json::Json;
 pub use serializer::SchemaSerializer;
-pub use topic_schemas::{KeyOrValue, TopicSchemaFile, TopicSchemas};
+pub use topic_schemas::{TopicSchemaFile, TopicSchemas};
 pub use value_types::{FieldTypes, ValueTypes};
+pub use wire::KeyOrValue;
 
 use avro::AvroSchema;
 use json_schema::JsonSchema;

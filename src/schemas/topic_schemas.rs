@@ -4,28 +4,12 @@
 
 use super::cache::SchemaCache;
 use super::local::LocalSchema;
-use super::{SchemaMismatchError, SchemaSerializer, wire};
+use super::wire::{self, KeyOrValue};
+use super::{SchemaMismatchError, SchemaSerializer};
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_protocol::records::Record;
 use std::sync::Arc;
-
-/// The key or the value of a record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum KeyOrValue {
-    Key,
-    Value,
-}
-
-impl KeyOrValue {
-    /// `key` or `value`.
-    pub fn name(self) -> &'static str {
-        match self {
-            KeyOrValue::Key => "key",
-            KeyOrValue::Value => "value",
-        }
-    }
-}
 
 /// A schema file, and the records that it is for.
 #[derive(Debug, Clone)]

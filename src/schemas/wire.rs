@@ -2,7 +2,6 @@
 //! followed by the value. A header can have the same instead, or a one and the schema's GUID
 //! (Confluent's `SchemaId`).
 
-use crate::KeyOrValue;
 use bytes::Bytes;
 use std::fmt;
 use uuid::Uuid;
@@ -13,6 +12,23 @@ const MAGIC: u8 = 0;
 const GUID_MAGIC: u8 = 1;
 /// The bytes before the value.
 const HEADER_LEN: usize = 5;
+
+/// The key or the value of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyOrValue {
+    Key,
+    Value,
+}
+
+impl KeyOrValue {
+    /// `key` or `value`.
+    pub fn name(self) -> &'static str {
+        match self {
+            KeyOrValue::Key => "key",
+            KeyOrValue::Value => "value",
+        }
+    }
+}
 
 /// The id of a record's schema, and its value. `None`: it has no such prefix. No schema has the id
 /// 0, so small integers of eight bytes have none.

@@ -4,8 +4,9 @@
 //! Invariants: a name has to match exactly. SQLite ignores case, so names that differ only in case
 //! cannot be used together.
 
+use super::context::SqlContext;
 use super::statement::{quote_identifier, sqlite_error_message};
-use super::{QueryError, SqlContext, csv_table, hints, system_tables, system_vtab};
+use super::{QueryError, csv_table, hints, system_tables, system_vtab};
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
 use kafkarium_base::spelling::most_similar_name;
 use kafkarium_net::tcp_transport::TcpTransport;

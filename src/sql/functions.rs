@@ -1,7 +1,7 @@
 //! The SQL function `ago('5 min')`, which SQLite lacks: a time like those in the column
 //! `timestamp`.
 
-use super::SqlContext;
+use super::context::SqlContext;
 use kafkarium_command::values::parse_duration;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, Error, Result};

@@ -7,13 +7,14 @@
 //!
 //! Invariant: a topic that a statement writes to is never replaced.
 
+use super::QueryError;
+use super::context::SqlContext;
 use super::decoding::{self, KeyOrValue};
 use super::range::TopicScanRange;
 use super::statement::{
     QueryPlanStep, query_plan, quote_identifier, sqlite_error_message, tokenize,
 };
 use super::topic_reader::TopicScanReader;
-use super::{QueryError, SqlContext};
 use rusqlite::{Connection, Statement, params};
 use std::collections::BTreeSet;
 

@@ -19,6 +19,7 @@
 
 mod catalog;
 pub mod cell;
+mod context;
 mod csv_table;
 pub mod decoding;
 pub mod follow;
@@ -45,35 +46,24 @@ pub use monitor::{QueryProgress, SqlQueryProgressHandle};
 pub use rusqlite::types::ValueRef;
 
 use catalog::TableCatalog;
-use decoding::{DecodedSqlValue, SqlValueDecoder};
+use context::SqlContext;
+use decoding::SqlValueDecoder;
 use joins::SqlTemporaryTopicTables;
-use json_index::JsonIndexCache;
-use kafkarium_client::metadata::TopicPartition;
-use kafkarium_client::producer::ProducerRecord;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_net::wall_ms;
-use kafkarium_protocol::records::Record;
-use kafkarium_schemas::wire;
-use range::TopicScanRange;
 use rusqlite::config::DbConfig;
 use rusqlite::fallible_iterator::FallibleIterator;
 use rusqlite::vtab::Module;
 use rusqlite::{Batch, Connection, Statement};
-use spool::SqlJoinTopicCache;
 use statement::sqlite_error_message;
-use std::collections::BTreeMap;
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use system_tables::EventRowsFn;
 use system_vtab::SystemTableCache;
 use table::TopicVirtualTable;
-use tokio::runtime::{Handle, Runtime};
-use topic_reader::{PartitionOffsetRanges, TopicScanReader};
-use writer::InsertWriter;
+use tokio::runtime::Runtime;
 
 /// A topic as a module of SQLite.
 const TOPIC_MODULE: Module<TopicVirtualTable> = Module::update_module();
@@ -81,183 +71,6 @@ const TOPIC_MODULE: Module<TopicVirtualTable> = Module::update_module();
 fn lock_unpoisoned<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // Consistent after every operation, even if a thread panicked.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Records that replace those of a topic, each with its partition.
-type TopicRecordsOverride = Arc<Vec<(i32, Record)>>;
-
-/// Where inserted records go.
-#[derive(Debug, Default)]
-enum SqlInsertDestination {
-    /// Nothing was inserted yet.
-    #[default]
-    Empty,
-    /// To the cluster, in transactions of their own.
-    Cluster(InsertWriter),
-    /// To the caller of the statement.
-    Collected(Vec<ProducerRecord>),
-}
-
-/// The state of the running statement.
-#[derive(Debug, Default)]
-struct RunningSqlStatementState {
-    /// Where the partitions of each topic begin and end for the query.
-    offset_bounds: BTreeMap<String, PartitionOffsetRanges>,
-    spools: BTreeMap<String, Arc<Mutex<SqlJoinTopicCache>>>,
-    /// Topics of which a query sees these records alone.
-    overrides: BTreeMap<String, TopicRecordsOverride>,
-    /// The fields of `value` that the statement reads, if it does not need the rest.
-    projected_fields: Option<Vec<String>>,
-    insert_target: SqlInsertDestination,
-    /// Records that were inserted so far.
-    inserted: u64,
-}
-
-/// The state that the tables and functions of a session share.
-#[derive(Debug)]
-struct SqlContext {
-    config: ConnectionConfig,
-    runtime: Handle,
-    decoder: Arc<SqlValueDecoder>,
-    monitor: Arc<SqlQueryProgressHandle>,
-    reads_json: AtomicBool,
-    json_indexes: Arc<Mutex<JsonIndexCache>>,
-    now_ms: AtomicI64,
-    state: Mutex<RunningSqlStatementState>,
-}
-
-impl SqlContext {
-    /// The moment at which the query began, in milliseconds since 1970.
-    fn query_start_ms(&self) -> i64 {
-        self.now_ms.load(Ordering::Relaxed)
-    }
-
-    /// Counts a value for the monitor, as JSON or as one that `->` and `->>` cannot read, if the
-    /// query reads fields.
-    fn count_value_format(&self, value: &DecodedSqlValue<'_>) {
-        if !self.reads_json.load(Ordering::Relaxed) {
-            return;
-        }
-
-        let (is_json, bytes) = match value {
-            DecodedSqlValue::Null => (true, &[][..]),
-            DecodedSqlValue::Text(text) => {
-                (lock_unpoisoned(&self.json_indexes).is_json(text), text.as_bytes())
-            }
-            DecodedSqlValue::Blob(bytes) => (false, *bytes),
-        };
-
-        if !is_json && wire::split_schema_id(bytes).is_some() {
-            self.monitor.count_undecoded_value();
-        }
-        self.monitor.count_json_check(is_json);
-    }
-
-    fn reset_query_start(&self) {
-        self.now_ms.store(wall_ms(), Ordering::Relaxed);
-    }
-
-    /// Prepares another statement.
-    fn begin_statement(&self, sql: &str) {
-        self.reset_query_start();
-        let reads_json = ["->", "json_each", "json_tree"]
-            .iter()
-            .any(|name| sql.to_ascii_lowercase().contains(name));
-        self.reads_json.store(reads_json, Ordering::Relaxed);
-
-        let mut state = lock_unpoisoned(&self.state);
-        state.spools.clear();
-        state.projected_fields = None;
-        state.insert_target = SqlInsertDestination::Empty;
-    }
-
-    fn set_offset_bounds(&self, ends: impl Iterator<Item = (TopicPartition, (i64, i64))>) {
-        let mut state = lock_unpoisoned(&self.state);
-        for (partition, ends) in ends {
-            state.offset_bounds.entry(partition.topic.clone()).or_default().insert(partition, ends);
-        }
-    }
-
-    fn offset_bounds(&self, topic: &str) -> PartitionOffsetRanges {
-        lock_unpoisoned(&self.state).offset_bounds.get(topic).cloned().unwrap_or_default()
-    }
-
-    /// About how many records a topic has.
-    fn row_estimate(&self, topic: &str) -> i64 {
-        self.offset_bounds(topic).values().map(|(first, end)| end - first).sum()
-    }
-
-    fn records_override(&self, topic: &str) -> Option<TopicRecordsOverride> {
-        lock_unpoisoned(&self.state).overrides.get(topic).cloned()
-    }
-
-    /// Starts to read a topic within a range.
-    fn open_reader(&self, topic: &str, range: &TopicScanRange) -> TopicScanReader {
-        TopicScanReader::open(
-            &self.runtime,
-            self.config.clone(),
-            &self.offset_bounds(topic),
-            range,
-            &self.monitor,
-        )
-    }
-
-    /// The full topic, stored to be read repeatedly.
-    fn cache_topic_for_join(&self, topic: &str) -> Result<Arc<Mutex<SqlJoinTopicCache>>, String> {
-        if let Some(spool) = lock_unpoisoned(&self.state).spools.get(topic) {
-            return Ok(Arc::clone(spool));
-        }
-
-        let spool = SqlJoinTopicCache::from_reader(
-            topic,
-            self.open_reader(topic, &TopicScanRange::default()),
-            &self.decoder,
-        )?;
-        let spool = Arc::new(Mutex::new(spool));
-        lock_unpoisoned(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
-        Ok(spool)
-    }
-
-    /// Queues an inserted record for writing.
-    fn enqueue_insert(&self, mut record: ProducerRecord) -> Result<(), String> {
-        if self.config.is_read_only {
-            return Err("the cluster is read-only: its entry in clusters.toml has read-only = \
-                        true"
-                .to_owned());
-        }
-
-        let partitions = i32::try_from(self.offset_bounds(&record.topic).len()).unwrap_or(i32::MAX);
-        let mut state = lock_unpoisoned(&self.state);
-        writer::assign_partition(&mut record, partitions, state.inserted)?;
-        state.inserted += 1;
-
-        if matches!(state.insert_target, SqlInsertDestination::Empty) {
-            state.insert_target = SqlInsertDestination::Cluster(InsertWriter::open(
-                &self.runtime,
-                self.config.clone(),
-            ));
-        }
-        let is_taken = match &mut state.insert_target {
-            SqlInsertDestination::Cluster(writer) => writer.enqueue(record),
-            SqlInsertDestination::Collected(records) => {
-                records.push(record);
-                true
-            }
-            SqlInsertDestination::Empty => true,
-        };
-        drop(state);
-
-        // A writer that has failed returns the reason.
-        if is_taken { Ok(()) } else { self.commit_inserts().map(drop) }
-    }
-
-    /// Waits until all inserted records are committed, and returns how many there were.
-    fn commit_inserts(&self) -> Result<Option<u64>, String> {
-        match std::mem::take(&mut lock_unpoisoned(&self.state).insert_target) {
-            SqlInsertDestination::Empty | SqlInsertDestination::Collected(_) => Ok(None),
-            SqlInsertDestination::Cluster(writer) => writer.finish(&self.runtime).map(Some),
-        }
-    }
 }
 
 /// Receives the rows of a result.
@@ -347,16 +160,7 @@ impl SqlSession {
             .map_err(failed)?;
         let transport = TcpTransport::from_config(config.clone()).map_err(failed)?;
         let system_tables = Arc::new(SystemTableCache::new(config.clone()));
-        let shared = Arc::new(SqlContext {
-            config,
-            runtime: runtime.handle().clone(),
-            decoder,
-            monitor,
-            reads_json: AtomicBool::new(false),
-            json_indexes: Arc::default(),
-            now_ms: AtomicI64::new(0),
-            state: Mutex::default(),
-        });
+        let shared = Arc::new(SqlContext::new(config, runtime.handle().clone(), decoder, monitor));
 
         let open = || {
             let db = Connection::open(file.unwrap_or(Path::new("")))?;

@@ -136,6 +136,7 @@ unsafe impl VTab for SystemVirtualTable {
     type Aux = AssertUnwindSafe<Arc<SystemTableCache>>;
     type Cursor<'a> = SystemTableCursor;
 
+    /// Declares the columns of the system table with this name.
     fn connect(
         _db: &mut VTabConnection,
         cache: Option<&AssertUnwindSafe<Arc<SystemTableCache>>>,

@@ -6,11 +6,12 @@
 //! records ([`writer`](super::writer)).
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
+use super::context::SqlContext;
 use super::decoding::{DecodedSqlValue, KeyOrValue, SqlRecordRow};
 use super::range::{self, OFFSET_COLUMN, PARTITION_COLUMN, TIMESTAMP_COLUMN, TopicScanRange};
 use super::spool::{SqlJoinTopicCache, SqlTopicCacheCursor};
 use super::topic_reader::TopicScanReader;
-use super::{SqlContext, lock_unpoisoned, writer};
+use super::{lock_unpoisoned, writer};
 use kafkarium_protocol::records::Record;
 use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
 use rusqlite::types::{Value, ValueRef};

@@ -9,74 +9,21 @@
 
 mod neighbours;
 
+pub use super::schema_file::SchemaFileError;
+
 use super::protobuf::{self, ProtobufMessageType};
+use super::schema_file::{UnorderedFiles, format_choices, read_schema_bytes};
 use super::{
     FieldTypes, Json, ParsedSchema, RawSchema, SchemaMismatchError, SchemaReference, SchemaType,
     ValueTypes, limits, wire,
 };
-use kafkarium_text::{BomDecodingReader, FileSizeLimit, TextFile, read_file, read_whole};
 use std::collections::BTreeMap;
-use std::fmt::Display;
-use std::fs::File;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The most names that an error lists.
-const CHOICES_MAX: usize = 20;
 /// The start of Avro's single-object encoding. The fingerprint of the schema follows it.
 const AVRO_SINGLE_OBJECT_MARKER: [u8; 2] = [0xC3, 0x01];
 const AVRO_FINGERPRINT_BYTES: usize = 8;
-
-/// Why a schema file, or a file that it imports, cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum SchemaFileError {
-    #[error("{}: {error}", path.display())]
-    Unreadable { path: PathBuf, error: io::Error },
-    /// It is not a schema, or lacks the wanted type.
-    #[error("{}: {reason}", path.display())]
-    Invalid { path: PathBuf, reason: String },
-}
-
-impl SchemaFileError {
-    pub(crate) fn unreadable(path: &Path, error: io::Error) -> SchemaFileError {
-        SchemaFileError::Unreadable { path: path.to_owned(), error }
-    }
-
-    fn from_read_error(path: &Path, error: io::Error) -> SchemaFileError {
-        match error.kind() {
-            io::ErrorKind::FileTooLarge => SchemaFileError::invalid(path, error),
-            _ => SchemaFileError::unreadable(path, error),
-        }
-    }
-
-    pub(crate) fn invalid(path: &Path, reason: impl Display) -> SchemaFileError {
-        SchemaFileError::Invalid { path: path.to_owned(), reason: reason.to_string() }
-    }
-}
-
-fn read_schema_bytes(path: &Path) -> Result<Vec<u8>, SchemaFileError> {
-    read_file(path, FileSizeLimit::SCHEMA)
-        .map_err(|error| SchemaFileError::from_read_error(path, error))
-}
-
-/// The text of a file in any usual encoding.
-pub(crate) fn read_schema_text(path: &Path) -> Result<String, SchemaFileError> {
-    let failed = |error| SchemaFileError::from_read_error(path, error);
-    let mut input = BomDecodingReader::new(File::open(path).map_err(failed)?);
-    let bytes = read_whole(&mut input, FileSizeLimit::SCHEMA).map_err(failed)?;
-    let file = TextFile::from_bytes(bytes, input.encoding());
-    Ok(file.map_err(|reason| SchemaFileError::invalid(path, reason))?.text)
-}
-
-/// Names for an error, with commas between them.
-pub(crate) fn format_choices<'a>(names: impl Iterator<Item = &'a str>) -> String {
-    let names: Vec<&str> = names.collect();
-    match names.split_at_checked(CHOICES_MAX) {
-        Some((first, more @ [_, ..])) => format!("{} and {} more", first.join(", "), more.len()),
-        _ => names.join(", "),
-    }
-}
 
 #[derive(Debug)]
 enum LocalSchemaFormat {
@@ -197,13 +144,6 @@ impl LocalSchema {
             LocalSchemaFormat::Protobuf(message) => message.field_types(name),
         }
     }
-}
-
-/// A schema file and those that it needs, by their subjects. Their references can form a cycle.
-pub(crate) struct UnorderedFiles {
-    /// The subject of the file itself.
-    pub root: String,
-    pub files: BTreeMap<String, RawSchema>,
 }
 
 impl UnorderedFiles {

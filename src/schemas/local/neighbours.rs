@@ -5,9 +5,9 @@
 //!
 //! Not here: the imports of Protobuf (`protobuf/local.rs`).
 
-use super::{SchemaFileError, UnorderedFiles, read_schema_text};
 use crate::avro::AvroSchema;
 use crate::json_schema::resolve_uri;
+use crate::schema_file::{SchemaFileError, UnorderedFiles, read_schema_text};
 use crate::{Json, RawSchema, SchemaReference, SchemaType, limits};
 use percent_encoding::percent_decode_str;
 use std::cell::OnceCell;

@@ -2,11 +2,13 @@
 
 use super::*;
 use crate::{KeyOrValue, TopicSchemaFile, TopicSchemas};
+use kafkarium_text::FileSizeLimit;
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::{
     DescriptorProto, FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet,
 };
+use std::fs::File;
 use tempfile::TempDir;
 
 const ORDER: &str = r#"syntax = "proto3"; package shop; import "shop/customer.proto"; import "google/type/money.proto";

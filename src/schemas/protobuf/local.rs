@@ -5,7 +5,7 @@
 
 use super::message::ProtobufMessageType;
 use super::{ProtobufSchema, builtin, parser, rewrite};
-use crate::local::{SchemaFileError, UnorderedFiles, format_choices, read_schema_text};
+use crate::schema_file::{SchemaFileError, UnorderedFiles, format_choices, read_schema_text};
 use crate::{RawSchema, SchemaReference, SchemaType, limits};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;

@@ -2,7 +2,7 @@
 //!
 //! Not here: earlier values. A record is joined with the table in its present state.
 
-use super::super::SqlContext;
+use super::super::context::SqlContext;
 use super::super::decoding::{self, KeyOrValue};
 use super::super::range::TopicScanRange;
 use super::super::statement::{quote_identifier, sqlite_error_message};

@@ -10,8 +10,9 @@ mod checks;
 mod lookup;
 mod processor;
 
+use super::context::{SqlInsertDestination, TopicRecordsOverride};
 use super::statement::quote_identifier;
-use super::{QueryError, SqlInsertDestination, SqlSession, lock_unpoisoned};
+use super::{QueryError, SqlSession, lock_unpoisoned};
 use kafkarium_admin::topic_copy;
 use kafkarium_client::consumer::OffsetResetStrategy;
 use kafkarium_client::producer::ProducerRecord;
@@ -140,7 +141,7 @@ impl SqlSession {
     fn process_batch(
         &self,
         stream: &str,
-        records: super::TopicRecordsOverride,
+        records: TopicRecordsOverride,
         statement: &mut Statement<'_>,
     ) -> Result<Vec<ProducerRecord>, String> {
         self.shared.reset_query_start();

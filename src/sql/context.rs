@@ -1,0 +1,222 @@
+//! The state that the tables and functions of a session share: the offsets at which a statement
+//! sees each topic, the topics that it has stored for joins, and the records that it inserts.
+
+use super::decoding::{DecodedSqlValue, SqlValueDecoder};
+use super::json_index::JsonIndexCache;
+use super::lock_unpoisoned;
+use super::monitor::SqlQueryProgressHandle;
+use super::range::TopicScanRange;
+use super::spool::SqlJoinTopicCache;
+use super::topic_reader::{PartitionOffsetRanges, TopicScanReader};
+use super::writer::{self, InsertWriter};
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_client::producer::ProducerRecord;
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::wall_ms;
+use kafkarium_protocol::records::Record;
+use kafkarium_schemas::wire;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, Mutex};
+use tokio::runtime::Handle;
+
+/// Records that replace those of a topic, each with its partition.
+pub(super) type TopicRecordsOverride = Arc<Vec<(i32, Record)>>;
+
+/// Where inserted records go.
+#[derive(Debug, Default)]
+pub(super) enum SqlInsertDestination {
+    /// Nothing was inserted yet.
+    #[default]
+    Empty,
+    /// To the cluster, in transactions of their own.
+    Cluster(InsertWriter),
+    /// To the caller of the statement.
+    Collected(Vec<ProducerRecord>),
+}
+
+/// The state of the running statement.
+#[derive(Debug, Default)]
+pub(super) struct RunningSqlStatementState {
+    /// Where the partitions of each topic begin and end for the query.
+    offset_bounds: BTreeMap<String, PartitionOffsetRanges>,
+    spools: BTreeMap<String, Arc<Mutex<SqlJoinTopicCache>>>,
+    /// Topics of which a query sees these records alone.
+    pub overrides: BTreeMap<String, TopicRecordsOverride>,
+    /// The fields of `value` that the statement reads, if it does not need the rest.
+    pub projected_fields: Option<Vec<String>>,
+    pub insert_target: SqlInsertDestination,
+    /// Records that were inserted so far.
+    inserted: u64,
+}
+
+/// The state that the tables and functions of a session share.
+#[derive(Debug)]
+pub(super) struct SqlContext {
+    pub config: ConnectionConfig,
+    pub runtime: Handle,
+    pub decoder: Arc<SqlValueDecoder>,
+    pub monitor: Arc<SqlQueryProgressHandle>,
+    reads_json: AtomicBool,
+    pub json_indexes: Arc<Mutex<JsonIndexCache>>,
+    now_ms: AtomicI64,
+    pub state: Mutex<RunningSqlStatementState>,
+}
+
+impl SqlContext {
+    pub(super) fn new(
+        config: ConnectionConfig,
+        runtime: Handle,
+        decoder: Arc<SqlValueDecoder>,
+        monitor: Arc<SqlQueryProgressHandle>,
+    ) -> SqlContext {
+        SqlContext {
+            config,
+            runtime,
+            decoder,
+            monitor,
+            reads_json: AtomicBool::new(false),
+            json_indexes: Arc::default(),
+            now_ms: AtomicI64::new(0),
+            state: Mutex::default(),
+        }
+    }
+
+    /// The moment at which the query began, in milliseconds since 1970.
+    pub(super) fn query_start_ms(&self) -> i64 {
+        self.now_ms.load(Ordering::Relaxed)
+    }
+
+    /// Counts a value for the monitor, as JSON or as one that `->` and `->>` cannot read, if the
+    /// query reads fields.
+    pub(super) fn count_value_format(&self, value: &DecodedSqlValue<'_>) {
+        if !self.reads_json.load(Ordering::Relaxed) {
+            return;
+        }
+
+        let (is_json, bytes) = match value {
+            DecodedSqlValue::Null => (true, &[][..]),
+            DecodedSqlValue::Text(text) => {
+                (lock_unpoisoned(&self.json_indexes).is_json(text), text.as_bytes())
+            }
+            DecodedSqlValue::Blob(bytes) => (false, *bytes),
+        };
+
+        if !is_json && wire::split_schema_id(bytes).is_some() {
+            self.monitor.count_undecoded_value();
+        }
+        self.monitor.count_json_check(is_json);
+    }
+
+    pub(super) fn reset_query_start(&self) {
+        self.now_ms.store(wall_ms(), Ordering::Relaxed);
+    }
+
+    /// Prepares another statement.
+    pub(super) fn begin_statement(&self, sql: &str) {
+        self.reset_query_start();
+        let reads_json = ["->", "json_each", "json_tree"]
+            .iter()
+            .any(|name| sql.to_ascii_lowercase().contains(name));
+        self.reads_json.store(reads_json, Ordering::Relaxed);
+
+        let mut state = lock_unpoisoned(&self.state);
+        state.spools.clear();
+        state.projected_fields = None;
+        state.insert_target = SqlInsertDestination::Empty;
+    }
+
+    pub(super) fn set_offset_bounds(
+        &self,
+        ends: impl Iterator<Item = (TopicPartition, (i64, i64))>,
+    ) {
+        let mut state = lock_unpoisoned(&self.state);
+        for (partition, ends) in ends {
+            state.offset_bounds.entry(partition.topic.clone()).or_default().insert(partition, ends);
+        }
+    }
+
+    pub(super) fn offset_bounds(&self, topic: &str) -> PartitionOffsetRanges {
+        lock_unpoisoned(&self.state).offset_bounds.get(topic).cloned().unwrap_or_default()
+    }
+
+    /// About how many records a topic has.
+    pub(super) fn row_estimate(&self, topic: &str) -> i64 {
+        self.offset_bounds(topic).values().map(|(first, end)| end - first).sum()
+    }
+
+    pub(super) fn records_override(&self, topic: &str) -> Option<TopicRecordsOverride> {
+        lock_unpoisoned(&self.state).overrides.get(topic).cloned()
+    }
+
+    /// Starts to read a topic within a range.
+    pub(super) fn open_reader(&self, topic: &str, range: &TopicScanRange) -> TopicScanReader {
+        TopicScanReader::open(
+            &self.runtime,
+            self.config.clone(),
+            &self.offset_bounds(topic),
+            range,
+            &self.monitor,
+        )
+    }
+
+    /// The full topic, stored to be read repeatedly.
+    pub(super) fn cache_topic_for_join(
+        &self,
+        topic: &str,
+    ) -> Result<Arc<Mutex<SqlJoinTopicCache>>, String> {
+        if let Some(spool) = lock_unpoisoned(&self.state).spools.get(topic) {
+            return Ok(Arc::clone(spool));
+        }
+
+        let spool = SqlJoinTopicCache::from_reader(
+            topic,
+            self.open_reader(topic, &TopicScanRange::default()),
+            &self.decoder,
+        )?;
+        let spool = Arc::new(Mutex::new(spool));
+        lock_unpoisoned(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
+        Ok(spool)
+    }
+
+    /// Queues an inserted record for writing.
+    pub(super) fn enqueue_insert(&self, mut record: ProducerRecord) -> Result<(), String> {
+        if self.config.is_read_only {
+            return Err("the cluster is read-only: its entry in clusters.toml has read-only = \
+                        true"
+                .to_owned());
+        }
+
+        let partitions = i32::try_from(self.offset_bounds(&record.topic).len()).unwrap_or(i32::MAX);
+        let mut state = lock_unpoisoned(&self.state);
+        writer::assign_partition(&mut record, partitions, state.inserted)?;
+        state.inserted += 1;
+
+        if matches!(state.insert_target, SqlInsertDestination::Empty) {
+            state.insert_target = SqlInsertDestination::Cluster(InsertWriter::open(
+                &self.runtime,
+                self.config.clone(),
+            ));
+        }
+        let is_taken = match &mut state.insert_target {
+            SqlInsertDestination::Cluster(writer) => writer.enqueue(record),
+            SqlInsertDestination::Collected(records) => {
+                records.push(record);
+                true
+            }
+            SqlInsertDestination::Empty => true,
+        };
+        drop(state);
+
+        // A writer that has failed returns the reason.
+        if is_taken { Ok(()) } else { self.commit_inserts().map(drop) }
+    }
+
+    /// Waits until all inserted records are committed, and returns how many there were.
+    pub(super) fn commit_inserts(&self) -> Result<Option<u64>, String> {
+        match std::mem::take(&mut lock_unpoisoned(&self.state).insert_target) {
+            SqlInsertDestination::Empty | SqlInsertDestination::Collected(_) => Ok(None),
+            SqlInsertDestination::Cluster(writer) => writer.finish(&self.runtime).map(Some),
+        }
+    }
+}
