@@ -89,18 +89,29 @@ fn end_dialogs_about(model: &mut Model, item: &SelectedItem) {
     let open_count = model.overlays.len();
     model.overlays.retain_mut(|dialog| match dialog {
         Dialog::Menu(_) => false,
-        Dialog::Confirm(question) if is_about_item(&question.cmd) => {
-            // Without the dialog, the rest of a name that is being typed would be taken as keys.
-            let stays_open = question.typed_name.is_some();
-            question.cancel(&reason);
-            stays_open
-        }
+        Dialog::Confirm(question) if is_about_item(&question.cmd) => question.cancel(&reason),
         _ => true,
     });
 
     if model.overlays.len() < open_count {
-        // The next key may still be meant for the dialog.
-        model.selection.is_displaced = true;
-        show_refusal(model, &reason);
+        report_closed_dialog(model, &reason);
     }
+}
+
+/// Ends the topmost dialog, a confirmation whose command the cluster would now refuse. This covers
+/// the items that the user has named in a typed command, which need not be in any view.
+pub(crate) fn end_confirmation(model: &mut Model, refusal: &str) {
+    let reason = format!("{refusal} The action is cancelled.");
+    if let Some(Dialog::Confirm(question)) = model.overlays.last_mut()
+        && !question.cancel(&reason)
+    {
+        model.overlays.pop();
+        report_closed_dialog(model, &reason);
+    }
+}
+
+fn report_closed_dialog(model: &mut Model, reason: &str) {
+    // The next key may still be meant for the dialog.
+    model.selection.is_displaced = true;
+    show_refusal(model, reason);
 }

@@ -12,7 +12,7 @@ use crate::text_input::{apply_key, draw_input, insert_text};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_base::format::capitalize;
-use kafkarium_view::{DeleteCommandPreview, LessonReaderAction};
+use kafkarium_view::{CommandEffectSeverity, DeleteCommandPreview, LessonReaderAction};
 use ratatui::layout::Rect;
 use tui_input::Input;
 
@@ -38,6 +38,10 @@ pub struct ConfirmDialog {
     pub typed_name: Option<TypedName>,
     /// Its item has disappeared, so it can only be closed.
     pub is_cancelled: bool,
+    /// When its effect was last requested again, in real time.
+    pub(crate) previewed_ms: u64,
+    /// The severity of the last effect that the cluster has predicted.
+    pub(crate) severity: Option<CommandEffectSeverity>,
 }
 
 /// The name that the user types before something of an attached cluster is destroyed.
@@ -45,8 +49,6 @@ pub struct ConfirmDialog {
 pub struct TypedName {
     /// The request; without a name it cannot be confirmed.
     pub preview: DeleteCommandPreview,
-    /// The time of the last preview, in real time.
-    pub previewed_ms: u64,
     input: Input,
 }
 
@@ -91,15 +93,21 @@ impl ConfirmDialog {
             cmd,
             typed_name: None,
             is_cancelled: false,
+            previewed_ms: 0,
+            severity: None,
         }
     }
 
-    /// Replaces the effects by the reason why it can no longer be confirmed.
-    pub(crate) fn cancel(&mut self, reason: &str) {
+    /// Replaces the effects by the reason why it can no longer be confirmed. Returns whether it has
+    /// to stay open, because the rest of a name that is being typed would be taken as keys.
+    pub(crate) fn cancel(&mut self, reason: &str) -> bool {
+        let stays_open = self.typed_name.is_some() || self.is_cancelled;
+
         reason.clone_into(&mut self.text);
         self.kafka_command.clear();
         self.typed_name = None;
         self.is_cancelled = true;
+        stays_open
     }
 
     /// Whether it asks before the user leaves the console or a lesson.

@@ -12,6 +12,7 @@ use crate::overlays::menu::{ActionMenu, Actions, MenuItem};
 use crate::screen::Screen;
 use crate::screens::cluster::own_clients::{self, ClientAction};
 use crate::screens::{cluster, partition};
+use crate::selection::end_confirmation;
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
 use kafkarium_command::placement::format_kafka_reassign_flags;
@@ -28,7 +29,7 @@ use kafkarium_view::{
 
 /// How long the effect of a key is shown.
 const PREVIEW_TTL_MS: u64 = 10_000;
-/// How often the users of something are requested before it is destroyed.
+/// How often the effect of an open confirmation is requested.
 const PREVIEW_REFRESH_MS: u64 = 1_000;
 
 /// An old effect may no longer be true. It disappears, or is requested again if it has a button.
@@ -44,21 +45,23 @@ pub(crate) fn expire_pending_confirm(model: &mut Model) -> Option<Cmd> {
     })
 }
 
-/// Requests the users again while the confirmation is open, because the lookup takes time.
+/// Requests the effect again while a confirmation is open: its item can disappear, and the lookup
+/// of its users takes time.
 pub(crate) fn refresh_confirm_dialog(model: &mut Model) -> Vec<Cmd> {
-    let now_ms = model.now_ms;
     let Some(Dialog::Confirm(ConfirmDialog {
         cmd: Cmd::Submit(line),
-        typed_name: Some(confirmation),
+        previewed_ms,
+        is_cancelled: false,
         ..
     })) = model.overlays.last_mut()
     else {
         return Vec::new();
     };
-    if now_ms < confirmation.previewed_ms + PREVIEW_REFRESH_MS {
+    if model.now_ms < *previewed_ms + PREVIEW_REFRESH_MS {
         return Vec::new();
     }
-    confirmation.previewed_ms = now_ms;
+
+    *previewed_ms = model.now_ms;
     vec![Cmd::RequestForecast(line.clone())]
 }
 
@@ -330,53 +333,66 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
         Some(Dialog::Palette(palette)) => palette.set_preview(forecast),
         Some(Dialog::Menu(menu)) => menu.set_preview(forecast),
         Some(Dialog::Form(form)) => form.set_forecast(forecast),
-        Some(Dialog::Confirm(ask)) => {
-            // Only the first forecast counts: a dialog must not close while the user types into it.
-            let is_first =
-                model.pending_change.take_if(|change| change.line == forecast.line).is_some();
-            let is_harmless = forecast
-                .effect
-                .as_ref()
-                .is_some_and(|effect| effect.severity == CommandEffectSeverity::Harmless);
-            if is_first
-                && is_harmless
-                && matches!(&ask.cmd, Cmd::Submit(line) if *line == forecast.line)
-            {
-                model.overlays.pop();
-                return vec![Cmd::Submit(forecast.line)];
-            }
-            if let (Cmd::Submit(line), Some(effect)) = (&ask.cmd, &forecast.effect)
-                && *line == forecast.line
-            {
-                ask.add_predicted_effect(&effect.text);
-            }
-            if let (Some(confirmation), Some(preview)) = (&mut ask.typed_name, forecast.preview) {
-                confirmation.preview = preview;
-            }
-        }
+        Some(Dialog::Confirm(_)) => return on_confirmation_forecast(model, forecast),
         Some(_) => {}
-        None => {
-            let Some(change) = model.pending_change.take_if(|change| change.line == forecast.line)
-            else {
-                return Vec::new();
-            };
-            let severe = forecast
-                .effect
-                .as_ref()
-                .is_some_and(|c| c.severity >= CommandEffectSeverity::Severe);
-            if change.runs_unless_severe && !severe {
-                model.pending_confirm = None;
-                return vec![Cmd::Run(forecast.line)];
-            }
-            let branches = model.view.host.can.rewind && model.view.is_past();
-            model.pending_confirm = Some(PendingKeyConfirm {
-                key: change.key,
-                forecast,
-                since_ms: model.now_ms,
-                branches,
-            });
-        }
+        None => return on_key_forecast(model, forecast),
     }
+    Vec::new()
+}
+
+/// Shows an effect in the open confirmation. The question is left out if the command turns out to
+/// be harmless, and ends if the command was possible and no longer is.
+fn on_confirmation_forecast(model: &mut Model, forecast: CommandEffectPreview) -> Vec<Cmd> {
+    let Some(Dialog::Confirm(question)) = model.overlays.last_mut() else { return Vec::new() };
+    let awaited = model.pending_change.take_if(|change| change.line == forecast.line);
+    if let (Some(typed_name), Some(preview)) = (&mut question.typed_name, forecast.preview) {
+        typed_name.preview = preview;
+    }
+
+    let is_its_line = matches!(&question.cmd, Cmd::Submit(line) if *line == forecast.line);
+    if !is_its_line || question.is_cancelled {
+        return Vec::new();
+    }
+    let Some(effect) = forecast.effect else { return Vec::new() };
+
+    let before = question.severity.replace(effect.severity);
+    let has_changed = before != question.severity;
+    match effect.severity {
+        // Only the first forecast counts: a dialog must not close while the user types into it.
+        CommandEffectSeverity::Harmless if awaited.is_some() => {
+            model.overlays.pop();
+            return vec![Cmd::Submit(forecast.line)];
+        }
+        CommandEffectSeverity::Refused if has_changed && before.is_some() => {
+            end_confirmation(model, &effect.text)
+        }
+        // An attached cluster learns more over time. Elsewhere only the figures would differ.
+        _ if has_changed || question.typed_name.is_some() => {
+            question.add_predicted_effect(&effect.text)
+        }
+        _ => {}
+    }
+    Vec::new()
+}
+
+/// Shows the effect that a key has requested, or runs its line if that needs no second press.
+fn on_key_forecast(model: &mut Model, forecast: CommandEffectPreview) -> Vec<Cmd> {
+    let Some(change) = model.pending_change.take_if(|change| change.line == forecast.line) else {
+        return Vec::new();
+    };
+
+    let is_severe = forecast
+        .effect
+        .as_ref()
+        .is_some_and(|effect| effect.severity >= CommandEffectSeverity::Severe);
+    if change.runs_unless_severe && !is_severe {
+        model.pending_confirm = None;
+        return vec![Cmd::Run(forecast.line)];
+    }
+
+    let branches = model.view.host.can.rewind && model.view.is_past();
+    model.pending_confirm =
+        Some(PendingKeyConfirm { key: change.key, forecast, since_ms: model.now_ms, branches });
     Vec::new()
 }
 

@@ -269,6 +269,11 @@ impl<'a> Forecaster<'a> {
                 |name| *if_exists && self.coordinated.group(self.liveness, name).is_none(),
                 |name| self.predict_group_change(command, name, None),
             ),
+            GroupCommand::DeleteOffsets { name, .. }
+                if self.coordinated.group(self.liveness, name).is_none() =>
+            {
+                rejection_effect(&format!("there is no group {name}"))
+            }
             GroupCommand::DeleteOffsets { name, topic } => predicted_effect(
                 CommandEffectSeverity::Severe,
                 format!("This removes what {name} has committed for {topic}."),

@@ -9,9 +9,11 @@ use super::{AccessPane, AccessScreen};
 use crate::list::{ListCursor, ListSpec};
 use crate::model::Model;
 use crate::msg::Cmd;
+use crate::overlays::Dialog;
+use crate::overlays::confirm::ConfirmDialog;
 use crate::overlays::forms::access::{AccessForm, access_form};
 use crate::screen::Screen;
-use crate::selection::SelectedItem;
+use crate::selection::{SelectedItem, end_confirmation};
 use crate::update::actions::{self, dismiss_notices};
 use kafkarium_command::{Command, Reply, parse_line};
 
@@ -72,13 +74,29 @@ fn request_list(access: &mut AccessScreen, pane: AccessPane, now_ms: u64) -> Vec
 pub(crate) fn on_list_response(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
     let is_it = |pane: &AccessPane| pane.list_command().to_string() == line;
     let Some(pane) = AccessPane::ALL.iter().copied().find(is_it) else { return Vec::new() };
+
+    let was_listed = lists_entry_to_remove(model, pane);
+    model.access.on_response(pane, reply);
+    if was_listed && !lists_entry_to_remove(model, pane) {
+        end_confirmation(model, "The entry is no longer listed.");
+    }
+
     let access = &mut model.access;
-    access.on_response(pane, reply);
     access.pending = None;
     match AccessPane::ALL.get(pane as usize + 1) {
         Some(next) => request_list(access, *next, model.now_ms),
         None => Vec::new(),
     }
+}
+
+/// Whether a list has the entry that the open confirmation would remove, selected or not.
+fn lists_entry_to_remove(model: &Model, pane: AccessPane) -> bool {
+    let Some(Dialog::Confirm(ConfirmDialog { cmd: Cmd::Submit(line), .. })) = model.overlays.last()
+    else {
+        return false;
+    };
+    let mut rows = model.access.tables[pane as usize].response.iter().flatten().flatten();
+    rows.any(|row| row.remove_command == *line)
 }
 
 /// After a command that changes the lists, they are requested again.
