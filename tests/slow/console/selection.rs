@@ -8,15 +8,19 @@ use kafkarium_base::prng::Prng;
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
-use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
+use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium_tui::model::Screen;
+use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::overlays::Dialog;
+use kafkarium_tui::screenshot::to_text;
+use kafkarium_tui::theme::ColorRole;
 use kafkarium_tui::update::update;
-use kafkarium_view::{ClusterView, ConsoleBackend};
+use kafkarium_view::{ClusterView, ConsoleBackend, ViewRequest};
+use ratatui::buffer::Buffer;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// How many topics and idle groups there are, and how many consumers, users and faults.
 const MANY: u64 = 26;
@@ -87,18 +91,22 @@ fn click_on(console: &mut SimulatedConsole, button: MouseButton, name: &str) {
     console.refresh();
 }
 
-/// Sends a message, and returns the commands that it leads to instead of running them.
+/// Sends a message, and returns the commands that it leads to instead of running them. Opening a
+/// topic and copying a value have no command, and are returned as `read TOPIC` and `copy VALUE`.
 fn intercept(console: &mut SimulatedConsole, msg: Msg) -> Vec<String> {
     let mut lines = Vec::new();
     let mut queue = vec![msg];
     while let Some(msg) = queue.pop() {
         for cmd in update(&mut console.model, msg) {
-            if let Cmd::Submit(line) = cmd {
-                lines.push(line);
-            } else if let CmdDispatchOutcome::Handled(response) =
-                execute_on_backend(&mut console.stage, cmd)
-            {
-                queue.extend(response);
+            match cmd {
+                Cmd::Submit(line) => lines.push(line),
+                Cmd::Copy(text) => lines.push(format!("copy {text}")),
+                cmd => {
+                    if let Cmd::Read(request) = &cmd {
+                        lines.push(format!("read {}", request.topic));
+                    }
+                    queue.extend(console.dispatch(cmd));
+                }
             }
         }
     }
@@ -109,11 +117,44 @@ fn commands_of(console: &mut SimulatedConsole, keys: &str) -> Vec<String> {
     keys.chars().flat_map(|character| intercept(console, key(character))).collect()
 }
 
+fn draw(model: &Model) -> Buffer {
+    let mut buffer = Buffer::empty(model.area);
+    draw_console(model, &model.view, &model.theme, model.area, &mut buffer);
+    buffer
+}
+
+/// The title and the first row of each box whose border has the colour of the focus.
+fn focused_boxes(model: &Model, buffer: &Buffer) -> String {
+    let focus = model.theme.fg(ColorRole::Focus).fg;
+    let mut text = String::new();
+    for corner in buffer.area.positions() {
+        if buffer[corner].symbol() != "╭" || Some(buffer[corner].fg) != focus {
+            continue;
+        }
+        for y in [corner.y, corner.y + 1] {
+            let columns = (corner.x..buffer.area.right())
+                .take_while(|x| buffer[(*x, corner.y)].symbol() != "╮");
+            text.extend(columns.map(|x| buffer[(x, y)].symbol()));
+        }
+    }
+    text
+}
+
 /// What a frame marks as selected: rows, brokers in brackets, and titles that name one item.
 fn highlights(screen: Screen, frame: &str) -> String {
     let mut marked = Vec::new();
     for row in frame.lines().skip(3) {
-        marked.extend(row.split_once('▍').map(|(_, rest)| rest));
+        if let Some((_, rest)) = row.split_once('▍') {
+            // The cards of all voters share a row, and a row of a pipeline names its neighbours too.
+            let words = match screen {
+                Screen::Quorum => 3,
+                Screen::Pipelines => 2,
+                _ => usize::MAX,
+            };
+            let rest = rest.trim_start();
+            marked
+                .push(rest.match_indices(' ').nth(words - 1).map_or(rest, |(end, _)| &rest[..end]));
+        }
         marked.extend(row.split_once("‹ ").and_then(|(_, rest)| rest.split(' ').next()));
         if screen == Screen::Cluster {
             marked
@@ -127,7 +168,7 @@ fn highlights(screen: Screen, frame: &str) -> String {
 }
 
 /// The kind of item that a command acts on, and the texts of which one has to be highlighted.
-fn target_of(line: &str) -> Option<(&str, Vec<String>)> {
+fn target_of<'a>(line: &'a str, shown: &Model) -> Option<(&'a str, Vec<String>)> {
     match Vec::from_iter(line.split(' '))[..] {
         ["kill" | "restart" | "suspend" | "powerloss", id] => {
             Some(("broker", vec![format!("broker {id}"), format!("{id}]")]))
@@ -137,7 +178,55 @@ fn target_of(line: &str) -> Option<(&str, Vec<String>)> {
             Some((kind, vec![name.to_owned(), shown.to_owned()]))
         }
         ["clock", "skew", id, _] => Some(("fault", vec![format!("clock of {id}")])),
+        ["read", topic] if shown.screen == Screen::Pipelines => {
+            Some(("topic", vec![topic.to_owned()]))
+        }
+        ["copy", value] => Some(("record", vec![value.to_owned()])),
+        ["message", _, id, ..] => {
+            // A row has no id, but the time at which the message was sent.
+            let messages = shown.view.wire.iter().flat_map(|wire| &wire.messages);
+            let named = messages.filter(|message| message.id.to_string() == id);
+            let times = named.map(|message| format!(".{:03}", message.sent_us / 1_000 % 1_000));
+            Some(("message", times.collect()))
+        }
         _ => None,
+    }
+}
+
+/// The keys that lead to each list, or the command that does.
+const PLACES: [&str; 15] = [
+    "1",
+    "1<",
+    "1<jjj",
+    "2",
+    "3",
+    "4",
+    "4g\t",
+    "5",
+    "5\t",
+    "6",
+    "7<",
+    "8",
+    "0<",
+    "1b",
+    ":consume work --from earliest",
+];
+
+/// The keys that move the selection on the open screen, and those that act on it.
+fn moves_and_actions(model: &Model) -> [&'static [&'static str]; 2] {
+    match model.screen {
+        Screen::Wire => [&["j", "k", "kk", "g", "G", "z"], &["d", "t", ">"]],
+        Screen::Quorum => [&["h", "l", "g", "G", "v"], &["K", "S", "R", "OO", "xK"]],
+        Screen::Pipelines => {
+            [&["j", "k", "h", "l", "s", "I", "/work\n", "/topic\n"], &["b8", "hb8"]]
+        }
+        Screen::Topics if model.records.is_some() => {
+            [&["j", "jj", "k", "g", "G", "f"], &["y", "xy"]]
+        }
+        _ => [
+            &["j", "jj", "k", "g", "G", "l", "h", "\t", "s", "I", "/1\n", "/r\n", "/none\n", "~"],
+            &["K", "S", "Q", "R", "OO", "DD", "ED", "xDD", "xK", "xe"],
+        ],
     }
 }
 
@@ -145,8 +234,12 @@ fn target_of(line: &str) -> Option<(&str, Vec<String>)> {
 struct RandomUser {
     console: SimulatedConsole,
     rng: Prng,
-    /// The highlights of the last frame without a dialog, or the row that was clicked in it.
-    highlighted: String,
+    /// The state of the last frame without a dialog. It is drawn only when a check needs it.
+    shown: Model,
+    /// The row that was clicked in that frame.
+    clicked: Option<String>,
+    /// The last view with its request, until the cluster changes. Building one is the slowest step.
+    view: Option<(ViewRequest, Arc<ClusterView>)>,
     late_view: Option<Arc<ClusterView>>,
     /// The seed and the steps, for the message of a failure.
     history: Vec<String>,
@@ -155,15 +248,19 @@ struct RandomUser {
 }
 
 impl RandomUser {
-    fn step(&mut self) {
-        const PLACES: [&str; 11] =
-            ["1", "1<", "1<jjj", "2", "4", "4g\t", "5", "5\t", "0<", "7<", "1b"];
-        const MOVES: [&str; 14] =
-            ["j", "jj", "k", "g", "G", "l", "h", "\t", "s", "I", "/1\n", "/r\n", "/none\n", "~"];
-        const ACTIONS: [&str; 10] = ["K", "S", "Q", "R", "OO", "DD", "ED", "xDD", "xK", "xe"];
+    /// Goes to one of [`PLACES`], and there moves and acts several times.
+    fn visit(&mut self, place: &str) {
+        if place.starts_with(':') {
+            self.history.push(place.to_owned());
+            self.console.send(Msg::Line(place.to_owned()));
+            self.run_cluster();
+            self.let_cluster_act();
+        } else {
+            self.type_one_of(&[place]);
+        }
 
-        self.type_one_of(&PLACES);
         for _ in 0..4 {
+            let [moves, actions] = moves_and_actions(&self.console.model);
             match self.rng.next_below(6) {
                 0 => self.click(MouseButton::Left),
                 1 => self.click(MouseButton::Right),
@@ -174,9 +271,9 @@ impl RandomUser {
                     self.input(Msg::Resize(columns, rows));
                 }
                 3 => {}
-                _ => self.type_one_of(&MOVES),
+                _ => self.type_one_of(moves),
             }
-            self.type_one_of(&ACTIONS);
+            self.type_one_of(actions);
             self.console.model.overlays.clear();
         }
     }
@@ -189,6 +286,11 @@ impl RandomUser {
     }
 
     fn click(&mut self, button: MouseButton) {
+        // These screens are pictures, whose rows are not items.
+        if matches!(self.console.model.screen, Screen::Wire | Screen::Quorum | Screen::Pipelines) {
+            return;
+        }
+
         let frame = self.console.text();
         let is_item = |row: &str| {
             let start: String = row.chars().take(12).collect();
@@ -203,28 +305,42 @@ impl RandomUser {
         let Some((index, row)) = self.rng.choose(&rows).copied() else { return };
 
         self.history.push(format!("{button:?} click on {}", row.trim()));
+        self.shown = self.console.model.clone();
+        self.clicked = Some(row.to_owned());
         intercept(&mut self.console, click(button, index));
-        self.highlighted =
-            format!("{row}\n{}", highlights(self.console.model.screen, &frame.replace('▍', " ")));
         self.let_cluster_act();
     }
 
+    /// The highlights of the last frame without a dialog. A clicked row replaces the selected one.
+    fn highlighted(&self) -> String {
+        let buffer = draw(&self.shown);
+        let frame = to_text(&buffer);
+        let screen = self.shown.screen;
+        match &self.clicked {
+            Some(row) => format!("{row}\n{}", highlights(screen, &frame.replace('▍', " "))),
+            None if matches!(screen, Screen::Quorum | Screen::Pipelines) => {
+                highlights(screen, &frame) + &focused_boxes(&self.shown, &buffer)
+            }
+            None => highlights(screen, &frame),
+        }
+    }
+
     fn input(&mut self, msg: Msg) {
-        let screen = self.console.model.screen;
-        let frame = self.console.text();
         if self.console.model.overlays.is_empty() {
-            self.highlighted = highlights(screen, &frame);
+            self.shown = self.console.model.clone();
+            self.clicked = None;
         }
 
         for line in intercept(&mut self.console, msg) {
-            let Some((kind, texts)) = target_of(&line) else { continue };
+            let Some((kind, texts)) = target_of(&line, &self.shown) else { continue };
+            let highlighted = self.highlighted();
             assert!(
-                texts.iter().any(|text| self.highlighted.contains(text)),
-                "`{line}` is not about\n{}\nin\n{frame}\nafter {}",
-                self.highlighted,
+                texts.iter().any(|text| highlighted.contains(text)),
+                "`{line}` is not about\n{highlighted}\nin\n{}\nafter {}",
+                to_text(&draw(&self.shown)),
                 self.history.join(" ")
             );
-            self.checked.insert(format!("{screen:?} {kind}"));
+            self.checked.insert(format!("{:?} {kind}", self.shown.screen));
         }
 
         // A form shows its own target, and would take the next keys as text.
@@ -235,31 +351,78 @@ impl RandomUser {
     /// Between two inputs an item can appear or vanish, and the view can be new, old or missing.
     fn let_cluster_act(&mut self) {
         if self.rng.chance(1, 8) {
-            let all = Vec::from_iter((0..MANY).flat_map(item_commands));
-            let is_highlighted = |[_, remove]: &&[String; 2]| {
-                target_of(remove).is_some_and(|(_, texts)| self.highlighted.contains(&texts[0]))
-            };
-            let line = match all.iter().find(is_highlighted) {
-                Some([_, remove]) if self.rng.chance(1, 3) => remove,
-                _ => &self.rng.choose(&all).expect("an item")[0],
-            };
+            let line = self.random_change();
 
             // It fails if the item exists already, or is gone already.
             self.history.push(format!("`{line}`"));
-            self.console.stage.execute(parse_line(line).expect("a command"));
-            self.console.advance(300);
+            self.console.stage.execute(parse_line(&line).expect("a command"));
+            self.run_cluster();
+            self.refresh();
         }
 
         self.console.send(Msg::Tick(self.console.model.now_ms + 1_000));
         if self.rng.chance(1, 4) {
             self.history.push("late".to_owned());
-            let view = self.console.stage.view(&self.console.model.view_request());
+            let view = self.present_view();
             if let Some(older) = self.late_view.replace(view) {
                 self.console.send(Msg::View(older));
             }
         } else {
             self.late_view = None;
-            self.console.refresh();
+            self.refresh();
+        }
+    }
+
+    /// A command that adds a record to the open ones, removes the highlighted item, or creates one.
+    fn random_change(&mut self) -> String {
+        if self.shown.screen == Screen::Topics && self.shown.records.is_some() {
+            return format!("produce work --value value{:04}", self.history.len());
+        }
+
+        let all = Vec::from_iter((0..MANY).flat_map(item_commands));
+        if self.rng.chance(1, 3) {
+            let highlighted = self.highlighted();
+            for [_, remove] in &all {
+                if target_of(remove, &self.shown)
+                    .is_some_and(|(_, texts)| highlighted.contains(&texts[0]))
+                {
+                    return remove.clone();
+                }
+            }
+        }
+        self.rng.choose(&all).expect("an item")[0].clone()
+    }
+
+    fn run_cluster(&mut self) {
+        for _ in 0..2 {
+            self.console.stage.advance(Duration::from_millis(50));
+            while self.console.stage.advance(Duration::ZERO) {}
+        }
+        self.view = None;
+    }
+
+    fn present_view(&mut self) -> Arc<ClusterView> {
+        let request = self.console.model.view_request();
+        if let Some((known, view)) = &self.view
+            && *known == request
+        {
+            return Arc::clone(view);
+        }
+
+        let view = self.console.stage.view(&request);
+        self.view = Some((request, Arc::clone(&view)));
+        view
+    }
+
+    /// Sends views until the console requests no other.
+    fn refresh(&mut self) {
+        for round in 0..3 {
+            let view = self.present_view();
+            if round > 0 && Arc::ptr_eq(&view, &self.console.model.view) {
+                break;
+            }
+            self.console.send(Msg::View(view));
+            self.console.poll_tails();
         }
     }
 }
@@ -267,16 +430,29 @@ impl RandomUser {
 #[test]
 fn every_command_names_what_the_last_frame_highlighted_or_what_was_clicked() {
     let mut checked = BTreeSet::new();
-    for seed in 0..sweep_size(2, 20) {
+    for seed in 0..sweep_size(4, 20) {
+        let mut console = console_with(MANY);
+        console.execute("consume topic01 --group side --name watcher");
+        for number in 0..6 {
+            console.execute(&format!("produce work --value first{number}"));
+        }
+        console.advance(500);
+
         let mut user = RandomUser {
-            console: console_with(MANY),
+            shown: console.model.clone(),
+            console,
             rng: Prng::new(seed),
-            highlighted: String::new(),
+            clicked: None,
+            view: None,
             late_view: None,
             history: vec![format!("seed {seed}:")],
             checked,
         };
-        (0..60).for_each(|_| user.step());
+        let mut places = PLACES.repeat(3);
+        user.rng.shuffle(&mut places);
+        for place in places {
+            user.visit(place);
+        }
         checked = user.checked;
     }
 
@@ -286,6 +462,10 @@ fn every_command_names_what_the_last_frame_highlighted_or_what_was_clicked() {
         "Groups group",
         "Topics topic",
         "Access quota",
+        "Wire message",
+        "Quorum broker",
+        "Pipelines topic",
+        "Topics record",
     ]) {
         assert!(checked.contains(case), "no command of {case} among {checked:?}");
     }
@@ -342,6 +522,36 @@ fn a_confirmation_or_a_menu_ends_with_its_item_and_the_neighbour_is_selected() {
         assert_shows(&console.text(), &[&format!("The {kind} {kind}01 is no longer listed")]);
         assert_eq!(commands_of(&mut console, "D"), [""; 0]);
         assert_shows(&console.text(), &[&format!("Delete {kind} {kind}02?")]);
+    }
+}
+
+#[test]
+fn a_typed_confirmation_ends_with_an_item_that_is_not_selected() {
+    let mut console = console_with(FEW);
+    let pass_time = |console: &mut SimulatedConsole| {
+        console.advance(1_000);
+        console.send(Msg::Tick(console.model.now_ms + 20_000));
+        console.refresh();
+    };
+    let remove_quota = &*item_commands(2)[3][1];
+
+    for (tab, typed, removal) in [
+        ("5", "topic delete topic02", "topic delete topic02"),
+        ("6", "topic empty topic01", "topic delete topic01"),
+        ("6", "group delete group02", "group delete group02"),
+        ("4", "group delete-offsets group01 work", "group delete group01"),
+        ("0", remove_quota, remove_quota),
+    ] {
+        console.keys(tab);
+        pass_time(&mut console);
+        console.type_line(&format!(":{typed}"));
+        pass_time(&mut console);
+        assert!(matches!(console.model.overlays[..], [Dialog::Confirm(_)]), "{}", console.text());
+
+        console.execute(removal);
+        pass_time(&mut console);
+        assert!(console.model.overlays.is_empty(), "{}", console.text());
+        assert_shows(&console.text(), &["action is cancelled"]);
     }
 }
 

@@ -239,10 +239,26 @@ impl SimulatedConsole {
         for _ in 0..3 {
             let view = self.stage.view(&self.model.view_request());
             self.send(Msg::View(view));
-            for direction in TailDirection::BOTH {
-                if let Some(batch) = self.tails.poll(&mut self.stage, &self.model, direction) {
-                    self.send(Msg::Tail(batch));
-                }
+            self.poll_tails();
+        }
+    }
+
+    /// Passes on the records that the viewer has requested.
+    pub fn poll_tails(&mut self) {
+        for direction in TailDirection::BOTH {
+            if let Some(batch) = self.tails.poll(&mut self.stage, &self.model, direction) {
+                self.send(Msg::Tail(batch));
+            }
+        }
+    }
+
+    /// Executes a request of the console, and returns the response if there is one at once.
+    pub fn dispatch(&mut self, cmd: Cmd) -> Option<Msg> {
+        match execute_on_backend(&mut self.stage, cmd) {
+            CmdDispatchOutcome::Handled(response) => response,
+            CmdDispatchOutcome::Unhandled(cmd) => {
+                self.terminal_cmds.extend(self.tails.execute(&mut self.stage, cmd));
+                None
             }
         }
     }
@@ -251,12 +267,7 @@ impl SimulatedConsole {
         let mut queue = vec![msg];
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
-                match execute_on_backend(&mut self.stage, cmd) {
-                    CmdDispatchOutcome::Handled(response) => queue.extend(response),
-                    CmdDispatchOutcome::Unhandled(cmd) => {
-                        self.terminal_cmds.extend(self.tails.execute(&mut self.stage, cmd))
-                    }
-                }
+                queue.extend(self.dispatch(cmd));
             }
         }
         for reply in self.stage.take_replies() {
