@@ -23,6 +23,8 @@ pub enum Target {
     BrokerKey(BrokerId, &'static str),
     /// A whole list. Its rows, headings and scrollbar follow it.
     List(DrawnList),
+    /// A list without a selection, which can only be sorted. Its headings follow it.
+    Table(DrawnList),
     /// A row of a list, by its index.
     Row(usize),
     /// The heading of a column, with the order that it starts with.
@@ -65,6 +67,22 @@ impl Regions {
 
     pub(crate) fn list_at(&self, at: Position) -> Option<&DrawnList> {
         self.lists().find(|(area, _)| area.contains(at)).map(|(_, list)| list)
+    }
+
+    fn tables(&self) -> impl Iterator<Item = (Rect, &DrawnList)> {
+        self.reachable().filter_map(|(area, target)| match target {
+            Target::Table(table) => Some((*area, table)),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn table_at(&self, at: Position) -> Option<&DrawnList> {
+        self.tables().find(|(area, _)| area.contains(at)).map(|(_, table)| table)
+    }
+
+    /// The list that keys sort: the one with the focus, or else a table without a selection.
+    pub(crate) fn list_to_sort(&self) -> Option<&DrawnList> {
+        self.focused_list().or_else(|| self.tables().next().map(|(_, table)| table))
     }
 
     /// The list that gets the keys.

@@ -109,7 +109,27 @@ pub struct GroupRow {
     pub lag_history: Vec<u64>,
 }
 
-/// The worst groups of a cluster.
+/// The value by which [`GroupSummaries`] are sorted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum GroupSummarySort {
+    #[default]
+    WorstFirst,
+    Name,
+    Members,
+    /// [`GroupSummary::waiting`].
+    Lag,
+    /// [`GroupSummary::age_ms`].
+    Age,
+}
+
+/// The order of [`GroupSummaries`]. Among equal values, the worst group is first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct GroupSummaryOrder {
+    pub sort: GroupSummarySort,
+    pub is_descending: bool,
+}
+
+/// The first groups of a cluster, in the requested order.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupSummaries {
     pub rows: Vec<GroupSummary>,

@@ -76,8 +76,9 @@ pub use forecast::{
 pub use groups::{
     FIRST_COMMIT_TIMEOUT_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView,
     GroupRanks, GroupRebalance, GroupRow, GroupSort, GroupState, GroupSummaries, GroupSummary,
-    GroupsScreenData, GroupsViewParameters, OpenTransaction, RebalanceOutcome, STUCK_AFTER_MS,
-    SharePartitionView, StuckGroup, TransactionRow, shorten_member_ids,
+    GroupSummaryOrder, GroupSummarySort, GroupsScreenData, GroupsViewParameters, OpenTransaction,
+    RebalanceOutcome, STUCK_AFTER_MS, SharePartitionView, StuckGroup, TransactionRow,
+    shorten_member_ids,
 };
 pub use health::{
     BrokerCatchUpView, CommitBeyondLogEnd, CommitStall, DiskRecordLossView, FailoverSteps,
@@ -178,8 +179,10 @@ pub struct ViewRequest {
     pub spark_samples: usize,
     /// Include consumer groups.
     pub groups: Option<GroupsViewParameters>,
-    /// Include this many of the worst groups.
+    /// Include the summaries of this many groups.
     pub group_summaries: Option<usize>,
+    /// The order that decides which groups those are.
+    pub group_summary_order: GroupSummaryOrder,
     /// Include topics.
     pub topics: Option<TopicsViewRequest>,
     /// Include the planned replicas of new partitions.
@@ -214,6 +217,7 @@ impl Default for ViewRequest {
             table_rows: 0,
             hides_internal: false,
             group_summaries: None,
+            group_summary_order: GroupSummaryOrder::default(),
             selected: None,
             explain: None,
             at_ms: None,

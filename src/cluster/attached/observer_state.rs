@@ -25,8 +25,9 @@ use kafkarium_view::GroupDetail;
 use kafkarium_view::Measured;
 use kafkarium_view::{
     AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupSort, GroupState,
-    HostCapabilities, PartitionName, ReplicaSyncStatus, ReplicaView, TimelineEventKind,
-    TopicConfigRow, TopicConfigSourceView, TopicListView, TopicSort, ViewRequest,
+    GroupSummaryOrder, HostCapabilities, PartitionName, ReplicaSyncStatus, ReplicaView,
+    TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView, TopicSort,
+    ViewRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -550,6 +551,7 @@ impl AttachedObserverState {
         self.shows_topic_rates = (request.group_summaries.is_some() || sorts_topics_by_offsets)
             && can_poll_all_ends(view);
         self.sorts_by_lag = self.shows_topic_rates
+            || request.group_summary_order != GroupSummaryOrder::default()
             || request
                 .groups
                 .as_ref()

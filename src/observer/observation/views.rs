@@ -70,9 +70,9 @@ impl Observer {
             host: self.host.view(),
             totals,
             internal: self.partitions.internal_counts(),
-            group_summaries: request
-                .group_summaries
-                .map(|count| diagnoser.group_summaries(count, &lagging)),
+            group_summaries: request.group_summaries.map(|count| {
+                diagnoser.group_summaries(count, request.group_summary_order, &lagging)
+            }),
             rows,
             timeline: self.timeline.view(request.end_ms.unwrap_or(time.at_ms), request),
             health: HealthReader::new(self).health_summary(lagging),

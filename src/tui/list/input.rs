@@ -19,6 +19,15 @@ pub(crate) struct ListSpec {
     pub select: fn(&mut Model, usize) -> Vec<Cmd>,
 }
 
+impl ListSpec {
+    /// Connects a table whose cursor has only an order.
+    pub(crate) const fn without_selection(
+        cursor: fn(&mut Model) -> Option<&mut ListCursor>,
+    ) -> ListSpec {
+        ListSpec { cursor, select: |_, _| Vec::new() }
+    }
+}
+
 /// A filter while it is typed.
 #[derive(Debug, Clone)]
 pub struct FilterInput {
@@ -72,10 +81,10 @@ pub(crate) fn sort_by(model: &mut Model, list: &DrawnList, order: ListOrder) {
     cursor.set_order(ListOrder { is_descending, ..order });
 }
 
-/// Sorts the list that has the focus by its next column, from right to left.
+/// Sorts the list that has the focus, or else a table, by its next column, from right to left.
 pub(crate) fn sort_by_next_column(model: &mut Model) -> Vec<Cmd> {
     let regions = Regions::of(model);
-    let Some(list) = regions.focused_list() else { return Vec::new() };
+    let Some(list) = regions.list_to_sort() else { return Vec::new() };
     let present = (list.spec.cursor)(model).and_then(|cursor| cursor.order.clone());
 
     let before = list
@@ -88,10 +97,10 @@ pub(crate) fn sort_by_next_column(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Reverses the order of the list that has the focus.
+/// Reverses the order of the list that has the focus, or else of a table.
 pub(crate) fn reverse_order(model: &mut Model) -> Vec<Cmd> {
     let regions = Regions::of(model);
-    let Some(list) = regions.focused_list() else { return Vec::new() };
+    let Some(list) = regions.list_to_sort() else { return Vec::new() };
     let present = (list.spec.cursor)(model).and_then(|cursor| cursor.order.clone());
 
     if let Some(order) = present.or_else(|| list.orders.first().cloned()) {

@@ -242,7 +242,11 @@ impl<K: Ord> ListState<K> {
         self.index = index;
         self.is_item_pending = false;
         self.selected = items.get(index).cloned();
+        self.freeze_order(items);
+    }
 
+    /// Keeps the items of a sorted list in their present places until the user sorts it again.
+    pub(crate) fn freeze_order(&mut self, items: Vec<K>) {
         // A filter hides items whose places would then be unknown.
         if self.order.is_some() && self.filter.is_empty() {
             self.ranks = items.into_iter().zip(0..).collect();

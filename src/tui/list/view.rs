@@ -94,9 +94,13 @@ pub(crate) struct List<'a, T> {
     /// The row at `selected` is the selected item, and not only the place to scroll to.
     has_highlight: bool,
     cursor: Option<&'a ListCursor>,
+    /// The order that its headings show.
+    order: Option<&'a ListOrder>,
     /// The first visible row, before it is moved to show the selection.
     first: usize,
     spec: Option<&'static ListSpec>,
+    /// Keys and the mouse select its rows, and do not only sort them.
+    is_selectable: bool,
     focus: ListFocus,
     panel: Option<Panel<'a>>,
     empty_text: (Cow<'a, str>, ColorRole),
@@ -131,8 +135,10 @@ impl<'a, T> List<'a, T> {
             selected: 0,
             has_highlight: true,
             cursor: None,
+            order: None,
             first: 0,
             spec: None,
+            is_selectable: false,
             focus: ListFocus::Unfocused,
             panel: None,
             empty_text: (Cow::default(), ColorRole::Dim),
@@ -157,18 +163,48 @@ impl<'a, T> List<'a, T> {
             });
         }
 
-        if let Some(ranks) = state.frozen_ranks() {
-            self.rows.sort_by_cached_key(|row| ranks.get(&key(row)).copied().unwrap_or(usize::MAX));
-        } else if let Some(order) = &state.order {
-            self.sort(order);
-        }
-
+        self = self.sorted_unless_frozen(state, &key);
         self.total = self.rows.len();
         let found = state
             .current()
             .and_then(|selected| self.rows.iter().position(|row| key(row) == *selected));
         let selected = found.unwrap_or(state.index);
         List { first: state.first_keeping_row_of(selected), ..self.with_cursor(state, selected) }
+    }
+
+    /// Sorts the rows as the user has chosen, or keeps the places that the state has frozen.
+    #[must_use]
+    pub(crate) fn sorted_unless_frozen<K: Ord>(
+        mut self,
+        state: &'a ListState<K>,
+        key: impl Fn(&T) -> K,
+    ) -> List<'a, T> {
+        let Some(ranks) = state.frozen_ranks() else { return self.sorted(state) };
+        self.rows.sort_by_cached_key(|row| ranks.get(&key(row)).copied().unwrap_or(usize::MAX));
+        self.showing_order(state)
+    }
+
+    /// Lets the user sort a list that has no selection.
+    #[must_use]
+    pub(crate) fn sortable_table(
+        self,
+        spec: &'static ListSpec,
+        cursor: &'a ListCursor,
+    ) -> List<'a, T> {
+        List { spec: Some(spec), ..self.sorted(cursor) }
+    }
+
+    /// Marks the heading by which the rows are sorted already.
+    #[must_use]
+    pub(crate) fn showing_order(self, cursor: &'a ListCursor) -> List<'a, T> {
+        List { order: cursor.order.as_ref(), ..self }
+    }
+
+    fn sorted(mut self, cursor: &'a ListCursor) -> List<'a, T> {
+        if let Some(order) = &cursor.order {
+            self.sort(order);
+        }
+        self.showing_order(cursor)
     }
 
     fn sort(&mut self, order: &ListOrder) {
@@ -213,7 +249,11 @@ impl<'a, T> List<'a, T> {
     /// Lets it scroll, with the row at an index selected.
     #[must_use]
     pub(crate) fn with_cursor(self, cursor: &'a ListCursor, selected: usize) -> List<'a, T> {
-        List { cursor: Some(cursor), first: cursor.first, ..self.with_selection(selected) }
+        List {
+            cursor: Some(cursor),
+            first: cursor.first,
+            ..self.showing_order(cursor).with_selection(selected)
+        }
     }
 
     #[must_use]
@@ -224,7 +264,7 @@ impl<'a, T> List<'a, T> {
     /// Lets keys and the mouse act on it.
     #[must_use]
     pub(crate) fn interactive(self, spec: &'static ListSpec, focus: ListFocus) -> List<'a, T> {
-        List { spec: Some(spec), focus, ..self }
+        List { spec: Some(spec), is_selectable: true, focus, ..self }
     }
 
     /// Gives it a title row, which also shows its filter and the position.
@@ -277,10 +317,7 @@ impl<'a, T> List<'a, T> {
     }
 
     fn order_of(&self, column: &Column<'a, T>) -> Option<&'a ListOrder> {
-        self.cursor?
-            .order
-            .as_ref()
-            .filter(|order| column.is_sortable && order.heading == column.heading)
+        self.order.filter(|order| column.is_sortable && order.heading == column.heading)
     }
 
     fn heading(&self, column: &Column<'a, T>) -> String {
@@ -470,8 +507,12 @@ impl<'a, T> List<'a, T> {
                 .map(first_order)
                 .collect(),
         };
-        pen.record(area, || Target::List(drawn));
+        if !self.is_selectable {
+            pen.record(area, || Target::Table(drawn));
+            return;
+        }
 
+        pen.record(area, || Target::List(drawn));
         for (index, y) in visible.clone().zip(rows.y..) {
             pen.record(Rect { x: area.x, y, width: area.width - 1, height: 1 }, || {
                 Target::Row(index)

@@ -81,8 +81,10 @@ fn on_drag(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
 /// Selects the item below the pointer, and lists its actions.
 fn on_right_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     let regions = Regions::of(model);
-    let is_on_item =
-        matches!(regions.target_at(at.into()), None | Some(Target::List(_) | Target::Row(_)));
+    let is_on_item = matches!(
+        regions.target_at(at.into()),
+        None | Some(Target::List(_) | Target::Table(_) | Target::Row(_))
+    );
     if !is_on_item
         || !model.overlays.is_empty()
         || !model.layout().is_some_and(|frame| frame.body.contains(at.into()))
@@ -152,8 +154,10 @@ fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd>
         (Some(Target::Scrollbar), Some(list)) => {
             list_input::jump_to_scrollbar_row(model, list, click.at.1)
         }
-        (Some(Target::Heading(order)), Some(list)) => {
-            list_input::sort_by(model, list, order.clone());
+        (Some(Target::Heading(order)), list) => {
+            if let Some(list) = list.or(regions.table_at(click.at.into())) {
+                list_input::sort_by(model, list, order.clone());
+            }
             Vec::new()
         }
         (Some(Target::Backdrop), _) => on_click_beside_dialog(model),
@@ -164,8 +168,8 @@ fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd>
             }
             _ => Vec::new(),
         },
+        (None | Some(Target::Table(_)), _) => on_picture_click(model, click),
         (Some(_), _) => Vec::new(),
-        (None, _) => on_picture_click(model, click),
     }
 }
 

@@ -4,6 +4,7 @@ use crate::support::console::simulated::SimulatedConsole;
 use crate::support::console::{assert_shows, dark};
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
+use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::Msg;
 use kafkarium_view::ClusterView;
 
@@ -116,4 +117,97 @@ fn the_worst_come_first_by_lag_and_numeric_columns_sort() {
     console.keys("4sss");
     assert_shows(&console.text(), &["MEMBERS ↓"]);
     assert_eq!(order_of(&console, "group-"), "dab", "{}", console.text());
+}
+
+/// Clicks the last place on the screen that has a text.
+fn click_on(console: &mut SimulatedConsole, text: &str) {
+    let screen = console.text();
+    let places = (0..)
+        .zip(screen.lines())
+        .filter_map(|(y, row)| Some((row.split_once(text)?.0.chars().count() as u16, y)));
+    let (column, row) = places.last().unwrap_or_else(|| panic!("no {text} in\n{screen}"));
+
+    let kind = MouseEventKind::Down(MouseButton::Left);
+    console.send(Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE }));
+    console.refresh();
+}
+
+/// The rows below the one with a heading.
+fn rows_below(console: &SimulatedConsole, heading: &str) -> Vec<String> {
+    let screen = console.text();
+    assert_shows(&screen, &[heading]);
+    screen.lines().skip_while(|row| !row.contains(heading)).skip(1).map(str::to_owned).collect()
+}
+
+#[test]
+fn the_first_screen_sorts_all_groups_and_not_only_those_in_view() {
+    let mut console = console_of(3);
+    console.execute("topic create jobs --partitions 1");
+    console.execute("produce jobs --count 120");
+    console.advance(1_000);
+    for number in 0..30 {
+        let offset = (number + 10) % 30;
+        console.execute(&format!("group reset group-{number:02} jobs --to {offset} --execute"));
+    }
+    console.advance(3_000);
+    console.press(KeyCode::BackTab);
+
+    for (keys, heading, first) in [
+        ("ss", "LAG IN RECORDS ↓", "▍group-20"),
+        ("I", "LAG IN RECORDS ↑", "▍group-19"),
+        ("ss", "STATE ↑", "▍group-20"),
+        ("sI", "GROUP ↓", "▍group-29"),
+    ] {
+        console.keys(keys);
+        assert_shows(&rows_below(&console, heading)[0], &[first]);
+    }
+
+    console.execute("consume jobs --group group-07 --name reader");
+    console.advance(5_000);
+    click_on(&mut console, "MEMBERS");
+    assert_shows(&rows_below(&console, "MEMBERS ↓")[0], &["group-07"]);
+}
+
+#[test]
+fn clients_pipelines_and_tables_without_a_selection_sort_by_their_numbers() {
+    let mut console = console_of(3);
+    console.execute("topic create jobs --partitions 1");
+    for (name, rate) in [("a", 9), ("b", 100), ("c", 30)] {
+        console.execute(&format!("produce jobs --rate {rate}/s --name load-{name}"));
+    }
+    console.advance(6_000);
+    let loads_below = |console: &SimulatedConsole, heading| -> String {
+        let rows = rows_below(console, heading);
+        rows.iter().filter_map(|row| row.split_once("load-")?.1.chars().next()).take(3).collect()
+    };
+
+    console.keys("8ss");
+    assert_eq!(loads_below(&console, "RECORDS/S ↓"), "bca");
+    console.keys("j");
+    assert!(rows_below(&console, "RECORDS/S ↓")[1].starts_with('▍'), "{}", console.text());
+    console.press(KeyCode::Esc);
+    assert_shows(&console.text(), &["  ≡ jobs"]);
+
+    console.send(Msg::Resize(160, 45));
+    console.type_line("/jobs");
+    click_on(&mut console, "RECORDS/S");
+    assert_eq!(loads_below(&console, "RECORDS/S ↓"), "bca");
+    console.keys("I");
+    assert_eq!(loads_below(&console, "RECORDS/S ↑"), "acb");
+
+    console.keys("1");
+    click_on(&mut console, "RATE");
+    assert_eq!(loads_below(&console, "RATE ↓"), "bca");
+
+    console.keys("2ss");
+    let sequences = |console: &SimulatedConsole, heading| -> Vec<u64> {
+        let rows = rows_below(console, heading);
+        let numbers = rows.iter().filter_map(|row| Some(row.split_once("– idempotent")?.0));
+        numbers.filter_map(|row| row.split_whitespace().nth_back(1)?.parse().ok()).collect()
+    };
+    let descending = sequences(&console, "SEQUENCE ↓");
+    console.keys("I");
+    let ascending = sequences(&console, "SEQUENCE ↑");
+    assert!(ascending.len() == 3 && ascending.is_sorted(), "{}", console.text());
+    assert!(ascending.iter().rev().eq(&descending));
 }

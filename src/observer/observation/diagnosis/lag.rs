@@ -13,8 +13,8 @@ use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail,
-    GroupLagDiagnosis, GroupLagTrend, GroupState, GroupSummaries, GroupsScreenData, Measured,
-    STUCK_AFTER_MS, shorten_member_ids,
+    GroupLagDiagnosis, GroupLagTrend, GroupState, GroupSummaries, GroupSummaryOrder,
+    GroupsScreenData, Measured, STUCK_AFTER_MS, shorten_member_ids,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -110,15 +110,16 @@ impl Diagnoser<'_> {
         names.iter().filter_map(|name| self.diagnose_lag(name)).collect()
     }
 
-    /// The `count` worst groups, the first ones with the cause of a growing lag. `known` has
+    /// The first `count` groups of an order, some with the cause of a growing lag. `known` has
     /// diagnoses of this moment.
     pub(in crate::observation) fn group_summaries(
         &self,
         count: usize,
+        order: GroupSummaryOrder,
         known: &[GroupLagDiagnosis],
     ) -> GroupSummaries {
         let mut groups =
-            self.groups.summaries(count, self.time.at_ms, &self.clients.group_lookups());
+            self.groups.summaries(count, order, self.time.at_ms, &self.clients.group_lookups());
 
         // A group that cannot read one of its partitions does not keep up, even before its lag has
         // a trend.

@@ -1,6 +1,6 @@
 //! The state of a broker's page, and the data of `broker describe`.
 
-use crate::list::ListState;
+use crate::list::{ListCursor, ListState};
 use kafkarium_view::BrokerId;
 use serde::Deserialize;
 
@@ -13,6 +13,7 @@ pub struct BrokerPage {
     pub(super) description: Option<Result<BrokerDescription, String>>,
     /// The settings get the keys, not the partitions.
     pub(super) is_settings_focused: bool,
+    pub(super) log_dirs: ListCursor,
     pub(super) leads: ListState<String>,
     pub(super) settings: ListState<String>,
 }

@@ -20,6 +20,9 @@ use kafkarium_view::{BrokerId, BrokerState};
 const REFRESH_INTERVAL_MS: u64 = 30_000;
 const AFTER_CHANGE_MS: u64 = 1_000;
 
+pub(super) static LOG_DIRS: ListSpec =
+    ListSpec::without_selection(|model| Some(&mut model.cluster.broker_page.as_mut()?.log_dirs));
+
 pub(super) static LEADS: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.cluster.broker_page.as_mut()?.leads),
     select: |model, index| {

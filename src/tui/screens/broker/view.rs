@@ -10,7 +10,7 @@
 //! ```
 
 use super::state::{BrokerDescription, BrokerPage, BrokerSetting, LedTopic, LogDir};
-use super::update::{LEADS, SETTINGS};
+use super::update::{LEADS, LOG_DIRS, SETTINGS};
 use crate::layout::ScreenLayout;
 use crate::list::{Cell, Column, List, ListFocus};
 use crate::model::Model;
@@ -86,11 +86,13 @@ fn log_dir_list(description: &BrokerDescription) -> List<'_, &LogDir> {
         Column::name("LOG DIRECTORY", |dir: &&LogDir| Cell::new(dir.path.clone(), ColorRole::Text)),
         Column::number("REPLICAS", |dir: &&LogDir| match &dir.error {
             Some(error) => Cell::new(error.clone(), ColorRole::Dead),
-            None => Cell::new(format_count(dir.replicas), ColorRole::Text),
+            None => Cell::number(Some(dir.replicas), format_count, ColorRole::Text),
         }),
         Column::number("SIZE", move |dir: &&LogDir| size(dir, Some(dir.bytes))),
         Column::number("FREE", move |dir: &&LogDir| size(dir, dir.usable_bytes)),
     ];
+    let columns = columns.into_iter().map(Column::sortable).collect();
+
     let empty_text = format!("Its log directories are unknown. {}", description.log_dirs_error);
     List::new(columns, &description.log_dirs).if_empty(empty_text, ColorRole::Dim)
 }
@@ -123,7 +125,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     };
 
     let focus = |is_focused| ListFocus::focused_or(is_focused, ListFocus::Unfocused);
-    let log_dirs = log_dir_list(description);
+    let log_dirs = log_dir_list(description).sortable_table(&LOG_DIRS, &page.log_dirs);
     let leads = lead_list(page)
         .interactive(&LEADS, focus(!page.is_settings_focused))
         .titled(Panel::new("Leads"))

@@ -13,7 +13,7 @@ use super::layout::ClusterLayout;
 use super::own_clients;
 use super::state::ClientRow;
 use super::update::{ERRORS, GROUPS, OWN_CLIENTS};
-use crate::list::{Cell, Column, List, ListFocus, ListSpec};
+use crate::list::{Cell, Column, List, ListFocus, ListOrder, ListSpec};
 use crate::model::Model;
 use crate::numbers::{format_count, format_record_age, pluralize};
 use crate::pen::Pen;
@@ -22,7 +22,7 @@ use crate::theme::ColorRole;
 use crate::widgets::sparkline;
 use kafkarium_view::{
     AttachedClusterDataKind, ClientError, ClusterView, DiagnosisCause, GroupLagTrend, GroupState,
-    GroupSummary, short_client_id,
+    GroupSummary, GroupSummaryOrder, GroupSummarySort, short_client_id,
 };
 use ratatui::layout::Rect;
 
@@ -32,8 +32,9 @@ pub(super) fn groups(view: &ClusterView) -> &[GroupSummary] {
 
 /// The console's clients, the groups and the errors, each with the number of its rows that keys
 /// reach. A list without room is empty.
-fn lists(layout: &ClusterLayout, view: &ClusterView) -> [(Vec<ClientRow>, usize); 3] {
-    let own = view.own_clients.iter().map(ClientRow::of_own_client);
+fn lists(layout: &ClusterLayout, model: &Model) -> [(Vec<ClientRow>, usize); 3] {
+    let view = &model.view;
+    let own = own_clients::rows(model, view);
     let groups = groups(view).iter().map(|group| ClientRow::Group(group.row.name.clone()));
     let errors = view.health.client_errors.iter().map(|error| ClientRow::Error(error.key.clone()));
     let below_heading = |area: Rect| usize::from(area.height - u16::from(area.height > 1));
@@ -41,7 +42,7 @@ fn lists(layout: &ClusterLayout, view: &ClusterView) -> [(Vec<ClientRow>, usize)
     // Only the console's clients scroll.
     let own_count = if layout.own_clients.is_empty() { 0 } else { own.len() };
     [
-        (own.collect(), own_count),
+        (own, own_count),
         (groups.collect(), below_heading(layout.groups)),
         (errors.collect(), below_heading(layout.errors)),
     ]
@@ -52,9 +53,9 @@ fn lists(layout: &ClusterLayout, view: &ClusterView) -> [(Vec<ClientRow>, usize)
 pub(super) fn rows_beside(
     row: &ClientRow,
     layout: &ClusterLayout,
-    view: &ClusterView,
+    model: &Model,
 ) -> Vec<ClientRow> {
-    let [(own, _), (groups, _), (errors, _)] = lists(layout, view);
+    let [(own, _), (groups, _), (errors, _)] = lists(layout, model);
     match row {
         ClientRow::Load(_) | ClientRow::Consumer(_) => own,
         ClientRow::Group(_) => groups,
@@ -65,7 +66,7 @@ pub(super) fn rows_beside(
 /// The rows that keys move through. They include the selected one, if others have overtaken it.
 pub(super) fn selectable_rows(layout: &ClusterLayout, model: &Model) -> Vec<ClientRow> {
     let mut selectable = Vec::new();
-    for (rows, count) in lists(layout, &model.view) {
+    for (rows, count) in lists(layout, model) {
         let selected = rows.iter().position(|row| Some(row) == model.cluster.focused_client_row());
         selectable.extend(rows.into_iter().take(count.max(selected.map_or(0, |index| index + 1))));
     }
@@ -83,14 +84,14 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, layout:
         Some(ClientRow::Load(_) | ClientRow::Consumer(_)) | None => (None, None),
     };
 
-    let is_selected =
-        |client: &_| Some(&ClientRow::of_own_client(client)) == model.cluster.focused_client_row();
-    let list = List::new(own_clients::columns(view), &view.own_clients);
+    let selected_client = own_clients::rows(model, view)
+        .iter()
+        .position(|row| Some(row) == model.cluster.focused_client_row());
     draw_list(
         pen,
-        list,
+        own_clients::list(model, view),
         &OWN_CLIENTS,
-        view.own_clients.iter().position(is_selected),
+        selected_client,
         layout.own_clients,
     );
 
@@ -102,8 +103,10 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, layout:
     let shown = groups(view)
         .iter()
         .take(usize::from(layout.groups.height).max(selected_group.map_or(0, |index| index + 1)));
-    let list =
-        List::new(group_columns(), shown).window(0, total).if_empty(empty_text, ColorRole::Faint);
+    let list = List::new(group_columns(), shown)
+        .window(0, total)
+        .showing_order(&model.cluster.groups)
+        .if_empty(empty_text, ColorRole::Faint);
     draw_list(pen, list, &GROUPS, selected_group, layout.groups);
 
     draw_list(
@@ -131,6 +134,18 @@ fn problem_role(group: &GroupSummary) -> Option<ColorRole> {
     Some(describe_trend(group).1).filter(|role| matches!(role, ColorRole::Lag | ColorRole::Dead))
 }
 
+/// The order in which the host has to sort the groups. By their state, the worst comes first.
+pub(super) fn host_order(order: &ListOrder) -> GroupSummaryOrder {
+    let sort = match order.heading.as_str() {
+        "GROUP" => GroupSummarySort::Name,
+        "MEMBERS" => GroupSummarySort::Members,
+        "LAG IN RECORDS" => GroupSummarySort::Lag,
+        "AGE" => GroupSummarySort::Age,
+        _ => GroupSummarySort::WorstFirst,
+    };
+    GroupSummaryOrder { sort, is_descending: order.is_descending }
+}
+
 fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
     let strong = |group: &GroupSummary, text: String| {
         Cell::new(text, problem_role(group).unwrap_or(ColorRole::Text))
@@ -141,16 +156,19 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
         Column::name("GROUP", move |group: &&GroupSummary| {
             strong(group, group.row.name.to_string())
         })
-        .preferring(44),
+        .preferring(44)
+        .sortable(),
         Column::word("STATE", |group: &&GroupSummary| {
             Cell::new(state_glyph(group.row.state).2, ColorRole::Dim)
         })
         .at_least(9)
-        .priority(4),
+        .priority(4)
+        .sortable(),
         Column::number("MEMBERS", |group: &&GroupSummary| {
             Cell::measured(group.row.members, format_count, ColorRole::Dim)
         })
-        .priority(1),
+        .priority(1)
+        .sortable(),
         Column::text("READS", 10, |group: &&GroupSummary| {
             Cell::new(format_topics(group), ColorRole::Dim)
         })
@@ -159,7 +177,8 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
         Column::picture("", (6, 12), draw_lag_history).preferring(6).priority(3),
         Column::number("LAG IN RECORDS", move |group: &&GroupSummary| {
             strong(group, group.waiting().format(format_count))
-        }),
+        })
+        .sortable(),
         Column::number("AGE", |group: &&GroupSummary| {
             Cell::new(
                 if group.age_ms.value().is_some() {
@@ -171,7 +190,8 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
             )
         })
         .at_least(7)
-        .priority(2),
+        .priority(2)
+        .sortable(),
         Column::text("", 15, |group: &&GroupSummary| {
             let (trend, role) = describe_trend(group);
             match group.cause.filter(|_| group.row.state != GroupState::NoCoordinator) {

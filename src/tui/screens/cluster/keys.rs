@@ -6,7 +6,8 @@ use crate::key_binding::{
     pause_hint_binding,
 };
 use crate::keymap::{
-    CONSUME, CUT, DELETE_TOPIC, EMPTY_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
+    CONSUME, CUT, DELETE_TOPIC, EMPTY_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART,
+    REVERSE, SUSPEND,
 };
 use crate::list::input::start_filter;
 use crate::model::Model;
@@ -88,6 +89,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         "s",
         |model| label_if(has_table(model), "sort"),
     ),
+    KeyBinding { help: "reverse groups or clients", ..REVERSE },
     key_binding("z", "show all, or fewer", update::toggle_dense_layout),
     hint_only_binding("x", 6, |_| "actions").with_requirement(KeyBindingRequirement::Cluster),
     pause_hint_binding(8),

@@ -1,13 +1,13 @@
 //! The rows of the loads and consumers that the console has started, and their actions.
 //!
 //! ```text
-//!  OWN CLIENT    DOES
+//!  OWN CLIENT    DOES                 RATE
 //!  demo          writes clicks +2    200/s
 //!  orders-app-1  reads in orders-app        suspended
 //! ```
 
 use super::state::ClientRow;
-use crate::list::{Cell, Column};
+use crate::list::{Cell, Column, List};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::numbers::format_count;
@@ -94,12 +94,24 @@ pub(super) fn actions(client: &OwnClient) -> Actions {
     Actions { title: format!("Load {}", client.name), items }
 }
 
-pub(super) fn columns<'a>(view: &'a ClusterView) -> Vec<Column<'a, &'a OwnClient>> {
+/// The clients in the order that the user has chosen.
+pub(super) fn list<'a>(model: &'a Model, view: &'a ClusterView) -> List<'a, &'a OwnClient> {
+    List::new(columns(view), &view.own_clients)
+        .sorted_unless_frozen(&model.cluster.own_clients, |client| ClientRow::of_own_client(client))
+}
+
+/// Their rows, in the same order.
+pub(super) fn rows(model: &Model, view: &ClusterView) -> Vec<ClientRow> {
+    list(model, view).keys(|client| ClientRow::of_own_client(client))
+}
+
+fn columns<'a>(view: &'a ClusterView) -> Vec<Column<'a, &'a OwnClient>> {
     vec![
         Column::name("OWN CLIENT", |client: &&'a OwnClient| {
             Cell::new(&*client.name, ColorRole::Client)
         })
-        .preferring(30),
+        .preferring(30)
+        .sortable(),
         Column::text("DOES", 16, |client: &&OwnClient| {
             let text = match (&client.group, &client.topics[..]) {
                 (Some(group), _) => format!("reads in {group}"),
@@ -111,13 +123,15 @@ pub(super) fn columns<'a>(view: &'a ClusterView) -> Vec<Column<'a, &'a OwnClient
             Cell::new(text, ColorRole::Dim)
         })
         .preferring(30),
-        Column::number("", |client: &&OwnClient| match client.group {
+        Column::number("RATE", |client: &&OwnClient| match client.group {
             _ if is_suspended(view, client) => Cell::new("suspended", ColorRole::Lag),
             Some(_) => Cell::new("", ColorRole::Text),
             None => {
                 Cell::new(format!("{}/s", client.acked_per_s.format(format_count)), ColorRole::Text)
+                    .sorted_as(Some(client.acked_per_s.thousandths().into()))
             }
         })
-        .at_least(9),
+        .at_least(9)
+        .sortable(),
     ]
 }

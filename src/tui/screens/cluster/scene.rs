@@ -76,6 +76,10 @@ pub(super) fn add_to_request(model: &Model, request: &mut ViewRequest) {
     }
     let Some(frame) = model.displayed_layout() else { return };
     request.group_summaries = Some(frame.body.height.into());
+    if let Some(order) = &model.cluster.groups.order {
+        request.group_summary_order = super::clients::host_order(order);
+    }
+
     let has_room = !ClusterLayout::new(model, &model.view, frame).scene.is_empty();
     if let Some(options) = model.scene_of_selection().filter(|_| has_room) {
         options.add_logs_to_request(request);

@@ -114,7 +114,7 @@ fn resolve_client_row(model: &mut Model, layout: &ClusterLayout) {
         return;
     }
 
-    let rows = super::clients::rows_beside(selected, layout, &model.view);
+    let rows = super::clients::rows_beside(selected, layout, model);
     let neighbour = model.cluster.client_index.min(rows.len().saturating_sub(1));
     let index = rows.iter().position(|row| row == selected).unwrap_or(neighbour);
     model.cluster.client_index = index;

@@ -1,6 +1,6 @@
 //! The state of the Cluster screen.
 
-use crate::list::ListState;
+use crate::list::{ListCursor, ListState};
 use kafkarium_view::{
     BrokerId, ClientErrorKey, ExplanationSubject, OwnClient, PartitionName, PartitionRowOrder,
 };
@@ -22,7 +22,7 @@ pub enum ClusterPane {
 }
 
 /// A row below the partitions.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClientRow {
     /// One of the console's loads, by its name.
     Load(Arc<str>),
@@ -82,6 +82,10 @@ pub struct ClusterScreen {
     pub client_row: Option<ClientRow>,
     /// Its last index in its list.
     pub client_index: usize,
+    /// The order of the console's own clients.
+    pub own_clients: ListState<ClientRow>,
+    /// The order of the groups, which the host applies.
+    pub groups: ListCursor,
     /// The brokers whose columns have room for a number, each with the last time at which it had a
     /// lag, in milliseconds of cluster time.
     pub lagging_brokers: BTreeMap<BrokerId, u64>,
@@ -108,6 +112,8 @@ impl Default for ClusterScreen {
             pane: ClusterPane::default(),
             client_row: None,
             client_index: 0,
+            own_clients: ListState::default(),
+            groups: ListCursor::default(),
             lagging_brokers: BTreeMap::new(),
             event: None,
         }

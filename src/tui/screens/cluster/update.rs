@@ -3,13 +3,14 @@
 //! Invariant: the other screens act on the partition and the broker that are selected here.
 
 use super::ClusterPane;
-use super::clients::selectable_rows;
+use super::clients::{self, selectable_rows};
 use super::layout::{ClusterLayout, topic_name_widths};
 use super::partitions::brokers_with_lag;
-use super::scene;
 use super::selection::highlighted_index;
 use super::state::ClientRow;
+use super::{own_clients, scene};
 use crate::layout::ScreenLayout;
+use crate::list::input::sort_by_next_column;
 use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
@@ -39,15 +40,15 @@ pub(super) static PARTITIONS: ListSpec = ListSpec {
 };
 
 pub(super) static OWN_CLIENTS: ListSpec = ListSpec {
-    cursor: |_| None,
+    cursor: |model| Some(&mut model.cluster.own_clients),
     select: |model, index| {
-        select_client_row(model, model.view.own_clients.get(index).map(ClientRow::of_own_client));
+        select_client_row(model, own_clients::rows(model, &model.view).into_iter().nth(index));
         Vec::new()
     },
 };
 
 pub(super) static GROUPS: ListSpec = ListSpec {
-    cursor: |_| None,
+    cursor: |model| Some(&mut model.cluster.groups),
     select: |model, index| {
         let group = model.view.group_summaries.as_ref().and_then(|groups| groups.rows.get(index));
         select_client_row(model, group.map(|group| ClientRow::Group(Arc::clone(&group.row.name))));
@@ -154,6 +155,8 @@ fn client_rows(model: &Model) -> Vec<ClientRow> {
 fn select_client_row(model: &mut Model, row: Option<ClientRow>) {
     model.cluster.focus_partitions();
     if row.is_some() {
+        let clients = own_clients::rows(model, &model.view);
+        model.cluster.own_clients.freeze_order(clients);
         model.cluster.pane = ClusterPane::Clients;
         model.cluster.client_row = row;
         model.selection.is_displaced = false;
@@ -184,7 +187,7 @@ pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd
             select_adjacent_event(model, to == SelectionMove::Right);
             return Vec::new();
         }
-        if super::own_clients::selected(model).is_some() {
+        if own_clients::selected(model).is_some() {
             model.cluster.focus_partitions();
         }
         return changes::select_adjacent_broker(model, to == SelectionMove::Right);
@@ -267,8 +270,12 @@ pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Changes the order.
+/// Changes the order of the groups or clients if they have the focus, and else of the partitions.
 pub(super) fn cycle_sort(model: &mut Model) -> Vec<Cmd> {
+    if !matches!(model.cluster.focused_client_row(), None | Some(ClientRow::Error(_))) {
+        return sort_by_next_column(model);
+    }
+
     let next = match model.cluster.sort {
         PartitionRowOrder::WorstFirst => PartitionRowOrder::Name,
         PartitionRowOrder::Name => PartitionRowOrder::RecordsBehind,
@@ -429,6 +436,7 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     }
     prefer_main_demo_topic(model);
     keep_selected_topic_open(model);
+    select_first_sorted_group(model);
 
     if let Some(layout) = current_layout(model).filter(|_| view.group_summaries.is_some()) {
         // Topics were collapsed or deleted.
@@ -436,6 +444,17 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
             model.cluster.list.first.min(rows.total.saturating_sub(layout.table.height.into()));
     }
     Vec::new()
+}
+
+/// Moves the selection among the groups to the top of a new order, because a view has only the
+/// first groups. A group that the user has clicked stays selected if it is among them.
+fn select_first_sorted_group(model: &mut Model) {
+    if std::mem::take(&mut model.cluster.groups.is_item_pending)
+        && let Some(ClientRow::Group(name)) = &mut model.cluster.client_row
+        && let Some(first) = clients::groups(&model.view).first()
+    {
+        *name = Arc::clone(&first.row.name);
+    }
 }
 
 /// A partition disappears with all rows of its topic, so its neighbour is in the row that the topic

@@ -179,12 +179,14 @@ pub(super) fn delivered_list<'a>(
                 format!(" – {}", format_offset(range.last))
             };
             Cell::new(format_offset(range.first) + &last, ColorRole::Text)
+                .sorted_as(Some(range.first.into()))
         }),
         Column::word("STATE", |range: &&ShareRecordRange| {
             Cell::new(state_name(range.state), state_glyph(range.state).1)
         }),
         Column::number("TRIES", |range: &&ShareRecordRange| {
             Cell::new(format_delivery_count(range.deliveries, share), ColorRole::Text)
+                .sorted_as(Some(range.deliveries.into()))
         }),
         Column::name("MEMBER", |range: &&ShareRecordRange| {
             let Some(id) = &range.member else { return Cell::new(UNKNOWN, ColorRole::Dim) };
@@ -195,13 +197,14 @@ pub(super) fn delivered_list<'a>(
             )
         }),
         Column::number("LOCK", |range: &&ShareRecordRange| {
-            let left = range
-                .until
-                .map(|until| format_duration(until.as_millis().saturating_sub(view.at_ms)));
-            Cell::new(left.unwrap_or_default(), ColorRole::Text)
+            let left_ms = range.until.map(|until| until.as_millis().saturating_sub(view.at_ms));
+            Cell::new(left_ms.map(format_duration).unwrap_or_default(), ColorRole::Text)
+                .sorted_as(left_ms.map(i128::from))
         })
         .at_least(6),
     ];
+    let columns = columns.into_iter().map(Column::sortable).collect();
+
     Some(
         List::new(columns, in_flight_ranges(share))
             .titled(Panel::new(format!("Delivered records of {partition}"))),

@@ -1,6 +1,6 @@
 //! The state of the Groups screen.
 
-use crate::list::ListState;
+use crate::list::{ListCursor, ListState};
 use kafkarium_view::{GroupMember, GroupRanks, PartitionName};
 use std::sync::Arc;
 
@@ -33,6 +33,8 @@ pub struct GroupsScreen {
     pub is_member_open: bool,
     /// The partitions of the group, at first with the largest lag at the top.
     pub partitions: ListState<PartitionName>,
+    /// The order of a share group's delivered records.
+    pub delivered: ListCursor,
     /// The transactional ids.
     pub transactions: ListState<Arc<str>>,
     /// The rows of the paused consumers that the view's group has evicted. Each view replaces them.
@@ -48,6 +50,7 @@ impl Default for GroupsScreen {
             members: ListState::default(),
             is_member_open: false,
             partitions: ListState::sorted_by("LAG", true),
+            delivered: ListCursor::default(),
             transactions: ListState::default(),
             evicted: Vec::new(),
         }

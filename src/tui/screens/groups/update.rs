@@ -60,6 +60,9 @@ pub(super) static PARTITIONS: ListSpec = ListSpec {
     },
 };
 
+pub(super) static DELIVERED: ListSpec =
+    ListSpec::without_selection(|model| Some(&mut model.groups.delivered));
+
 pub(super) static TRANSACTIONS: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.groups.transactions),
     select: |model, index| {

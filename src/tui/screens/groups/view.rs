@@ -255,7 +255,9 @@ fn draw_group(
         return areas;
     }
     partitions.draw(pen, areas[DETAILS]);
-    delivered.into_iter().for_each(|list| _ = list.draw(pen, areas[RECORDS]));
+    if let Some(list) = delivered {
+        list.sortable_table(&update::DELIVERED, &screen.delivered).draw(pen, areas[RECORDS]);
+    }
     rebalances.draw(pen, areas[REBALANCES]);
     areas
 }

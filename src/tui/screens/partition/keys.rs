@@ -6,7 +6,8 @@ use crate::key_binding::{
     pause_hint_binding,
 };
 use crate::keymap::{
-    CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
+    CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, REVERSE, SORT,
+    SUSPEND,
 };
 use crate::layout::WidthBreakpoint;
 use crate::model::Model;
@@ -40,6 +41,8 @@ pub(super) const KEYS: &[KeyBinding] = &[
         "Tab",
         tables_hint,
     ),
+    KeyBinding { help: "sort the producers", ..SORT },
+    REVERSE,
     key_binding("⇧Tab", "", |model| update::cycle_tables(model, 2)),
     KILL.with_hint(4, "K", |model| label_if(!is_selected_broker_dead(model), "kill")),
     RESTART.with_hint(4, "R", |model| label_if(is_selected_broker_dead(model), "start")),

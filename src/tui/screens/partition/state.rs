@@ -1,5 +1,7 @@
 //! The state of the Partition screen. The Cluster screen has the selected partition and broker.
 
+use crate::list::ListCursor;
+
 /// How long each step of a replayed truncation is shown, in milliseconds of real time.
 const REPLAY_STEP_MS: u64 = 1_500;
 
@@ -25,6 +27,8 @@ pub struct PartitionScreen {
     pub replica_index: usize,
     /// The first table, if there is no room for all.
     pub pane: u8,
+    /// The order of the table of producers.
+    pub producers: ListCursor,
     /// The start of the replay of the last truncation, in real time.
     pub replay_since_ms: Option<u64>,
 }

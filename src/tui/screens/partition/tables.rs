@@ -3,9 +3,10 @@
 //!
 //! Invariant: a list that is cut names its length.
 
+use super::state::PartitionScreen;
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
-use crate::list::{Cell, Column, List};
+use crate::list::{Cell, Column, List, ListCursor, ListSpec};
 use crate::numbers::{UNKNOWN, format_offset};
 use crate::pen::{Pen, width, wrap};
 use crate::theme::ColorRole;
@@ -20,12 +21,15 @@ use std::collections::BTreeSet;
 /// The number of tables, for steps through them if not all fit.
 pub(crate) const PANES: u8 = 3;
 
-/// Draws as many of the three as fit, starting with `pane`.
+static PRODUCERS: ListSpec =
+    ListSpec::without_selection(|model| Some(&mut model.partition.producers));
+
+/// Draws as many of the three as fit, starting with the one that the user has chosen.
 pub(super) fn draw_partition_tables(
     pen: &mut Pen<'_>,
     view: &ClusterView,
     detail: &PartitionDetailView,
-    pane: u8,
+    screen: &PartitionScreen,
     area: Rect,
     frame: ScreenLayout,
 ) {
@@ -41,14 +45,15 @@ pub(super) fn draw_partition_tables(
         }
     };
 
-    let first = if widths.len() == usize::from(PANES) { 0 } else { usize::from(pane % PANES) };
+    let first =
+        if widths.len() == usize::from(PANES) { 0 } else { usize::from(screen.pane % PANES) };
     let mut x = area.x;
     for (index, width) in widths.into_iter().enumerate() {
         let table = Rect { x, width, ..area }.outer(Margin::new(1, 0));
         match (first + index) % usize::from(PANES) {
             0 => draw_epochs(pen, detail, table),
             1 => draw_replica_sets(pen, view, detail, table),
-            _ => draw_producers(pen, detail, table),
+            _ => draw_producers(pen, detail, &screen.producers, table),
         }
         x += width + 2;
     }
@@ -226,12 +231,18 @@ fn draw_replica_sets(
 }
 
 /// The producers and their transactions.
-fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
+fn draw_producers(
+    pen: &mut Pen<'_>,
+    detail: &PartitionDetailView,
+    cursor: &ListCursor,
+    area: Rect,
+) {
     let number =
         |heading, value: fn(&ProducerDetailView) -> Option<i64>, format: fn(i64) -> String| {
             Column::number(heading, move |producer: &&ProducerDetailView| {
                 Cell::number(value(producer), format, ColorRole::Text)
             })
+            .sortable()
         };
     let plain = |number: i64| number.to_string();
     let columns = vec![
@@ -254,6 +265,7 @@ fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     };
     let total = detail.producer_count.unwrap_or(0).max(detail.producers.len());
     List::new(columns, &detail.producers)
+        .sortable_table(&PRODUCERS, cursor)
         .window(0, if detail.producers.is_empty() { 0 } else { total })
         .titled(Panel::new("Producers"))
         .if_empty(empty_text, ColorRole::Dim)

@@ -84,14 +84,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         );
     }
     if !model.is_watching_lesson() {
-        tables::draw_partition_tables(
-            pen,
-            view,
-            detail,
-            model.partition.pane,
-            layout.tables,
-            frame,
-        );
+        tables::draw_partition_tables(pen, view, detail, &model.partition, layout.tables, frame);
     }
 }
 

@@ -1,8 +1,9 @@
 //! The details of an application or topic.
 
 use super::SelectablePipelineNode;
+use super::update::TRAFFIC;
 use crate::glyphs;
-use crate::list::{Cell, Column, List};
+use crate::list::{Cell, Column, List, ListCursor};
 use crate::numbers::{UNKNOWN, format_bytes, format_count, format_duration, format_lag, pluralize};
 use crate::pen::{Pen, wrap};
 use crate::theme::ColorRole;
@@ -221,11 +222,17 @@ struct TrafficRow<'a> {
     edge: &'a PipelineEdge,
 }
 
+/// The value by which a column of rates sorts an edge.
+pub(super) fn rate_rank(edge: &PipelineEdge) -> Option<i128> {
+    edge.records_per_s.map(|rate| rate.thousandths().into())
+}
+
 /// Draws the traffic between an item and its neighbours.
 pub(super) fn draw_traffic(
     pen: &mut Pen<'_>,
     pipelines: &PipelineGraph,
     node: &SelectablePipelineNode,
+    cursor: &ListCursor,
     area: Rect,
 ) {
     let mut rows = Vec::new();
@@ -249,6 +256,7 @@ pub(super) fn draw_traffic(
         Column::number(heading, move |row: &TrafficRow<'_>| {
             Cell::number(value(row.edge), format, ColorRole::Text)
         })
+        .sortable()
     };
     let columns = vec![
         Column::word("", |row: &TrafficRow<'_>| Cell::new(row.verb, ColorRole::Dim)),
@@ -257,13 +265,19 @@ pub(super) fn draw_traffic(
         Column::number("RECORDS/S", |row: &TrafficRow<'_>| {
             let rate = row.edge.records_per_s.map(|rate| rate.format(format_count));
             Cell::new(rate.unwrap_or_else(|| UNKNOWN.to_owned()), ColorRole::Text)
-        }),
+                .sorted_as(rate_rank(row.edge))
+        })
+        .sortable(),
         number("BYTES/S", |edge| edge.bytes_per_s, format_bytes).priority(2),
         Column::number("LAG", |row: &TrafficRow<'_>| {
             let lag = row.edge.waits;
             Cell::number(lag.lower_bound(), |_| lag.format(format_count), ColorRole::Text)
-        }),
+        })
+        .sortable(),
         number("AGE", |edge| edge.age_ms, format_duration).priority(1),
     ];
-    List::new(columns, rows).titled(Panel::new("Traffic")).draw(pen, area);
+    List::new(columns, rows)
+        .sortable_table(&TRAFFIC, cursor)
+        .titled(Panel::new("Traffic"))
+        .draw(pen, area);
 }

@@ -4,8 +4,8 @@ use super::update;
 use crate::key_binding::{
     KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, pause_hint_binding,
 };
+use crate::keymap::{REVERSE, SORT};
 use crate::list::input::start_filter;
-use crate::screens::dismiss_or_show_cluster;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -26,6 +26,10 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("/", "search", |model| start_filter(model, &update::NODES))
         .overriding_global()
         .with_hint(5, "/", |_| "find"),
+    SORT.with_hint(8, "s", |_| "sort"),
+    REVERSE,
     pause_hint_binding(6),
-    key_binding("Esc", "", dismiss_or_show_cluster).with_hint(7, "Esc", |_| "back"),
+    key_binding("Esc", "", update::go_back).with_hint(7, "Esc", |model| {
+        if update::shows_sorted_list(model) { "tree" } else { "back" }
+    }),
 ];

@@ -6,12 +6,13 @@
 //!     ≡ orders               620/s              6 partitions
 //!       ƒ billing            410/s  1,980 wait  2 members
 //! ```
-//! Invariants: each item has one row, under the first one that it gets records from.
+//! Invariants: each item has one row, under the first one that it gets records from. Sorted
+//! rows have the same values, and no indentation.
 
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
 use super::records::sampled_application;
 use super::update::NODES;
-use super::{SelectablePipelineNode, details, records};
+use super::{PipelinesScreen, SelectablePipelineNode, details, records};
 use crate::layout::ScreenLayout;
 use crate::list::{Cell, Column, List, ListFocus};
 use crate::model::Model;
@@ -19,7 +20,7 @@ use crate::numbers::{LOADING, format_count, format_lag};
 use crate::pen::Pen;
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, stack};
-use kafkarium_view::{ClusterView, PipelineEdge, PipelineGraph};
+use kafkarium_view::{ClusterView, Measured, PipelineEdge, PipelineGraph};
 use std::collections::BTreeSet;
 
 /// The rows that the details keep below a long list.
@@ -136,7 +137,8 @@ fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
             let indented = format!("{}{glyph}", " ".repeat(row.depth.min(DEPTH_MAX).into()));
             Cell::new(row.node.name().to_string(), ColorRole::Text).with_glyph(indented, role)
         })
-        .preferring(50),
+        .preferring(50)
+        .sortable(),
         Column::number("RECORDS/S", |row: &PipelineTreeRow| {
             let edge = row_summary(pipelines, row).0;
             let rate = edge.map(|edge| {
@@ -144,20 +146,47 @@ fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
                     .map_or_else(|| LOADING.to_owned(), |rate| rate.format(format_lag))
             });
             Cell::new(rate.unwrap_or_default(), ColorRole::Sync)
-        }),
+                .sorted_as(edge.and_then(details::rate_rank))
+        })
+        .sortable(),
         Column::number("LAG", |row: &PipelineTreeRow| {
             let lag = row_summary(pipelines, row)
                 .0
                 .map(|edge| edge.waits)
                 .filter(|lag| lag.lower_bound() > Some(0));
             Cell::new(lag.map(|lag| lag.format(format_count)).unwrap_or_default(), ColorRole::Lag)
+                .sorted_as(lag.and_then(Measured::lower_bound).map(i128::from))
         })
-        .at_least(6),
+        .at_least(6)
+        .sortable(),
         Column::text("", 12, |row: &PipelineTreeRow| {
             Cell::new(row_summary(pipelines, row).1, ColorRole::Dim)
         })
         .priority(1),
     ]
+}
+
+/// The items as a tree, or in the order that the user has chosen.
+fn node_list<'a>(
+    screen: &'a PipelinesScreen,
+    pipelines: &'a PipelineGraph,
+    plan: &PipelineGraphLayout,
+) -> List<'a, PipelineTreeRow> {
+    let mut rows = build_rows(plan);
+    if screen.list.order.is_some() {
+        for row in &mut rows {
+            row.depth = 0;
+        }
+    }
+    List::new(columns(pipelines), rows).sorted_unless_frozen(&screen.list, |row| row.node.clone())
+}
+
+/// The items in the order of their rows.
+pub(super) fn listed_nodes(
+    screen: &PipelinesScreen,
+    pipelines: &PipelineGraph,
+) -> Vec<SelectablePipelineNode> {
+    node_list(screen, pipelines, &PipelineGraphLayout::new(pipelines)).keys(|row| row.node.clone())
 }
 
 /// Draws the list, and the details of the selected item.
@@ -170,14 +199,16 @@ pub(super) fn draw_list_and_details(
 ) {
     let Some(pipelines) = view.pipelines.as_deref() else { return };
     let plan = PipelineGraphLayout::new(pipelines);
-    let rows = build_rows(&plan);
-    let index = rows.iter().position(|row| row.node == *selected).unwrap_or(0);
+    let list = node_list(&model.pipelines, pipelines, &plan);
+    let index =
+        list.keys(|row| row.node.clone()).iter().position(|node| node == selected).unwrap_or(0);
+
     let omitted = if plan.omitted > 0 {
         format!("{} quieter ones are left out", plan.omitted)
     } else {
         String::new()
     };
-    let list = List::new(columns(pipelines), rows)
+    let list = list
         .with_cursor(&model.pipelines.list, index)
         .interactive(&NODES, ListFocus::Focused)
         .titled(Panel::new("Producers and consumers").with_note(omitted))

@@ -1,6 +1,6 @@
 //! The state of the Pipelines screen.
 
-use crate::list::ListCursor;
+use crate::list::{ListCursor, ListState};
 use kafkarium_command::Reply;
 use kafkarium_view::record_pairs::PipelineRecordSample;
 use kafkarium_view::{PipelineApplication, PipelineGraph};
@@ -30,9 +30,11 @@ pub struct PipelinesScreen {
     pub chosen: Option<SelectablePipelineNode>,
     /// Another screen has selected a topic, and no view has shown yet whether the graph has it.
     pub is_choice_unchecked: bool,
-    /// The position in the list. Its filter is a search: it selects the first match, and hides
-    /// nothing.
-    pub list: ListCursor,
+    /// The position in the list, and its order; without one it is a tree. Its filter is a search:
+    /// it selects the first match, and hides nothing.
+    pub list: ListState<SelectablePipelineNode>,
+    /// The order of the traffic below the graph.
+    pub traffic: ListCursor,
     /// The search that has chosen the selection.
     pub searched: String,
     /// Records of the selected application, if they are shown.

@@ -8,30 +8,47 @@ use super::{PipelineSamplePaneState, PipelineSampleRequest, SelectablePipelineNo
 use crate::headline::sentence::HeadlineSeverity;
 use crate::layout::ScreenLayout;
 use crate::list::input::move_in_focused;
-use crate::list::{ListSpec, SelectionMove};
+use crate::list::{ListSpec, ListState, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::Dialog;
 use crate::screen::Screen;
-use crate::screens::{MouseClick, groups, records, topics};
+use crate::screens::{MouseClick, dismiss_or_show_cluster, groups, records, topics};
 use crate::search::matches_search;
 use crate::selection::SelectedItem;
-use crate::update::actions::show_toast;
+use crate::update::actions::{dismiss_notices, show_toast};
 use kafkarium_command::{Command, Reply};
 use std::sync::Arc;
 
 pub(super) static NODES: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.pipelines.list),
     select: |model, index| {
-        let rows = model
-            .view
-            .pipelines
-            .as_deref()
-            .map(|pipelines| list::build_rows(&PipelineGraphLayout::new(pipelines)));
-        model.pipelines.chosen = rows.into_iter().flatten().nth(index).map(|row| row.node);
+        let Some(pipelines) = model.view.pipelines.as_deref() else { return Vec::new() };
+        let nodes = list::listed_nodes(&model.pipelines, pipelines);
+        model.pipelines.chosen = nodes.get(index).cloned();
+        model.pipelines.list.freeze_order(nodes);
         Vec::new()
     },
 };
+
+pub(super) static TRAFFIC: ListSpec =
+    ListSpec::without_selection(|model| Some(&mut model.pipelines.traffic));
+
+/// Whether a sorted list is shown in place of the tree.
+pub(super) fn shows_sorted_list(model: &Model) -> bool {
+    model.pipelines.list.order.is_some() && model.layout().is_some_and(view::uses_list_layout)
+}
+
+/// Goes one step back: from a sorted list to the tree, and from there to the Cluster screen.
+pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
+    if !shows_sorted_list(model) {
+        return dismiss_or_show_cluster(model);
+    }
+    if !dismiss_notices(model) {
+        model.pipelines.list = ListState::default();
+    }
+    Vec::new()
+}
 
 /// A key of movement: along the lines, and up and down in a column.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
@@ -261,8 +278,7 @@ pub(super) fn matching_nodes(model: &Model) -> Vec<SelectablePipelineNode> {
     let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !filter.is_empty()) else {
         return Vec::new();
     };
-    let nodes =
-        list::build_rows(&PipelineGraphLayout::new(pipelines)).into_iter().map(|row| row.node);
+    let nodes = list::listed_nodes(&model.pipelines, pipelines).into_iter();
     nodes.filter(|node| matches_search(filter, &[node.name()])).collect()
 }
 
@@ -292,12 +308,17 @@ pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
         screen.chosen = screen.selected_node(pipelines);
     }
 
+    // The user has sorted the list before selecting a row.
+    if std::mem::take(&mut screen.list.is_item_pending) {
+        screen.chosen = list::listed_nodes(screen, pipelines).into_iter().next();
+    }
+
     if screen.chosen.is_some() && !screen.is_choice_unchecked {
-        let rows = list::build_rows(&PipelineGraphLayout::new(pipelines));
-        if let Some(index) = rows.iter().position(|row| Some(&row.node) == screen.chosen.as_ref()) {
+        let nodes = list::listed_nodes(screen, pipelines);
+        if let Some(index) = nodes.iter().position(|node| Some(node) == screen.chosen.as_ref()) {
             screen.list.index = index;
         } else if screen.selected_node(pipelines) != screen.chosen {
-            screen.chosen = rows.get(screen.list.index).or(rows.last()).map(|row| row.node.clone());
+            screen.chosen = nodes.get(screen.list.index).or(nodes.last()).cloned();
         }
     }
 

@@ -93,7 +93,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
                 .draw(pen, right);
             records::draw_sampled_records(pen, view, sampling, name, inside);
         }
-        None => details::draw_traffic(pen, pipelines, &selected, right),
+        None => details::draw_traffic(pen, pipelines, &selected, &model.pipelines.traffic, right),
     }
 }
 

@@ -7,9 +7,9 @@
 use super::{COMMIT_DELAY_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLE_MS};
 use kafkarium_view::{
     FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupSort, GroupState, GroupSummaries, GroupSummary,
-    GroupsViewParameters, Measured,
+    GroupSummaryOrder, GroupSummarySort, GroupsViewParameters, Measured,
 };
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -27,35 +27,53 @@ struct SummaryRank {
     index_by_name: usize,
 }
 
+/// The value of a group in the column that the user sorts by, and its position among equal ones.
+struct SummarySortKey {
+    value: Option<u64>,
+    rank: SummaryRank,
+}
+
+impl SummarySortKey {
+    fn compare(&self, other: &SummarySortKey, order: GroupSummaryOrder) -> Ordering {
+        let worst_first = self.rank.cmp(&other.rank);
+        let ascending = match order.sort {
+            GroupSummarySort::WorstFirst => worst_first,
+            _ => self.value.cmp(&other.value),
+        };
+        let requested = if order.is_descending { ascending.reverse() } else { ascending };
+        requested.then(worst_first)
+    }
+}
+
 impl ObservedGroups {
-    /// The `count` worst groups.
+    /// The first `count` groups of an order.
     pub(crate) fn summaries(
         &self,
         count: usize,
+        order: GroupSummaryOrder,
         now_ms: u64,
         context: &dyn ObservedGroupLookups,
     ) -> GroupSummaries {
-        let by_name = self.known.values().enumerate();
-        let mut ranked: Vec<_> =
-            by_name.map(|(index, known)| (known.summary_rank(index, now_ms), known)).collect();
+        let mut ranked = Vec::with_capacity(self.known.len());
+        for (index, known) in self.known.values().enumerate() {
+            let value = match order.sort {
+                GroupSummarySort::WorstFirst => None,
+                GroupSummarySort::Name => Some(index as u64),
+                GroupSummarySort::Members => Some(known.snapshot.members.len() as u64),
+                GroupSummarySort::Lag => known.summary(0, now_ms, context).waiting().value(),
+                GroupSummarySort::Age => known.oldest_record_age(now_ms).value(),
+            };
+            ranked.push((SummarySortKey { value, rank: known.summary_rank(index, now_ms) }, known));
+        }
 
         // Only the rows in view are sorted.
         if count < ranked.len() {
-            ranked.select_nth_unstable_by_key(count, |(rank, _)| *rank);
+            ranked.select_nth_unstable_by(count, |(one, _), (other, _)| one.compare(other, order));
             ranked.truncate(count);
         }
-        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked.sort_by(|(one, _), (other, _)| one.compare(other, order));
 
-        let rows = ranked.into_iter().map(|(_, known)| GroupSummary {
-            row: known.row(&known.snapshot.group, HISTORY_SAMPLES, context),
-            topics: known.topics(),
-            age_ms: known.oldest_record_age(now_ms),
-            trend: known.trend(now_ms),
-            cause: None,
-            waiting_records: (!known.commits.is_empty()
-                && known.current_state(context) != GroupState::NoCoordinator)
-                .then(|| known.waiting_records()),
-        });
+        let rows = ranked.iter().map(|(_, known)| known.summary(HISTORY_SAMPLES, now_ms, context));
         GroupSummaries { rows: rows.collect(), total: self.known.len() }
     }
 
@@ -136,6 +154,25 @@ impl ObservedGroups {
 }
 
 impl ObservedGroup {
+    /// Its row on the first screen, with this many samples of its lag.
+    fn summary(
+        &self,
+        samples: usize,
+        now_ms: u64,
+        context: &dyn ObservedGroupLookups,
+    ) -> GroupSummary {
+        GroupSummary {
+            row: self.row(&self.snapshot.group, samples, context),
+            topics: self.topics(),
+            age_ms: self.oldest_record_age(now_ms),
+            trend: self.trend(now_ms),
+            cause: None,
+            waiting_records: (!self.commits.is_empty()
+                && self.current_state(context) != GroupState::NoCoordinator)
+                .then(|| self.waiting_records()),
+        }
+    }
+
     fn summary_rank(&self, index_by_name: usize, now_ms: u64) -> SummaryRank {
         let trend = self.trend(now_ms);
         // Groups without a problem keep their order, whichever state of a commit they are in.

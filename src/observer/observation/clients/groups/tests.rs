@@ -4,9 +4,9 @@ use super::lag::PARTITION_SAMPLE_MS;
 use super::*;
 use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::group::record::CommittedOffset;
-use kafkarium_view::GroupSort;
 use kafkarium_view::Measured;
 use kafkarium_view::{GroupLagTrend, STUCK_AFTER_MS};
+use kafkarium_view::{GroupSort, GroupSummaryOrder};
 use std::cell::Cell;
 
 /// Every partition ends at 100, and one broker coordinates all groups.
@@ -269,7 +269,7 @@ fn trends_by_second(committed: impl Fn(i64) -> Option<i64>) -> Vec<GroupLagTrend
         let is_stalled = !view.detail.expect("the first one").stalled_partitions(at_ms).is_empty();
         assert_eq!(is_stalled, view.rows[0].is_stuck, "the list shows it too");
         assert_eq!(is_stalled, groups.longest_stuck(at_ms, &context).is_some());
-        groups.summaries(1, at_ms, &context).rows[0].trend
+        groups.summaries(1, GroupSummaryOrder::default(), at_ms, &context).rows[0].trend
     };
     (0..480).map(trend_at).collect()
 }
@@ -450,7 +450,15 @@ fn a_group_without_members_is_idle_after_ten_minutes() {
                 &context,
             );
         }
-        groups.summaries(1, seconds.unsigned_abs() * 1_000, &GrowingOffsetSource(0)).rows[0].trend
+        groups
+            .summaries(
+                1,
+                GroupSummaryOrder::default(),
+                seconds.unsigned_abs() * 1_000,
+                &GrowingOffsetSource(0),
+            )
+            .rows[0]
+            .trend
     };
     assert_eq!(
         [trend_after(20, 100), trend_after(500, 100), trend_after(610, 100)],
