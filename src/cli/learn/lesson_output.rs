@@ -6,6 +6,7 @@ use super::sim_progress;
 use crate::cli::common::input::read_answer;
 use crate::cli::common::output;
 use crate::cli::exit::{CliError, CliResult};
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_lessons::next_lesson;
 use kafkarium_player::{LessonHost, LessonMismatch, LessonPlayer};
 use kafkarium_tui::plain::lesson;
@@ -85,4 +86,10 @@ fn ask_question(passage: &ShownLessonPart, host: &dyn LessonHost) -> CliResult {
         return Ok(());
     }
     output::print_text(&lesson::format_correct_answer(question, chosen))
+}
+
+/// How far `play --check` has got, for the message after a signal.
+pub(super) fn format_check_progress(passed: usize, failed: usize, total: usize) -> String {
+    let lessons = format_counted_noun(total, "lesson");
+    format!("{} of {lessons} checked, {passed} passed, {failed} failed", passed + failed)
 }

@@ -5,7 +5,7 @@
 //!
 //! Not here: the format of a lesson (`kafkarium_lessons`) and the player (`cluster::player`).
 
-use super::lesson_output::{check_lesson, play_to_end, print_lesson};
+use super::lesson_output::{check_lesson, format_check_progress, play_to_end, print_lesson};
 use super::lesson_source::find_lesson;
 use super::play_attached::AttachedLessonCluster;
 use super::play_recorder::{self, LessonRecorder};
@@ -13,6 +13,7 @@ use super::{incident, sim_progress};
 use crate::cli::common::console::ConsoleArgs;
 use crate::cli::common::input::read_text_file;
 use crate::cli::common::output;
+use crate::cli::common::signals::InterruptNotice;
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::hosting::host::TimingArg;
 use crate::cli::hosting::hosted::{bind_control_socket, start_brokers};
@@ -481,6 +482,8 @@ impl PlayLessonArgs {
         let started_at = Instant::now();
         let mut passed = 0;
         let mut failed = 0;
+        let total = lessons.len();
+        let interrupt = InterruptNotice::register(format_check_progress(passed, failed, total))?;
 
         for lesson in lessons {
             let holds = match lesson.incident {
@@ -496,6 +499,7 @@ impl PlayLessonArgs {
             } else {
                 failed += 1;
             }
+            interrupt.update(format_check_progress(passed, failed, total));
         }
 
         let host = if self.live { "on real sockets" } else { "in the simulator" };

@@ -7,7 +7,7 @@
 //! Not here: what a lesson does there (`kafkarium_player`), and what it may change
 //! (`kafkarium_attached`).
 
-use super::lesson_output::{check_lesson, print_lesson};
+use super::lesson_output::{check_lesson, format_check_progress, print_lesson};
 use crate::cli::common::output;
 use crate::cli::common::signals::{ShutdownSignal, exit_as_if_killed};
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
@@ -45,6 +45,8 @@ pub(crate) struct AttachedLessonCluster<'a> {
     node_command: Option<NodeCommand>,
     permission: ChangePermission,
     signal: ShutdownSignal,
+    /// How far a check has got, for the message after a signal.
+    check_progress: Option<String>,
 }
 
 impl<'a> AttachedLessonCluster<'a> {
@@ -64,6 +66,7 @@ impl<'a> AttachedLessonCluster<'a> {
                 ChangePermission::Lesson
             },
             signal: ShutdownSignal::register()?,
+            check_progress: None,
         })
     }
 
@@ -91,6 +94,9 @@ impl<'a> AttachedLessonCluster<'a> {
     /// Ends the process if a signal has asked for that. The caller has left nothing on the cluster.
     fn exit_if_signalled(&self) {
         if let Some(kind) = self.signal.received() {
+            if let Some(progress) = &self.check_progress {
+                output::print_notice(&format!("kafkarium: interrupted: {progress}"));
+            }
             exit_as_if_killed(kind);
         }
     }
@@ -116,13 +122,15 @@ impl<'a> AttachedLessonCluster<'a> {
     }
 
     /// Checks every lesson that can run there. It asks no question.
-    pub(crate) fn check(&self, lessons: Vec<Lesson>) -> CliResult {
+    pub(crate) fn check(&mut self, lessons: Vec<Lesson>) -> CliResult {
         let started_at = Instant::now();
         let mut skipped = 0;
         let mut passed = 0;
         let mut failed = 0;
+        let total = lessons.len();
 
         for lesson in lessons {
+            self.check_progress = Some(format_check_progress(passed, failed, total));
             let cluster = self.attach(true)?;
             cluster.confirm_faults(true);
             let mut host = match self.host_for(&cluster, &lesson) {

@@ -6,6 +6,7 @@ use crate::support::{ServerProcess, assert_contains, eventually, kafkarium_comma
 use rustix::process::Signal;
 use std::fs::File;
 use std::io::{self, Seek};
+use std::os::unix::process::ExitStatusExt;
 use std::process::{Command, Output, Stdio};
 
 /// The exit code, output and messages of a command.
@@ -152,6 +153,28 @@ fn after_sigterm_both_jobs_report_how_far_they_got() {
         let ended = Ended::from(child.wait_output());
         assert_eq!(ended.code, Some(1), "{ended:?}");
         assert_contains(&ended.messages, progress);
+    }
+}
+
+#[test]
+fn a_move_and_a_check_of_lessons_report_how_far_they_got() {
+    let shell = Shell::new();
+    shell.run("topic create big --partitions 1 --replicas 1", "");
+    shell.run("produce big -n 3000 --size 3000", "");
+
+    for (line, started, progress) in [
+        ("topic replicate big 2 --throttle 1KB/s", "0 of 1 moved", "interrupted: 0 of 1 moved"),
+        ("play --check", "ok  ", " lessons checked, "),
+    ] {
+        let path = shell.0.folder().join("printed");
+        let printed = || std::fs::read_to_string(&path).expect("a text");
+        let file = File::create(&path).expect("a file");
+        let messages = file.try_clone().expect("a second handle");
+        let mut child = ChildProcess::spawn(shell.command(line).stdout(file).stderr(messages));
+        eventually(started, || printed().contains(started).then_some(()));
+
+        assert_eq!(child.stop(Signal::TERM).signal(), Some(Signal::TERM.as_raw()), "{line}");
+        assert_contains(&printed(), progress);
     }
 }
 
