@@ -103,6 +103,11 @@ pub struct DescribedSetting {
 }
 
 impl DescribedSetting {
+    /// Whether the value is set on the topic itself.
+    pub fn is_topic_override(&self) -> bool {
+        self.source == config_source_name(DYNAMIC_TOPIC_CONFIG)
+    }
+
     fn to_text(&self) -> String {
         let missing = if self.is_sensitive { "(hidden)" } else { "(none)" };
         let fixed = if self.is_read_only { ", fixed" } else { "" };

@@ -1,9 +1,11 @@
 //! `topic delete-records` and `topic empty`.
 //!
 //! Invariant: the first error is returned with the name of its partition. Records that other
-//! leaders have deleted before it stay deleted.
+//! leaders have deleted before it stay deleted, and the error names their partitions.
 
-use super::{AdminError, TIMEOUT_MS, Transport, check_error, format_counted_noun, send_request};
+use super::{
+    AdminError, TIMEOUT_MS, Transport, check_error, format_counted_noun, send_request, with_retries,
+};
 use kafka_protocol::messages::DeleteRecordsRequest;
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
@@ -23,7 +25,7 @@ const HIGH_WATERMARK: i64 = -1;
 /// The result of `topic delete-records`.
 pub(super) struct TrimmedPartition {
     partition: PartitionArg,
-    log_start: i64,
+    pub(super) log_start: i64,
 }
 
 impl From<TrimmedPartition> for Reply {
@@ -63,8 +65,14 @@ pub(super) fn delete_records(
         found.ok_or_else(|| AdminError::new(format!("there is no partition {partition}")))?;
 
     let before = before.unwrap_or(HIGH_WATERMARK);
-    let starts =
-        raise_log_starts(&partition.topic, std::slice::from_ref(found), before, transport)?;
+    let mut starts = BTreeMap::new();
+    raise_log_starts(
+        &partition.topic,
+        std::slice::from_ref(found),
+        before,
+        &mut starts,
+        transport,
+    )?;
     Ok(TrimmedPartition { partition: partition.clone(), log_start: starts[&partition.partition] })
 }
 
@@ -73,19 +81,35 @@ pub(super) fn empty_topic(
     name: &str,
     transport: &mut dyn Transport,
 ) -> Result<EmptiedTopic, AdminError> {
-    let topic = super::topics::fetch_current_topic(name, transport)?;
-    let log_starts = raise_log_starts(name, &topic.partitions, HIGH_WATERMARK, transport)?;
-    Ok(EmptiedTopic { name: name.to_owned(), log_starts })
+    // An attempt can fail before it reaches the partitions that an earlier one has emptied.
+    let mut log_starts = BTreeMap::new();
+    let result = with_retries(transport, |transport| {
+        let topic = super::topics::fetch_current_topic(name, transport)?;
+        raise_log_starts(name, &topic.partitions, HIGH_WATERMARK, &mut log_starts, transport)
+    });
+
+    match result {
+        Ok(()) => Ok(EmptiedTopic { name: name.to_owned(), log_starts }),
+        Err(error) if log_starts.is_empty() => Err(error),
+        Err(error) => {
+            let emptied =
+                Vec::from_iter(log_starts.keys().map(|number| format!("{name}-{number}")));
+            let progress =
+                format!("the deletion has stopped after emptying {}", emptied.join(", "));
+            Err(error.with_progress(&progress, transport))
+        }
+    }
 }
 
-/// Deletes the records below an offset, and returns the new log start offset of each partition.
-/// Nothing is deleted if one of them has no leader.
+/// Deletes the records below an offset, and adds each new log start offset to `starts`, even if
+/// another partition fails. Nothing is deleted if one of them has no leader.
 fn raise_log_starts(
     topic: &str,
     partitions: &[MetadataResponsePartition],
     before: i64,
+    starts: &mut BTreeMap<i32, i64>,
     transport: &mut dyn Transport,
-) -> Result<BTreeMap<i32, i64>, AdminError> {
+) -> Result<(), AdminError> {
     let name_of = |number: i32| format!("{topic}-{number}");
 
     let mut by_leader: BTreeMap<BrokerId, Vec<DeleteRecordsPartition>> = BTreeMap::new();
@@ -103,7 +127,6 @@ fn raise_log_starts(
         by_leader.entry(BrokerId(partition.leader_id.0)).or_default().push(requested);
     }
 
-    let mut starts = BTreeMap::new();
     for (leader, partitions) in by_leader {
         let requested = DeleteRecordsTopic::default()
             .with_name(to_topic_name(topic))
@@ -114,12 +137,15 @@ fn raise_log_starts(
         let response =
             send_request!(transport, DestinationBroker::Broker(leader), DeleteRecords, request)?;
 
-        for result in response.topics.iter().flat_map(|topic| &topic.partitions) {
+        let results = response.topics.iter().flat_map(|topic| &topic.partitions);
+        let deleted = results.clone().filter(|result| result.error_code == ErrorCode::None.code());
+        starts.extend(deleted.map(|result| (result.partition_index, result.low_watermark)));
+
+        for result in results {
             // The response has no message.
             let is_compacted = result.error_code == ErrorCode::PolicyViolation.code();
             let reason = is_compacted.then(|| "its cleanup.policy does not include delete".into());
             check_error(&name_of(result.partition_index), result.error_code, reason.as_ref())?;
-            starts.insert(result.partition_index, result.low_watermark);
         }
     }
 
@@ -127,11 +153,11 @@ fn raise_log_starts(
         Some(missing) => {
             Err(AdminError::new(format!("the response lacks {}", name_of(missing.partition_index))))
         }
-        None => Ok(starts),
+        None => Ok(()),
     }
 }
 
-/// Fails if the name of a partition is also that of a topic.
+/// Fails if the name of a partition is also that of a topic, or if that is unknown.
 pub(super) fn refuse_ambiguous(
     target: &PartitionTarget,
     transport: &mut dyn Transport,
@@ -141,8 +167,11 @@ pub(super) fn refuse_ambiguous(
     }
     match super::lookup::topic_exists(&target.partition.to_string(), transport) {
         Ok(true) => Err(AdminError::new(target.ambiguity_error())),
-        Err(error) if error.is_temporary() => Err(error),
+        Ok(false) => Ok(()),
         // A user who may not describe that topic cannot mean it.
-        Ok(false) | Err(_) => Ok(()),
+        Err(error) if error.code == Some(ErrorCode::TopicAuthorizationFailed) => Ok(()),
+        // With the number of the partition, the name can be too long for a topic.
+        Err(error) if error.code == Some(ErrorCode::InvalidTopicException) => Ok(()),
+        Err(error) => Err(error),
     }
 }

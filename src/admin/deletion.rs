@@ -5,7 +5,6 @@
 
 use crate::{AdminError, Transport, groups, topics, with_retries};
 use kafkarium_command::Reply;
-use kafkarium_protocol::error::ErrorCode;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -36,7 +35,7 @@ pub(crate) fn delete_all<'a>(
                 Kind::Topic => topics::fetch_current_topic(name, transport).map(drop),
                 Kind::Group => groups::require_group(name, transport),
             });
-            found.map_err(|error| with_context("nothing was deleted", error, transport))?;
+            found.map_err(|error| error.with_progress("nothing was deleted", transport))?;
         }
     }
 
@@ -49,19 +48,12 @@ pub(crate) fn delete_all<'a>(
         });
         match deleted {
             Ok(()) => deletion.names.push((name, true)),
-            Err(AdminError {
-                code: Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::GroupIdNotFound),
-                ..
-            }) if if_exists => deletion.names.push((name, false)),
+            Err(error) if if_exists && error.is_not_found() => deletion.names.push((name, false)),
             Err(error) if names.len() == 1 => return Err(error),
-            Err(error) => return Err(with_context(&deletion.progress(), error, transport)),
+            Err(error) => return Err(error.with_progress(&deletion.progress(), transport)),
         }
     }
     Ok(deletion)
-}
-
-fn with_context(progress: &str, error: AdminError, transport: &dyn Transport) -> AdminError {
-    AdminError::new(format!("{progress}: {}", error.into_message(transport)))
 }
 
 impl Deletion<'_> {

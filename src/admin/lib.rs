@@ -20,6 +20,7 @@ mod deletion;
 pub mod groups;
 mod last_records;
 pub mod lookup;
+mod outcome;
 mod partitions;
 pub mod permissions;
 pub mod queries;
@@ -35,6 +36,7 @@ mod topic_results;
 mod topics;
 mod transactions;
 
+pub use outcome::{AdminOutcome, TopicEffect};
 pub use topic_difference::TopicDifference;
 pub use topic_results::{ListedTopic, PartitionDescription, TopicDescription};
 
@@ -50,7 +52,7 @@ use kafkarium_command::{
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, TopicId};
 use std::time::Duration;
 
 /// Sends requests to a cluster and returns the responses.
@@ -141,12 +143,24 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(25);
 /// Runs a command of those named above. `None`: it is another one. For moves that continue after
 /// the reply, see [`reassignment::start_command`].
 pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
-    if let Some((reply, _)) = reassignment::start_command(command, transport) {
-        return Some(reply);
-    }
+    run_with_outcome(command, transport).map(|outcome| outcome.reply)
+}
 
+/// Like [`run`], and also returns what the command has done to a topic.
+pub fn run_with_outcome(command: &Command, transport: &mut dyn Transport) -> Option<AdminOutcome> {
+    if let Some((reply, _)) = reassignment::start_command(command, transport) {
+        return Some(reply.into());
+    }
+    if let Command::Topic(command) = command {
+        let outcome = run_topic_command(command, transport);
+        return Some(outcome.unwrap_or_else(|error| error.into_reply(transport).into()));
+    }
+    run_other_command(command, transport).map(AdminOutcome::from)
+}
+
+/// Runs a command other than a move or `topic`. `None`: it is no admin command.
+fn run_other_command(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
     let outcome = match command {
-        Command::Topic(command) => run_topic_command(command, transport),
         Command::Config(ConfigCommand::Describe { entity, all }) => {
             with_retries(transport, |transport| configs::describe(entity, *all, transport))
                 .map(Reply::from)
@@ -223,8 +237,8 @@ pub fn find_topic_differences(
 fn run_topic_command(
     command: &TopicCommand,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
-    match command {
+) -> Result<AdminOutcome, AdminError> {
+    let reply = match command {
         TopicCommand::List { listed, internal } => {
             with_retries(transport, |transport| topics::list(listed, *internal, transport))
                 .map(Reply::from)
@@ -236,14 +250,19 @@ fn run_topic_command(
             let created = with_retries(transport, |transport| {
                 topics::create(name, *partitions, *replicas, assignment.as_ref(), config, transport)
             });
-            match created {
+            return match created {
                 Err(error)
                     if *if_not_exists && error.code == Some(ErrorCode::TopicAlreadyExists) =>
                 {
-                    Ok(topic_results::ExistingTopic { name }.into())
+                    let existing = topic_results::ExistingTopic { name };
+                    Ok(AdminOutcome::with_effect(TopicEffect::AlreadyExisted, existing))
                 }
-                result => result.map(Reply::from),
-            }
+                Err(error) => Err(error),
+                Ok(created) => {
+                    let id = (!created.topic.id.is_nil()).then_some(TopicId(created.topic.id));
+                    Ok(AdminOutcome::with_effect(TopicEffect::Created { id }, created))
+                }
+            };
         }
         TopicCommand::Alter { name, partitions, config } => {
             topics::alter(name, *partitions, config, transport).map(Reply::from)
@@ -255,16 +274,17 @@ fn run_topic_command(
         }
         TopicCommand::DeleteRecords { target, before } => {
             delete_records::refuse_ambiguous(target, transport)?;
-            with_retries(transport, |transport| {
+            let trimmed = with_retries(transport, |transport| {
                 delete_records::delete_records(&target.partition, *before, transport)
-            })
-            .map(Reply::from)
+            })?;
+            let effect = TopicEffect::RecordsDeleted { log_start_offset: trimmed.log_start };
+            return Ok(AdminOutcome::with_effect(effect, trimmed));
         }
         TopicCommand::Empty { name } => {
-            with_retries(transport, |transport| delete_records::empty_topic(name, transport))
-                .map(Reply::from)
+            delete_records::empty_topic(name, transport).map(Reply::from)
         }
-    }
+    };
+    reply.map(AdminOutcome::from)
 }
 
 /// Why a command failed.
@@ -310,6 +330,19 @@ impl AdminError {
             | None => self.is_retriable,
             Some(_) => true,
         }
+    }
+
+    /// Whether a topic, a partition or a group does not exist.
+    fn is_not_found(&self) -> bool {
+        matches!(self.code, Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::GroupIdNotFound))
+    }
+
+    /// The final error of a command with several steps, which begins with how far it has got.
+    fn with_progress(self, progress: &str, transport: &dyn Transport) -> AdminError {
+        // With the code of a denial, its explanation would later replace the whole message.
+        let code = if self.is_not_found() { self.code } else { None };
+        let reason = format!("{progress}: {}", self.into_message(transport));
+        AdminError { code, ..AdminError::new(reason) }
     }
 
     /// The reply of the command that failed.
@@ -368,7 +401,7 @@ fn check_error(what: &str, code: i16, message: Option<&StrBytes>) -> Result<(), 
 /// Repeats an attempt until it succeeds, fails for good or the time is over.
 fn with_retries<T>(
     transport: &mut dyn Transport,
-    attempt: impl Fn(&mut dyn Transport) -> Result<T, AdminError>,
+    mut attempt: impl FnMut(&mut dyn Transport) -> Result<T, AdminError>,
 ) -> Result<T, AdminError> {
     loop {
         match attempt(transport) {

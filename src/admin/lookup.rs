@@ -18,7 +18,11 @@ use std::collections::BTreeSet;
 /// If the cluster does not say.
 pub fn topic_exists(name: &str, transport: &mut dyn Transport) -> Result<bool, AdminError> {
     let found = with_retries(transport, |transport| topics::fetch_current_topic(name, transport));
-    exists_unless(ErrorCode::UnknownTopicOrPartition, found)
+    match found {
+        Ok(_) => Ok(true),
+        Err(error) if error.code == Some(ErrorCode::UnknownTopicOrPartition) => Ok(false),
+        Err(error) => Err(error),
+    }
 }
 
 /// Whether a group of any type exists, has committed offsets, or has settings of its own, which it
@@ -70,20 +74,40 @@ pub fn transactional_id_exists(
     name: &str,
     transport: &mut dyn Transport,
 ) -> Result<bool, AdminError> {
+    Ok(transactional_id_state(name, transport)? != TransactionalIdState::Unused)
+}
+
+/// What a coordinator knows of a transactional id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TransactionalIdState {
+    /// No producer has used it, or it has expired.
+    Unused,
+    /// It has no transaction that could be aborted.
+    Idle,
+    /// It has an open transaction.
+    Ongoing,
+}
+
+/// Whether a transactional id exists, and has an open transaction.
+///
+/// # Errors
+/// If its coordinator does not say, as before Kafka 3.0.
+pub fn transactional_id_state(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<TransactionalIdState, AdminError> {
     let found = with_retries(transport, |transport| {
         let coordinator = transactions::find_coordinator(name, transport)?;
         transactions::describe_transaction(name, coordinator, transport)
     });
-    exists_unless(ErrorCode::TransactionalIdNotFound, found)
-}
-
-fn exists_unless<T>(
-    not_found: ErrorCode,
-    described: Result<T, AdminError>,
-) -> Result<bool, AdminError> {
-    match described {
-        Ok(_) => Ok(true),
-        Err(error) if error.code == Some(not_found) => Ok(false),
+    match found {
+        Ok(state) if state.transaction_state.as_str() == "Ongoing" => {
+            Ok(TransactionalIdState::Ongoing)
+        }
+        Ok(_) => Ok(TransactionalIdState::Idle),
+        Err(error) if error.code == Some(ErrorCode::TransactionalIdNotFound) => {
+            Ok(TransactionalIdState::Unused)
+        }
         Err(error) => Err(error),
     }
 }

@@ -5,7 +5,7 @@
 //! without a response is sent next. After a connection error all requests are repeated, as Kafka's
 //! admin client finds the leader again.
 
-use super::{Transport, run};
+use super::{AdminOutcome, Transport, run_with_outcome};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
@@ -85,15 +85,15 @@ pub trait ReplayableAdminOperation {
 }
 
 impl ReplayableAdminOperation for Command {
-    type Outcome = Reply;
+    type Outcome = AdminOutcome;
 
-    fn execute(&self, transport: &mut dyn Transport) -> Reply {
-        run(self, transport)
-            .unwrap_or_else(|| Reply::unavailable(format!("`{self}` is not for a cluster")))
+    fn execute(&self, transport: &mut dyn Transport) -> AdminOutcome {
+        run_with_outcome(self, transport)
+            .unwrap_or_else(|| Reply::unavailable(format!("`{self}` is not for a cluster")).into())
     }
 
-    fn failure_outcome(&self, reason: String) -> Reply {
-        Reply::failed(reason)
+    fn failure_outcome(&self, reason: String) -> AdminOutcome {
+        Reply::failed(reason).into()
     }
 }
 

@@ -333,6 +333,57 @@ fn records_are_deleted_at_the_leader() {
     );
 }
 
+fn delete_records_response(results: &[(i32, ErrorCode)]) -> Response {
+    let partitions = results.iter().map(|(index, error)| {
+        DeleteRecordsPartitionResult::default()
+            .with_partition_index(*index)
+            .with_error_code(error.code())
+    });
+    let topic = DeleteRecordsTopicResult::default().with_partitions(partitions.collect());
+    Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]))
+}
+
+#[test]
+fn a_topic_that_is_partly_emptied_names_the_emptied_partitions() {
+    let failure = |responses| expect_failure(run_script("topic empty orders", responses).0);
+    let first = delete_records_response(&[(0, ErrorCode::None)]);
+    let after_first = "the deletion has stopped after emptying orders-0: nobody answers";
+
+    assert_eq!(failure(vec![orders_metadata(2)]), "nobody answers");
+    assert_eq!(failure(vec![orders_metadata(2), first.clone()]), after_first);
+
+    // The second attempt fails at its first request.
+    let moved = delete_records_response(&[(1, ErrorCode::NotLeaderOrFollower)]);
+    assert_eq!(failure(vec![orders_metadata(2), first, moved]), after_first);
+
+    let mixed = delete_records_response(&[(0, ErrorCode::RequestTimedOut), (1, ErrorCode::None)]);
+    assert_eq!(
+        failure(vec![orders_metadata(1), mixed]),
+        "the deletion has stopped after emptying orders-1: orders-0: REQUEST_TIMED_OUT"
+    );
+}
+
+#[test]
+fn no_records_are_deleted_while_the_name_may_be_that_of_a_topic() {
+    for (error, deletes) in [
+        (ErrorCode::UnknownTopicOrPartition, true),
+        (ErrorCode::TopicAuthorizationFailed, true),
+        (ErrorCode::InvalidTopicException, true),
+        (ErrorCode::UnknownServerError, false),
+    ] {
+        let topic = MetadataResponseTopic::default().with_error_code(error.code());
+        let responses = vec![
+            Response::Metadata(MetadataResponse::default().with_topics(vec![topic])),
+            orders_metadata(2),
+            delete_records_response(&[(1, ErrorCode::None)]),
+        ];
+
+        let (reply, script) = run_script("topic delete-records orders-1", responses);
+        assert_eq!(reply.is_success(), deletes, "{error}");
+        assert_eq!(script.responses.is_empty(), deletes, "{error}");
+    }
+}
+
 #[test]
 fn the_quorum_is_printed_as_a_table() {
     let state =
@@ -433,7 +484,7 @@ fn a_polled_command_has_the_same_requests_and_output() {
         }
     }
     assert_eq!(
-        expect_done(runner.reply.clone().expect("it is done")).0,
+        expect_done(runner.reply.clone().expect("it is done").reply).0,
         "orders-1 begins at offset 40 now."
     );
     assert_eq!((ends.next(), runner.next_request_id()), (None, 13));
@@ -459,7 +510,7 @@ fn a_polled_command_ends_at_its_deadline() {
         });
     }
     assert_eq!(
-        expect_failure(runner.reply.expect("it has ended")),
+        expect_failure(runner.reply.expect("it has ended").reply),
         "orders-1: LEADER_NOT_AVAILABLE"
     );
     assert!((5_000..5_200).contains(&now_ms));

@@ -130,10 +130,10 @@ pub(super) fn select_partition(
 ) -> Result<MetadataResponseTopic, AdminError> {
     topic.partitions.retain(|partition| partition.partition_index == number);
     if topic.partitions.is_empty() {
-        return Err(AdminError::new(format!(
-            "there is no partition {}-{number}",
-            topic_name_of(&topic)
-        )));
+        return Err(AdminError::from_code_and_reason(
+            ErrorCode::UnknownTopicOrPartition,
+            format!("there is no partition {}-{number}", topic_name_of(&topic)),
+        ));
     }
     Ok(topic)
 }

@@ -107,6 +107,11 @@ impl CliError {
         CliError { status, reason: reason.into(), code: None }
     }
 
+    /// Whether the command has printed the reason itself.
+    pub(crate) fn is_printed(&self) -> bool {
+        self.reason.is_empty()
+    }
+
     /// Adds a broker's error code.
     #[must_use]
     pub(crate) fn with_code(self, code: Option<ErrorCode>) -> CliError {

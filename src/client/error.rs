@@ -48,6 +48,8 @@ impl ClientRequestError {
 #[error("{message}")]
 pub struct ConsumerError {
     pub kind: ConsumerErrorKind,
+    /// The topic, partition or group that a broker has refused. The message begins with it.
+    pub resource: Option<String>,
     pub message: String,
 }
 
@@ -73,6 +75,7 @@ impl ConsumerError {
     pub(crate) fn from_code(resource: impl Display, code: ErrorCode) -> ConsumerError {
         ConsumerError {
             kind: ConsumerErrorKind::Broker(code),
+            resource: Some(resource.to_string()),
             message: format!("{resource}: {code}"),
         }
     }
@@ -85,12 +88,13 @@ impl ConsumerError {
     ) -> ConsumerError {
         ConsumerError {
             kind: ConsumerErrorKind::CorruptBatch,
+            resource: None,
             message: format!("{partition} at {base_offset}: {cause}"),
         }
     }
 
     pub(crate) fn other(message: String) -> ConsumerError {
-        ConsumerError { kind: ConsumerErrorKind::Other, message }
+        ConsumerError { kind: ConsumerErrorKind::Other, resource: None, message }
     }
 }
 

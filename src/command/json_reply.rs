@@ -3,6 +3,7 @@
 //! Not here: the transport of lines and replies (`control_socket`, `http`).
 
 use super::{Command, CommandParseError, Reply, advice_for_error, parse_line};
+use kafkarium_protocol::error::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -31,6 +32,9 @@ pub struct CommandReplyJson {
     /// What usually helps after this failure.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub hint: String,
+    /// Kafka's error code for the failure. Only the control socket transmits it.
+    #[serde(skip)]
+    pub error_code: Option<ErrorCode>,
 }
 
 impl From<Reply> for CommandReplyJson {
@@ -45,6 +49,7 @@ impl From<Reply> for CommandReplyJson {
                     text: reason,
                     exit_code,
                     hint,
+                    error_code,
                     ..CommandReplyJson::default()
                 };
                 let Some(partial) = partial else { return failed };

@@ -5,8 +5,9 @@
 //!
 //! Not here: the execution of commands.
 
+use crate::predicate::PredicateResult;
 use kafkarium_protocol::error::ErrorCode;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The result of a command as the console shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,7 +65,7 @@ pub enum Reply {
         reason: String,
         /// The exit code of the process: one of the constants below.
         exit_code: u8,
-        /// The error code of the broker, if one refused the command.
+        /// Kafka's error code, if a broker refused the command or a name was not found.
         error_code: Option<ErrorCode>,
         /// The part of the work that was done.
         partial: Option<Box<PartialResult>>,
@@ -158,5 +159,16 @@ impl Reply {
 impl From<String> for Reply {
     fn from(reason: String) -> Reply {
         Reply::failed(reason)
+    }
+}
+
+/// The reply of `expect`.
+impl From<PredicateResult> for Reply {
+    fn from(PredicateResult { holds, observed }: PredicateResult) -> Reply {
+        if holds {
+            Reply::success_with_data(format!("{observed}."), json!({ "seen": observed }))
+        } else {
+            Reply::failed(observed)
+        }
     }
 }

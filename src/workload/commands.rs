@@ -12,7 +12,7 @@ use kafkarium_command::{
     LoadControlAction, ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply,
 };
 use kafkarium_view::ledger::Ledger;
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// What a command can do to a background consumer, besides injecting a fault.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -242,5 +242,10 @@ pub fn consumer_fault_reply(command: &ConsumeCommand) -> Reply {
         ConsumeCommand::Slow { .. } => "is slow",
         _ => "reads again",
     };
-    Reply::success_with_data(format!("{name} {done}"), json!({ "reader": name }))
+    Reply::success_with_data(format!("{name} {done}"), consumer_fault_json(command))
+}
+
+/// The JSON in the reply to a fault of a consumer.
+pub fn consumer_fault_json(command: &ConsumeCommand) -> Value {
+    json!({ "reader": command.consumer_name().unwrap_or_default() })
 }

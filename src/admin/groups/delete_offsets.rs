@@ -13,6 +13,7 @@ use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::Reply;
+use kafkarium_protocol::error::ErrorCode;
 use serde_json::json;
 
 /// The offsets that the command deletes, and its result.
@@ -32,7 +33,8 @@ pub(super) fn delete_offsets<'a>(
     let offsets =
         with_retries(transport, |transport| TopicOffsets::fetch(group, topic, transport))?;
     if offsets.partitions.is_empty() {
-        return Err(AdminError::new(format!("{group} has committed no offsets for {topic}")));
+        let reason = format!("{group} has committed no offsets for {topic}");
+        return Err(AdminError::from_code_and_reason(ErrorCode::UnknownTopicOrPartition, reason));
     }
 
     with_retries(transport, |transport| offsets.delete(transport))?;

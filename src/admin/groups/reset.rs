@@ -92,7 +92,8 @@ pub(super) fn reset_all_topics(
     reset(group, execute, notice, transport, |before, transport| {
         let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
         if names.is_empty() {
-            return Err(AdminError::new(format!("{group} has committed no offsets: name a topic")));
+            let reason = format!("{group} has committed no offsets: name a topic");
+            return Err(AdminError::from_code_and_reason(ErrorCode::GroupIdNotFound, reason));
         }
 
         let mut after = NewOffsets::default();

@@ -24,9 +24,11 @@ pub use reassigner::{
 use super::{AdminError, Transport, fetch_metadata, from_wire_broker_id, partitions, with_retries};
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafkarium_command::placement::{
-    ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
+    ClusterReplicaPlacement, CurrentPartitionPlacement, PlacementError, ReassignmentGoal,
+    ReassignmentPlan,
 };
 use kafkarium_command::{Command, PartitionArg, ReassignCommand, ReassignOptions, Reply};
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use results::{DrainProgress, Moves};
 use std::collections::BTreeMap;
@@ -169,6 +171,20 @@ fn to_placement(
     }
 }
 
+impl From<PlacementError> for AdminError {
+    fn from(error: PlacementError) -> AdminError {
+        match error {
+            PlacementError::UnknownTopic(_) | PlacementError::UnknownPartition(_) => {
+                AdminError::from_code_and_reason(
+                    ErrorCode::UnknownTopicOrPartition,
+                    error.to_string(),
+                )
+            }
+            PlacementError::Impossible(reason) => AdminError::new(reason),
+        }
+    }
+}
+
 /// The moves for a command, with the sizes of the partitions if requested.
 fn plan_moves(
     goal: &ReassignmentGoal<'_>,
@@ -177,7 +193,7 @@ fn plan_moves(
 ) -> Result<(ClusterReplicaPlacement, Vec<kafkarium_command::placement::PartitionMove>), AdminError>
 {
     let layout = fetch_placement(transport)?;
-    let mut moves = layout.plan_moves(goal).map_err(AdminError::new)?;
+    let mut moves = layout.plan_moves(goal)?;
     if with_sizes {
         let leaders = moves.iter().filter(|planned| planned.added_replicas().next().is_some());
         let wanted = leaders.filter_map(|planned| {
@@ -286,9 +302,10 @@ impl BrokerDrainOptions<'_> {
     ) -> Result<StartedReassignment<'static>, AdminError> {
         if plan.batch_size < plan.moves.len() {
             // All leaders move at once; the replicas then move in batches.
-            let leaders = layout
-                .plan_moves(&ReassignmentGoal::Drain { brokers: self.brokers, only_leaders: true })
-                .map_err(AdminError::new)?;
+            let leaders = layout.plan_moves(&ReassignmentGoal::Drain {
+                brokers: self.brokers,
+                only_leaders: true,
+            })?;
             let moves: Vec<_> = leaders
                 .iter()
                 .map(|one| (&one.current.partition, Some(one.to.as_slice())))

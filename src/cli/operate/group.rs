@@ -11,6 +11,7 @@ use crate::cli::remote::name_hints::UsedName;
 use crate::cli::remote::reply::ReplyPrinter;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use kafkarium_admin::groups::offsets;
+use kafkarium_protocol::error::ErrorCode;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -108,7 +109,8 @@ fn export(
     let found = offsets::fetch_committed_offsets(name, &mut cluster.connect()?)
         .map_err(CliError::failed)?;
     if found.is_empty() {
-        return Err(CliError::failed(format!("{name} has committed no offsets")));
+        return Err(CliError::failed(format!("{name} has committed no offsets"))
+            .with_code(Some(ErrorCode::GroupIdNotFound)));
     }
     match format {
         OutputFormat::Text => output::print_text(&offsets_file::to_csv(&found, &mut formulas))

@@ -145,8 +145,12 @@ impl ConsumeArgs {
             GroupProtocolArg::Share => None,
             _ => group.as_deref().map(UsedName::ConsumerGroup),
         };
-        print_outcome(&driver, consume)
-            .map_err(|failure| self.cluster.explain_names(failure, consumer_group.as_slice()))
+        match print_outcome(&driver, consume) {
+            Err(refusal) if refusal.code.is_some() => {
+                Err(self.cluster.explain_names(refusal, consumer_group.as_slice()))
+            }
+            result => result,
+        }
     }
 
     fn warn_of_ignored_options(&self) {

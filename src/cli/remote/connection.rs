@@ -401,7 +401,7 @@ impl ConnectionArgs {
             return failure;
         }
         match self.names_from_brokers() {
-            Some(source) => name_hints::explain(failure, names, &source),
+            Some(source) => name_hints::explain(failure, names, source),
             None => failure,
         }
     }
@@ -495,7 +495,8 @@ impl ConnectionArgs {
                 ErrorCode::UnknownTopicOrPartition
                     if create && transport.wait_before_retry(Duration::from_millis(50)) => {}
                 ErrorCode::UnknownTopicOrPartition => {
-                    let failure = CliError::failed(format!("there is no topic {topic}"));
+                    let failure = CliError::failed(format!("there is no topic {topic}"))
+                        .with_code(Some(ErrorCode::UnknownTopicOrPartition));
                     return Err(self.explain_names(failure, &[UsedName::Topic(topic)]));
                 }
                 error => {

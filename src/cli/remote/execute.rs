@@ -42,9 +42,7 @@ impl ConnectionArgs {
             (Some(host), _) => {
                 let source = NameSource::Host(host.socket.clone());
                 let reply = control::send(&host, command)?;
-                printer
-                    .print(reply)
-                    .map_err(|failure| name_hints::explain(failure, &names, &source))
+                printer.print(reply).map_err(|failure| name_hints::explain(failure, &names, source))
             }
             (None, CommandRoute::Requests) => self.send_requests(command, printer),
             (None, CommandRoute::Observation) => {

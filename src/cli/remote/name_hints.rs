@@ -12,10 +12,13 @@ use kafkarium_command::{
     AclCommand, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ElectCommand,
     GroupCommand, GroupProtocolArg, ReassignCommand, TopicCommand, quote_word,
 };
+use kafkarium_protocol::error::ErrorCode;
 use std::time::Duration;
 
 /// How long a warning may delay its command.
 const WARNING_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the list of groups may delay an error.
+const GROUP_HINT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A name in a command.
 #[derive(Debug, Clone, Copy)]
@@ -90,46 +93,60 @@ pub(crate) fn names_in(command: &Command) -> Vec<UsedName<'_>> {
 }
 
 /// Adds the first hint that applies.
-pub(crate) fn explain(failure: CliError, names: &[UsedName], source: &NameSource) -> CliError {
-    if failure.status != ExitStatus::Failed {
+pub(crate) fn explain(failure: CliError, names: &[UsedName], source: NameSource) -> CliError {
+    if failure.status != ExitStatus::Failed || failure.is_printed() {
         return failure;
     }
-    let hint = names
-        .iter()
-        .find_map(|used| hint_for_name(*used, &failure.reason, source))
-        .unwrap_or_default();
-    CliError { reason: failure.reason + &hint, ..failure }
+
+    let hint = match failure.code {
+        Some(ErrorCode::UnknownTopicOrPartition) => misspelt_topic_hint(names, &source),
+        code => group_hint(names, code == Some(ErrorCode::GroupIdNotFound), source),
+    };
+    CliError { reason: failure.reason + &hint.unwrap_or_default(), ..failure }
 }
 
-/// The hint for one name of a command that has failed with `reason`, if the name is the cause.
-fn hint_for_name(used: UsedName, reason: &str, source: &NameSource) -> Option<String> {
-    let (UsedName::Topic(name) | UsedName::Group(name) | UsedName::ConsumerGroup(name)) = used;
-    // A message without the name has another cause.
-    if !reason.contains(name) {
+/// The nearest name for the first of a command's topics that does not exist.
+fn misspelt_topic_hint(names: &[UsedName], source: &NameSource) -> Option<String> {
+    let topics = source.topic_names()?;
+    let unknown = names.iter().find_map(|used| match used {
+        UsedName::Topic(name) if !topics.iter().any(|topic| topic == name) => Some(name),
+        _ => None,
+    })?;
+    suggest(unknown, topics.iter().map(String::as_str))
+}
+
+/// The nearest name for a group that `is_not_found`, or a line about a share group in the place of
+/// a consumer group, with which the command cannot succeed whatever its error is.
+fn group_hint(names: &[UsedName], is_not_found: bool, source: NameSource) -> Option<String> {
+    let needs_consumer_group = names.iter().any(|used| matches!(used, UsedName::ConsumerGroup(_)));
+    if !is_not_found && !needs_consumer_group {
         return None;
     }
 
-    if let UsedName::Topic(_) = used {
-        let topics = source.topic_names()?;
-        if topics.iter().any(|topic| topic == name) {
-            return None;
+    let groups = look_up_within(GROUP_HINT_TIMEOUT, move || source.groups())?;
+    for used in names {
+        let (UsedName::Group(name) | UsedName::ConsumerGroup(name)) = *used else { continue };
+        match groups.iter().find(|group| group.name == name) {
+            None if is_not_found => {
+                return suggest(name, groups.iter().map(|group| group.name.as_str()));
+            }
+            Some(group)
+                if needs_consumer_group && group.group_type.eq_ignore_ascii_case("share") =>
+            {
+                return Some(share_group_hint(name));
+            }
+            _ => {}
         }
-        return suggest(name, topics.iter().map(String::as_str));
     }
-    let groups = source.groups()?;
-    let Some(group) = groups.iter().find(|group| group.name == name) else {
-        return suggest(name, groups.iter().map(|group| group.name.as_str()));
-    };
+    None
+}
 
-    let is_share = group.group_type.eq_ignore_ascii_case("share");
-    if !is_share || !matches!(used, UsedName::ConsumerGroup(_)) {
-        return None;
-    }
-    Some(format!(
+fn share_group_hint(name: &str) -> String {
+    format!(
         "\n{name} is a share group, not a consumer group: `kafkarium group describe {}` shows it, \
- and consume joins it with --protocol share",
+         and consume joins it with --protocol share",
         quote_word(name)
-    ))
+    )
 }
 
 fn suggest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {

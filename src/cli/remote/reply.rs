@@ -34,10 +34,8 @@ impl ReplyPrinter {
             _ if !reply.ok => {
                 output::print_text(&reply.partial_text)?;
                 let line_break = if reply.hint.is_empty() { "" } else { "\n" };
-                return Err(CliError::new(
-                    status,
-                    format!("{}{line_break}{}", reply.text, reply.hint),
-                ));
+                let reason = format!("{}{line_break}{}", reply.text, reply.hint);
+                return Err(CliError::new(status, reason).with_code(reply.error_code));
             }
             OutputFormat::Json => output::print_json(&reply.data)?,
             OutputFormat::Text => output::print_text(&reply.text)?,

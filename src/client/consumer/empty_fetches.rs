@@ -57,7 +57,7 @@ pub fn unparsable_batch_error(
     let message = format!(
         "{partition} has message format {format} at offset {offset}, and kafkarium reads only v2"
     );
-    Some(ConsumerError { kind: ConsumerErrorKind::CorruptBatch, message })
+    Some(ConsumerError { kind: ConsumerErrorKind::CorruptBatch, resource: None, message })
 }
 
 /// Consecutive responses without records for one offset.
@@ -161,6 +161,10 @@ impl EmptyFetches {
 
         let reason = self.wait_reason(partition)?;
         let message = format!("{reason} within {} s", REMOTE_TIMEOUT_MS / 1_000);
-        Some(ConsumerError { kind: ConsumerErrorKind::RemoteStorageTimeout, message })
+        Some(ConsumerError {
+            kind: ConsumerErrorKind::RemoteStorageTimeout,
+            resource: None,
+            message,
+        })
     }
 }

@@ -243,7 +243,11 @@ impl GroupMember {
                 response.error_message.map(|message| format!(": {message}")).unwrap_or_default();
             let message =
                 format!("{}: {}{message}", self.options.group, format_heartbeat_error(error));
-            return self.fail(ConsumerError { kind: ConsumerErrorKind::Broker(error), message });
+            return self.fail(ConsumerError {
+                kind: ConsumerErrorKind::Broker(error),
+                resource: Some(self.options.group.clone()),
+                message,
+            });
         }
 
         if outcome != CoordinatorResponseStatus::Success {

@@ -8,6 +8,8 @@
 use super::changes::{Resource, ResourceKind};
 use super::consent::CreatedResource;
 use super::handle::AttachedCluster;
+use kafkarium_admin::configs::DescribedSetting;
+use kafkarium_admin::lookup::{self, TransactionalIdState};
 use kafkarium_command::{
     Command, ConfigCommand, ConfigResourceArg, GroupCommand, Reply, TopicCommand,
     TransactionCommand,
@@ -132,14 +134,10 @@ impl AttachedCluster {
     /// seconds must not reach somebody else's records.
     fn delete_topic_settings(&self, name: &str) {
         let entity = ConfigResourceArg::Topic(name.to_owned());
-        let describe =
-            Command::Config(ConfigCommand::Describe { entity: entity.clone(), all: false });
-        let Reply::Done { data, .. } = self.execute_permitted(&describe) else { return };
+        let Ok(settings) = self.settings(&entity) else { return };
 
-        let own =
-            data.as_array().into_iter().flatten().filter(|setting| setting["source"] == "topic");
-        let delete: Vec<String> =
-            own.filter_map(|setting| Some(setting["name"].as_str()?.to_owned())).collect();
+        let own = settings.into_iter().filter(DescribedSetting::is_topic_override);
+        let delete: Vec<String> = own.map(|setting| setting.name).collect();
         if !delete.is_empty() {
             self.execute_permitted(&Command::Config(ConfigCommand::Alter {
                 entity,
@@ -171,18 +169,12 @@ impl AttachedCluster {
 
     /// Aborts the open transaction of a transactional id. Kafka has no request that deletes the id.
     fn end_transaction(&self, name: String) -> Result<Removal, String> {
-        let is_open =
-            match self.execute_permitted(&Command::Transaction(TransactionCommand::Describe {
-                name: name.clone(),
-            })) {
-                Reply::Done { data, .. } => data["state"] == "Ongoing",
-                Reply::Failed { error_code: Some(ErrorCode::TransactionalIdNotFound), .. } => {
-                    return Ok(Removal::NotFound);
-                }
-                Reply::Failed { reason, .. } => return Err(reason),
-            };
+        let state = self.look_up(|transport| lookup::transactional_id_state(&name, transport))?;
+        if state == TransactionalIdState::Unused {
+            return Ok(Removal::NotFound);
+        }
 
-        if is_open {
+        if state == TransactionalIdState::Ongoing {
             let name = Some(name.clone());
             self.delete(&Command::Transaction(TransactionCommand::Abort {
                 name,

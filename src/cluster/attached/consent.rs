@@ -10,7 +10,7 @@
 use super::changes::{Change, Resource, ResourceKind, changes_of};
 use super::handle::AttachedCluster;
 use super::incident::CHANGE_REFUSAL;
-use kafkarium_admin::{AdminError, lookup};
+use kafkarium_admin::{AdminError, AdminOutcome, TopicEffect, lookup};
 use kafkarium_command::{
     Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, PartitionArg,
     ProduceOrStopCommand, Reply, TopicCommand,
@@ -22,7 +22,6 @@ use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::{Duration, Instant};
-use uuid::Uuid;
 
 /// How long a lookup is repeated while no broker answers it. A new coordinator is elected within
 /// that time.
@@ -243,7 +242,11 @@ impl AttachedCluster {
     }
 
     /// Executes a command if the user has allowed all its changes, and notes what it creates.
-    pub(super) fn with_consent(&self, command: &Command, execute: impl FnOnce() -> Reply) -> Reply {
+    pub(super) fn with_consent(
+        &self,
+        command: &Command,
+        execute: impl FnOnce() -> AdminOutcome,
+    ) -> Reply {
         let changes = changes_of(command);
         if let Some(reason) = changes.iter().find_map(|change| self.known_refusal(change)) {
             return Reply::unavailable(reason);
@@ -251,16 +254,16 @@ impl AttachedCluster {
         // A fault can take minutes, so `faults` checks before each call of the node command whether
         // the user has left.
         if changes.iter().all(|change| *change == Change::Fault) {
-            return execute();
+            return execute().reply;
         }
 
         let consent = match self.begin_change(command, &changes) {
             Ok(consent) => consent,
             Err(reason) => return Reply::unavailable(reason),
         };
-        let reply = execute();
-        self.end_change(command, &consent, &reply);
-        reply
+        let outcome = execute();
+        self.end_change(command, &consent, &outcome);
+        outcome.reply
     }
 
     /// Claims what a command is about to create, so that the clean-up also knows of it if the
@@ -330,10 +333,10 @@ impl AttachedCluster {
         }
     }
 
-    /// Corrects the claims of a command by its reply.
-    fn end_change(&self, command: &Command, consent: &Consent, reply: &Reply) {
+    /// Corrects the claims of a command by its outcome.
+    fn end_change(&self, command: &Command, consent: &Consent, outcome: &AdminOutcome) {
         let new_topic = consent.new.iter().find(|resource| resource.kind == ResourceKind::Topic);
-        let not_created = new_topic.filter(|topic| !self.may_have_created(command, topic, reply));
+        let not_created = new_topic.filter(|topic| !self.may_have_created(command, topic, outcome));
 
         let log = &mut self.inner.lock_state().change_log;
         log.in_flight -= 1;
@@ -341,11 +344,13 @@ impl AttachedCluster {
             log.created.remove(topic);
         }
 
-        let Reply::Done { data, .. } = reply else { return };
-        if let Some(created) = new_topic.and_then(|topic| log.created.get_mut(topic)) {
-            // Clusters before 2.8 have no topic ids.
-            let id = data["id"].as_str().and_then(|id| Uuid::parse_str(id).ok());
-            created.topic_id = id.filter(|id| !id.is_nil()).map(TopicId).or(created.topic_id);
+        if !outcome.reply.is_success() {
+            return;
+        }
+        if let Some(TopicEffect::Created { id: Some(id) }) = outcome.topic_effect
+            && let Some(created) = new_topic.and_then(|topic| log.created.get_mut(topic))
+        {
+            created.topic_id = Some(id);
         }
         if let Command::Topic(TopicCommand::Delete { names, .. }) = command {
             for name in names {
@@ -358,10 +363,15 @@ impl AttachedCluster {
     }
 
     /// Whether a command has created a topic whose name was unused, or may still do so.
-    fn may_have_created(&self, command: &Command, topic: &Resource, reply: &Reply) -> bool {
+    fn may_have_created(
+        &self,
+        command: &Command,
+        topic: &Resource,
+        outcome: &AdminOutcome,
+    ) -> bool {
         let is_produce = matches!(command, Command::Produce(ProduceOrStopCommand::Records(_)));
-        match reply {
-            Reply::Done { data, .. } => data["existed"] != true,
+        match &outcome.reply {
+            Reply::Done { .. } => outcome.topic_effect != Some(TopicEffect::AlreadyExisted),
             // The broker may have created the topic, and refused the records.
             Reply::Failed { .. } if is_produce => self.exists(topic).unwrap_or(true),
             // A controller can execute a request after its timeout.
@@ -416,7 +426,7 @@ impl AttachedCluster {
     }
 
     /// Repeats a lookup while brokers fail over, which a lesson may have caused.
-    fn look_up<T>(
+    pub(super) fn look_up<T>(
         &self,
         lookup: impl Fn(&mut TcpTransport) -> Result<T, AdminError>,
     ) -> Result<T, String> {

@@ -11,18 +11,20 @@ use super::handle::AttachedCluster;
 use super::node_command::NodeCommand;
 use super::status;
 use crate::incident::CHANGE_REFUSAL;
-use kafkarium_admin::Transport;
+use kafkarium_admin::configs::DescribedSetting;
 use kafkarium_admin::permissions::RequiredAcl;
+use kafkarium_admin::{AdminOutcome, Transport, queries};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_cluster::execute::broker_list_reply;
 use kafkarium_cluster::published_incident::MEASUREMENTS;
+use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{
-    BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand,
-    ElectCommand, LinkFaultCommand, ProduceOrStopCommand, Reply, UserLoginFaultCommand,
-    resolve_selector,
+    BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConfigResourceArg, ConsoleCommand,
+    ConsumeCommand, ElectCommand, LinkFaultCommand, ProduceOrStopCommand, Reply,
+    UserLoginFaultCommand, resolve_selector,
 };
 use kafkarium_faults::Fault;
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
@@ -231,7 +233,10 @@ impl AttachedCluster {
             Ok(command) => command,
             Err(reason) => return Reply::failed(reason),
         };
-        self.with_consent(&command, || self.execute_permitted(&command))
+        self.with_consent(&command, || match &command {
+            Command::Topic(_) => self.execute_admin_command(&command),
+            _ => self.execute_permitted(&command).into(),
+        })
     }
 
     /// Executes a command whose brokers are resolved to ids, and whose changes are allowed.
@@ -242,24 +247,14 @@ impl AttachedCluster {
             Command::Status(options) if options.why => {
                 self.status_with_diagnosis(options.observe_for).into()
             }
-            Command::Status(_) => status::cluster_status(self).into(),
+            Command::Status(_) => self.current_status().into(),
             Command::Broker(BrokerCommand::List) => {
                 let cards = self.inner.lock_state().observer.broker_cards(0);
                 broker_list_reply(&Vec::from_iter(cards.iter().map(Into::into)))
             }
             Command::Wait { predicate, within } => self
                 .with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within)),
-            Command::Expect { predicate } => self.with_predicate_polled(predicate, || {
-                let PredicateResult { holds, observed } =
-                    predicate.evaluate_on(&self.inner.lock_state().observer);
-                match holds {
-                    true => Reply::success_with_data(
-                        format!("{observed}."),
-                        json!({ "seen": observed }),
-                    ),
-                    false => Reply::failed(format!("expected {predicate}, but {observed}")),
-                }
-            }),
+            Command::Expect { predicate } => self.check_expectation(predicate).into(),
             Command::Pipelines { name, tapping } => {
                 self.execute_pipelines_command(name.as_deref(), tapping)
             }
@@ -281,27 +276,55 @@ impl AttachedCluster {
                 ),
                 (reply, _) => reply,
             },
-            other => match self.open_transport() {
-                Ok(mut transport) => {
-                    if other.cancels_all_reassignments() {
-                        clients.stop_reassigners();
-                    }
-                    if let Some((reply, rest)) =
-                        kafkarium_admin::reassignment::start_command(other, &mut transport)
-                    {
-                        rest.into_iter()
-                            .for_each(|reassigner| clients.start_reassigner(reassigner));
-                        return reply;
-                    }
-                    kafkarium_admin::run(other, &mut transport).unwrap_or_else(|| {
-                        Reply::failed(format!(
-                            "`{other}` works only in the console: type it at its `:` prompt"
-                        ))
-                    })
-                }
-                Err(error) => Reply::failed(error.to_string()),
-            },
+            other => self.execute_admin_command(other).reply,
         }
+    }
+
+    /// Sends the admin requests of a command. The moves that it starts continue in the background.
+    fn execute_admin_command(&self, command: &Command) -> AdminOutcome {
+        let mut transport = match self.open_transport() {
+            Ok(transport) => transport,
+            Err(error) => return Reply::failed(error.to_string()).into(),
+        };
+
+        let mut clients = &self.inner.workload;
+        if command.cancels_all_reassignments() {
+            clients.stop_reassigners();
+        }
+        if let Some((reply, rest)) =
+            kafkarium_admin::reassignment::start_command(command, &mut transport)
+        {
+            if let Some(reassigner) = rest {
+                clients.start_reassigner(reassigner);
+            }
+            return reply.into();
+        }
+
+        kafkarium_admin::run_with_outcome(command, &mut transport).unwrap_or_else(|| {
+            let reason =
+                format!("`{command}` works only in the console: type it at its `:` prompt");
+            Reply::failed(reason).into()
+        })
+    }
+
+    /// The result of `expect`: whether a condition holds, once the cluster has returned its data.
+    pub fn check_expectation(&self, predicate: &ClusterPredicate) -> PredicateResult {
+        let evaluate = || predicate.evaluate_on(&self.inner.lock_state().observer);
+        self.with_predicate_polled(predicate, evaluate).with_expectation(predicate)
+    }
+
+    /// The status by the responses so far. It does not wait for further ones.
+    pub fn current_status(&self) -> ClusterStatus {
+        status::cluster_status(self)
+    }
+
+    /// All settings of a resource, with the defaults.
+    ///
+    /// # Errors
+    /// Why the cluster has not returned them.
+    pub fn settings(&self, entity: &ConfigResourceArg) -> Result<Vec<DescribedSetting>, String> {
+        let mut transport = self.open_transport().map_err(|error| error.to_string())?;
+        queries::settings(entity, &mut transport)
     }
 
     /// Sets a user's SCRAM password.
@@ -331,16 +354,16 @@ impl AttachedCluster {
     }
 
     /// Evaluates a predicate while the poller requests its data, after the first responses.
-    fn with_predicate_polled(
+    fn with_predicate_polled<T>(
         &self,
         predicate: &ClusterPredicate,
-        evaluate: impl FnOnce() -> Reply,
-    ) -> Reply {
+        evaluate: impl FnOnce() -> T,
+    ) -> T {
         let predicate_id = self.inner.lock_state().watch_predicate(predicate.clone());
         self.wait_for_responses();
-        let reply = evaluate();
+        let result = evaluate();
         self.inner.lock_state().unwatch_predicate(predicate_id);
-        reply
+        result
     }
 
     /// Waits until all requests are answered, for [`RESPONSE_TIMEOUT`] at most.

@@ -16,6 +16,7 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use kafkarium_command::{CommandReplyJson, Reply, execute_line};
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::cluster_api::ClusterApi;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -51,6 +52,15 @@ pub struct ControlSocketRequest {
     /// Returns the recent events, as a list in `data`, instead of executing a line.
     #[serde(default)]
     pub facts: bool,
+}
+
+/// A response: the reply that `ctl` prints, and the error code by which a shell explains it.
+#[derive(Serialize, Deserialize)]
+struct ControlSocketResponse {
+    #[serde(flatten)]
+    reply: CommandReplyJson,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    error_code: Option<i16>,
 }
 
 fn handle_request(request: &ControlSocketRequest, api: &dyn ClusterApi) -> Reply {
@@ -260,7 +270,10 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
                 Reply::failed_with_exit_code(Reply::USAGE, format!("no request: {error}"))
             }
         };
-        write_line(&mut responses, &CommandReplyJson::from(reply))?;
+
+        let reply = CommandReplyJson::from(reply);
+        let error_code = reply.error_code.map(ErrorCode::code);
+        write_line(&mut responses, &ControlSocketResponse { reply, error_code })?;
         if !is_complete {
             // The rest of a request that was too long, or the end.
             return Ok(());
@@ -332,7 +345,9 @@ impl ControlSocketClient {
                 "kafkarium ended before it answered",
             ));
         }
-        serde_json::from_str(&response).map_err(io::Error::from)
+
+        let ControlSocketResponse { reply, error_code } = serde_json::from_str(&response)?;
+        Ok(CommandReplyJson { error_code: error_code.map(ErrorCode::from_code), ..reply })
     }
 }
 

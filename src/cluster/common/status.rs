@@ -342,7 +342,8 @@ impl ClusterStatus {
         data
     }
 
-    fn headline(&self) -> String {
+    /// The first line of the text: how many brokers are up, and which is the controller.
+    pub fn headline(&self) -> String {
         let all = self.brokers.len();
         let states = self.brokers.iter().map(|broker| &broker.state);
         let controller = self.describe_controller();

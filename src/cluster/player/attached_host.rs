@@ -6,13 +6,14 @@
 
 use crate::{LessonHost, is_same_output};
 use kafkarium_attached::{AttachedCluster, LessonRefusal, NodeCommand, unsupported_reason};
+use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::predicate::{
     ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric, PredicateResult,
 };
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{
-    BrokerSelector, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand,
-    LinkFaultCommand, ProduceOrStopCommand, Reply, TopicCommand, TransactionCommand,
+    BrokerSelector, Command, ConfigResourceArg, ConsumeCommand, GroupCommand, LinkFaultCommand,
+    ProduceOrStopCommand, Reply, TopicCommand, TransactionCommand,
 };
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction, LessonScriptLine};
 use std::time::{Duration, Instant};
@@ -88,18 +89,12 @@ fn check_setting_limit(cluster: &AttachedCluster, limit: &KeyValueArg) -> Result
 
     for broker in cluster.responding_brokers() {
         let entity = ConfigResourceArg::Broker(BrokerSelector::Ids(vec![broker]));
-        let settings = match cluster
-            .execute_command(Command::Config(ConfigCommand::Describe { entity, all: true }))
-        {
-            Reply::Done { data, .. } => data,
-            Reply::Failed { reason, .. } => {
-                return Err(format!("{needs}, and the value is unknown: {reason}"));
-            }
-        };
+        let settings = cluster
+            .settings(&entity)
+            .map_err(|reason| format!("{needs}, and the value is unknown: {reason}"))?;
 
-        let setting =
-            settings.as_array().into_iter().flatten().find(|setting| setting["name"] == *limit.key);
-        match setting.and_then(|setting| setting["value"].as_str()?.parse::<i64>().ok()) {
+        let setting = settings.into_iter().find(|setting| setting.name == limit.key);
+        match setting.and_then(|setting| setting.value?.parse::<i64>().ok()) {
             Some(value) if value <= highest => {}
             Some(value) => return Err(format!("{needs}, and broker {broker} has {value}")),
             None => return Err(format!("{needs}, and broker {broker} does not report it")),
@@ -173,11 +168,7 @@ impl AttachedLessonHost {
             negated: true,
             broker: *broker,
         };
-        if !self
-            .cluster
-            .execute_command(Command::Expect { predicate: is_follower.clone() })
-            .is_success()
-        {
+        if !self.cluster.check_expectation(&is_follower).holds {
             return None;
         }
         let comparison = match comparison {
@@ -338,12 +329,11 @@ impl LessonHost for AttachedLessonHost {
         let predicate =
             if self.has_load { with_any_record_count(condition) } else { condition.clone() };
         let predicate = self.observable_predicate(&predicate).unwrap_or(predicate);
-        match self.cluster.execute_command(Command::Expect { predicate }) {
-            Reply::Done { text, .. } => {
-                PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }
-            }
-            Reply::Failed { reason, .. } => PredicateResult { holds: false, observed: reason },
-        }
+        self.cluster.check_expectation(&predicate)
+    }
+
+    fn status(&mut self) -> Option<ClusterStatus> {
+        (!self.is_stopped()).then(|| self.cluster.current_status())
     }
 
     fn is_stopped(&self) -> bool {

@@ -4,6 +4,8 @@
 //! Not here: the sequence of a lesson (`play`).
 
 use kafkarium_base::static_config::set_static_config;
+use kafkarium_cluster::execute::read_status;
+use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::racks::Racks;
 use kafkarium_command::{BrokerCommand, ClusterPredicate, Command, Reply, StatusOptions};
@@ -29,6 +31,8 @@ pub trait LessonHost {
     fn elapsed(&self) -> Duration;
     /// Checks a predicate against the cluster's current state.
     fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult;
+    /// What `status` reports; `None` if the cluster cannot be observed.
+    fn status(&mut self) -> Option<ClusterStatus>;
     /// Whether a lesson always has exactly the same output on this host.
     fn is_deterministic(&self) -> bool {
         false
@@ -131,6 +135,10 @@ impl LessonHost for SimTimeline {
 
     fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
         predicate.explain_on(self.world() as &dyn ClusterPredicateValueSource)
+    }
+
+    fn status(&mut self) -> Option<ClusterStatus> {
+        read_status(self, StatusOptions::default()).ok()
     }
 
     fn is_deterministic(&self) -> bool {

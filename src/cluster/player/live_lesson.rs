@@ -7,8 +7,10 @@
 //! (`sim_lesson`).
 
 use crate::{ClusterLesson, LessonHost, LessonSession};
+use kafkarium_cluster::execute::{ClusterCommandHost, read_status};
+use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::predicate::PredicateResult;
-use kafkarium_command::{ClusterPredicate, Command, Reply};
+use kafkarium_command::{ClusterPredicate, Command, Reply, StatusOptions};
 use kafkarium_live::{LiveCluster, LiveLessonDriver};
 use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::lesson_model::Lesson;
@@ -48,13 +50,11 @@ impl LessonHost for LiveLessonHost {
     }
 
     fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        let reply = self.cluster.execute(Command::Expect { predicate: predicate.clone() });
-        match reply {
-            Reply::Done { text, .. } => {
-                PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }
-            }
-            Reply::Failed { reason, .. } => PredicateResult { holds: false, observed: reason },
-        }
+        self.cluster.evaluate(predicate).with_expectation(predicate)
+    }
+
+    fn status(&mut self) -> Option<ClusterStatus> {
+        read_status(&mut self.cluster, StatusOptions::default()).ok()
     }
 }
 

@@ -9,7 +9,7 @@
 
 use super::host::LessonHost;
 use kafkarium_base::format::format_counted_noun;
-use kafkarium_command::{Command, Reply, StatusOptions};
+use kafkarium_command::{Command, Reply};
 use kafkarium_view::lesson_model::{
     Lesson, LessonCommandBlock, LessonSceneElement, LessonScriptAction, LessonScriptLine,
     LessonTextSpan, Paragraph, ShownLessonPart,
@@ -434,16 +434,15 @@ impl LessonPlayer {
 /// The first line of `status`, and the partitions that have a problem. It often explains why a
 /// condition is false. `None` if the host has no status.
 fn read_headline(host: &mut dyn LessonHost) -> Option<String> {
-    let Reply::Done { text, data, .. } = host.execute(Command::Status(StatusOptions::default()))
-    else {
-        return None;
-    };
+    let status = host.status()?;
+    let Some(partitions) = status.partitions else { return Some(status.headline()) };
 
-    let mut parts = vec![text.lines().next()?.to_owned()];
-    for (field, problem) in
-        [("leaderless", "without a leader"), ("under_replicated", "under-replicated")]
-    {
-        if let Some(count @ 1..) = data["partitions"][field].as_u64() {
+    let mut parts = vec![status.headline()];
+    for (count, problem) in [
+        (partitions.leaderless, "without a leader"),
+        (partitions.under_replicated, "under-replicated"),
+    ] {
+        if count > 0 {
             parts.push(format!("{} {problem}", format_counted_noun(count, "partition")));
         }
     }

@@ -97,18 +97,40 @@ impl ReassignmentGoal<'_> {
     }
 }
 
+/// Why no moves can be planned.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PlacementError {
+    #[error("there is no topic {0}")]
+    UnknownTopic(String),
+    #[error("there is no partition {0}")]
+    UnknownPartition(PartitionArg),
+    /// The brokers cannot hold the replicas, for this reason.
+    #[error("{0}")]
+    Impossible(String),
+}
+
 impl ClusterReplicaPlacement {
-    fn topic_partitions(&self, name: &str) -> Result<Vec<&CurrentPartitionPlacement>, String> {
+    fn topic_partitions(
+        &self,
+        name: &str,
+    ) -> Result<Vec<&CurrentPartitionPlacement>, PlacementError> {
         let current: Vec<&CurrentPartitionPlacement> =
             self.partitions.iter().filter(|placed| placed.partition.topic == name).collect();
-        if current.is_empty() { Err(format!("there is no topic {name}")) } else { Ok(current) }
+        if current.is_empty() {
+            Err(PlacementError::UnknownTopic(name.to_owned()))
+        } else {
+            Ok(current)
+        }
     }
 
     /// The moves to a wanted assignment, if any.
     ///
     /// # Errors
     /// Why it is impossible.
-    pub fn plan_moves(&self, goal: &ReassignmentGoal<'_>) -> Result<Vec<PartitionMove>, String> {
+    pub fn plan_moves(
+        &self,
+        goal: &ReassignmentGoal<'_>,
+    ) -> Result<Vec<PartitionMove>, PlacementError> {
         let placed: Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)> = match goal {
             ReassignmentGoal::Spread { topics, over } => {
                 self.plan_even_spread(topics, over.as_deref())?
@@ -126,14 +148,16 @@ impl ClusterReplicaPlacement {
                 if let Some(unknown) =
                     to.iter().find(|id| !self.brokers.contains_key(id) && !holds(id))
                 {
-                    return Err(format!("there is no broker {unknown}"));
+                    return Err(PlacementError::Impossible(format!(
+                        "there is no broker {unknown}"
+                    )));
                 }
                 if let Some((_, twice)) =
                     to.iter().enumerate().find(|(index, id)| to[..*index].contains(id))
                 {
-                    return Err(format!(
+                    return Err(PlacementError::Impossible(format!(
                         "broker {twice} is named twice, but can have only one replica of a partition"
-                    ));
+                    )));
                 }
 
                 partitions
@@ -143,7 +167,7 @@ impl ClusterReplicaPlacement {
                             self.partitions.iter().find(|placed| placed.partition == *named);
                         found
                             .map(|placed| (placed, to.clone()))
-                            .ok_or_else(|| format!("there is no partition {named}"))
+                            .ok_or_else(|| PlacementError::UnknownPartition(named.clone()))
                     })
                     .collect::<Result<_, _>>()?
             }
@@ -157,7 +181,7 @@ impl ClusterReplicaPlacement {
         &self,
         topics: &[String],
         over: Option<&[BrokerId]>,
-    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, String> {
+    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, PlacementError> {
         let mut current: Vec<&CurrentPartitionPlacement> = Vec::new();
         for name in topics {
             current.extend(self.topic_partitions(name)?);
@@ -173,7 +197,7 @@ impl ClusterReplicaPlacement {
             None => self.brokers.keys().copied().collect(),
         };
         if allowed.is_empty() {
-            return Err("no broker runs".to_owned());
+            return Err(PlacementError::Impossible("no broker runs".to_owned()));
         }
 
         let mut balancer = ReplicaBalancer::new(self, &current, allowed);
@@ -183,9 +207,9 @@ impl ClusterReplicaPlacement {
                 let replicas = format_counted_noun(most.replicas.len(), "replica");
                 let brokers = format_counted_noun(balancer.allowed.len(), "broker");
                 let topic = &most.partition.topic;
-                return Err(format!(
+                return Err(PlacementError::Impossible(format!(
                     "{topic} has {replicas} of each partition: {brokers} cannot hold them"
-                ));
+                )));
             }
             balancer.move_to_allowed_brokers();
         }
@@ -201,19 +225,21 @@ impl ClusterReplicaPlacement {
         &self,
         brokers: &[BrokerId],
         only_leaders: bool,
-    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, String> {
+    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, PlacementError> {
         let holds =
             |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
         if let Some(unknown) =
             brokers.iter().find(|id| !self.brokers.contains_key(id) && !holds(id))
         {
-            return Err(format!("there is no broker {unknown}"));
+            return Err(PlacementError::Impossible(format!("there is no broker {unknown}")));
         }
 
         let others: BTreeSet<BrokerId> =
             self.brokers.keys().copied().filter(|id| !brokers.contains(id)).collect();
         if others.is_empty() {
-            return Err("no other broker runs that could take over".to_owned());
+            return Err(PlacementError::Impossible(
+                "no other broker runs that could take over".to_owned(),
+            ));
         }
 
         let all: Vec<&CurrentPartitionPlacement> = self.partitions.iter().collect();
@@ -245,7 +271,7 @@ impl ClusterReplicaPlacement {
         &self,
         topic: &str,
         wanted: usize,
-    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, String> {
+    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, PlacementError> {
         self.topic_partitions(topic)?;
 
         let all: Vec<&CurrentPartitionPlacement> = self.partitions.iter().collect();
@@ -260,7 +286,9 @@ impl ClusterReplicaPlacement {
                 let replicas = format_counted_noun(wanted, "replica");
                 let brokers = format_counted_noun(self.brokers.len(), "broker");
                 let run = if self.brokers.len() == 1 { "runs" } else { "run" };
-                return Err(format!("{replicas} need as many brokers, and {brokers} {run}"));
+                return Err(PlacementError::Impossible(format!(
+                    "{replicas} need as many brokers, and {brokers} {run}"
+                )));
             }
 
             balancer.remove_replicas(index, current, wanted);

@@ -37,7 +37,9 @@ fn layout(racks: &str, partitions: Vec<CurrentPartitionPlacement>) -> ClusterRep
 
 fn plan(layout: &ClusterReplicaPlacement, line: &str) -> Result<Vec<PartitionMove>, String> {
     let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
-    layout.plan_moves(&ReassignmentGoal::from_command(&command).expect("it moves").0)
+    layout
+        .plan_moves(&ReassignmentGoal::from_command(&command).expect("it moves").0)
+        .map_err(|error| error.to_string())
 }
 
 /// The cluster after these moves.

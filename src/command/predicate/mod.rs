@@ -494,6 +494,17 @@ pub struct PredicateResult {
     pub observed: String,
 }
 
+impl PredicateResult {
+    /// If `predicate` does not hold, makes the sentence also name what was expected.
+    #[must_use]
+    pub fn with_expectation(mut self, predicate: &ClusterPredicate) -> PredicateResult {
+        if !self.holds {
+            self.observed = format!("expected {predicate}, but {}", self.observed);
+        }
+        self
+    }
+}
+
 impl ClusterPredicate {
     /// The partition that the condition names, if any.
     pub fn partition(&self) -> Option<&PartitionArg> {

@@ -171,7 +171,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         let text = failure.to_text();
         let cause = match failure {
             JobFailure::UnknownTopic => format!("there is no topic {topic}"),
-            _ if text.starts_with(&format!("{topic}: ")) => text,
+            JobFailure::Consumer(error) if error.resource.as_deref() == Some(topic) => text,
             _ => format!("{topic}: {text}"),
         };
         let (has_progress, detail) = match failure {

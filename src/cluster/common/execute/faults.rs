@@ -16,9 +16,9 @@ use kafkarium_faults::CLIENTS;
 use kafkarium_faults::{Fault, FaultCategory, FaultChange, FaultEdit, FaultId, FaultTarget};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_workload::commands::{
-    ConsumerControlAction, consumer_fault_reply, format_unknown_consumer,
+    ConsumerControlAction, consumer_fault_json, consumer_fault_reply, format_unknown_consumer,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// The most active `drop next` and `fail` commands. Each message is compared with all of them.
@@ -164,26 +164,38 @@ pub(super) fn edit_reply(
     command: &Command,
     edits: &[FaultEdit],
 ) -> Reply {
-    match command {
+    let text = match command {
         Command::Disk(_) | Command::Clock(_) | Command::Cert(_) => {
-            let ids: Vec<BrokerId> =
-                edits.iter().flat_map(|edit| edit.target().brokers()).collect();
-            Reply::success_with_data(format_done_on(host, &ids), brokers_json(&ids))
+            format_done_on(host, &edited_brokers(edits))
         }
         Command::ClientFault(ClientFaultCommand::Fail(args)) if args.error.is_none() => {
-            Reply::success(format!("{} gets no injected error.", args.api.name()))
+            format!("{} gets no injected error.", args.api.name())
         }
-        Command::Consume(command) => consumer_fault_reply(command),
-        Command::ClientFault(_) | Command::Drop(_) => {
-            Reply::success(format!("`{command}` is set."))
-        }
+        Command::Consume(command) => return consumer_fault_reply(command),
+        Command::ClientFault(_) | Command::Drop(_) => format!("`{command}` is set."),
         Command::Link(link @ LinkFaultCommand::Delay { .. }) => {
             let warning = round_trip_warning(host, &link.link_selector().directed_links())
                 .unwrap_or_default();
-            Reply::success(format!("`{command}` is done.{warning}"))
+            format!("`{command}` is done.{warning}")
         }
-        _ => Reply::success(format!("`{command}` is done.")),
+        _ => format!("`{command}` is done."),
+    };
+    Reply::success_with_data(text, edit_json(command, edits))
+}
+
+/// The JSON in the reply to a command that edits faults, and to its `undo`.
+pub(super) fn edit_json(command: &Command, edits: &[FaultEdit]) -> Value {
+    match command {
+        Command::Disk(_) | Command::Clock(_) | Command::Cert(_) => {
+            brokers_json(&edited_brokers(edits))
+        }
+        Command::Consume(command) => consumer_fault_json(command),
+        _ => Value::Null,
     }
+}
+
+fn edited_brokers(edits: &[FaultEdit]) -> Vec<BrokerId> {
+    edits.iter().flat_map(|edit| edit.target().brokers()).collect()
 }
 
 /// A sentence if the requests of the quorum time out on one of these links. Our timeouts are

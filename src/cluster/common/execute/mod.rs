@@ -347,7 +347,9 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
             faults::remove_faults_of_ended_consumers(host).map(|()| reply)
         }
         Command::Wait { predicate, within } => Ok(execute_wait(host, predicate, *within)),
-        Command::Expect { predicate } => Ok(execute_expect(host, predicate)),
+        Command::Expect { predicate } => {
+            Ok(host.evaluate(predicate).with_expectation(predicate).into())
+        }
         Command::Status(options) => read_status(host, *options).map(Reply::from),
         Command::Pipelines { name, tapping } => {
             let graph = host.pipeline_graph(name.as_deref());
@@ -501,14 +503,6 @@ pub fn required_report_scope(predicate: &ClusterPredicate) -> ClusterReportScope
             ClusterReportScope { groups, ..ClusterReportScope::BROKERS }
         }
     }
-}
-
-fn execute_expect(host: &mut impl ClusterCommandHost, predicate: &ClusterPredicate) -> Reply {
-    let PredicateResult { holds, observed } = host.evaluate(predicate);
-    if holds {
-        return Reply::success_with_data(format!("{observed}."), json!({ "seen": observed }));
-    }
-    Reply::failed(format!("expected {predicate}, but {observed}"))
 }
 
 /// Checks that each id is a broker's, or stands for the clients.

@@ -1,6 +1,6 @@
 //! Records what `undo` can revert, and executes `undo`.
 
-use super::faults::{apply_change, edit_reply, execute_edits};
+use super::faults::{apply_change, edit_json, edit_reply, execute_edits};
 use super::{
     BrokerProcessRunState, ClusterCommandHost, CommandError, CommandResult, FaultEvent, execute,
 };
@@ -108,7 +108,7 @@ fn revert(
         let brokers = entry.fault.brokers();
         host.report_fault_event(FaultEvent::Began { category, text, brokers, ids: vec![entry.id] });
     }
-    Ok(undone_reply(host, command))
+    Ok(undone_reply(command))
 }
 
 /// Executes `undo FAULT`, where `words` are the command of an active fault.
@@ -138,16 +138,13 @@ pub(super) fn undo_fault(
 
     execute_edits(host, undo, &edits)?;
     host.with_undo_stack(|stack| stack.forget_healed(&edits));
-    Ok(undone_reply(host, &command))
+    Ok(undone_reply(&command))
 }
 
 /// The reply has the JSON of the reverted command.
-fn undone_reply(host: &mut impl ClusterCommandHost, command: &Command) -> Reply {
-    let mut reply = edit_reply(host, command, &fault_edits(command).unwrap_or_default());
-    if let Reply::Done { text, .. } = &mut reply {
-        *text = format!("`{command}` is undone.");
-    }
-    reply
+fn undone_reply(command: &Command) -> Reply {
+    let data = edit_json(command, &fault_edits(command).unwrap_or_default());
+    Reply::success_with_data(format!("`{command}` is undone."), data)
 }
 
 /// Puts a command before its reply.

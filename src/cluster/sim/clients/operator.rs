@@ -9,6 +9,7 @@
 //! Not here: the producers of its topics (`run/clients`).
 
 use kafkarium_admin::runner::NonBlockingAdminClient;
+use kafkarium_admin::{AdminOutcome, TopicEffect};
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
@@ -155,13 +156,13 @@ impl SimAdminClient {
     ) {
         let Some(admin) = self.admin.take_if(|admin| admin.reply.is_some()) else { return };
         self.last_call = admin.next_request_id();
-        let Some(reply) = &admin.reply else { return };
+        let Some(AdminOutcome { reply, topic_effect }) = &admin.reply else { return };
         let message = match reply {
             Reply::Done { text, .. } => text,
             Reply::Failed { reason, .. } => reason,
         };
         trace(format_args!("`{}`: {message}", admin.operation()));
-        self.record_reply(admin.operation(), reply);
+        self.record_log_start(admin.operation(), *topic_effect);
         let pause_ms = match &mut self.final_commands {
             None if now < self.config.until => self.rng.next_between(1, self.config.pause_ms),
             Some(commands) if reply.is_success() && commands.front() == Some(admin.operation()) => {
@@ -206,14 +207,12 @@ impl SimAdminClient {
         commands
     }
 
-    fn record_reply(&mut self, command: &Command, reply: &Reply) {
-        if let (
-            Command::Topic(TopicCommand::DeleteRecords { target, .. }),
-            Reply::Done { data, .. },
-        ) = (command, reply)
+    fn record_log_start(&mut self, command: &Command, effect: Option<TopicEffect>) {
+        if let Command::Topic(TopicCommand::DeleteRecords { target, .. }) = command
+            && let Some(TopicEffect::RecordsDeleted { log_start_offset }) = effect
         {
             let (known_start, _) = self.starts.entry(target.partition.clone()).or_default();
-            *known_start = data["log_start_offset"].as_i64().unwrap_or(0).max(*known_start);
+            *known_start = log_start_offset.max(*known_start);
         }
     }
 

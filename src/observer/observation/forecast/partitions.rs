@@ -286,7 +286,7 @@ impl Forecaster<'_> {
         let placement = self.cluster_placement();
         let plan = match placement.plan_moves(&request) {
             Ok(moves) => ReassignmentPlan::new(moves, moving).with_detected_obstacles(&placement),
-            Err(reason) => return rejection_effect(&reason),
+            Err(error) => return rejection_effect(&error.to_string()),
         };
         let severity = if plan.new_replica_count() == 0 {
             CommandEffectSeverity::Harmless

@@ -1,0 +1,35 @@
+//! The outcome of a command, for callers that both show its reply and act on what it has done.
+
+use kafkarium_command::Reply;
+use kafkarium_protocol::ids::TopicId;
+
+/// The reply of a command, with the values that a caller may decide by.
+#[derive(Debug, Clone)]
+pub struct AdminOutcome {
+    pub reply: Reply,
+    /// Set after a successful `topic create` or `topic delete-records`.
+    pub topic_effect: Option<TopicEffect>,
+}
+
+/// What a command has done to a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TopicEffect {
+    /// The topic is new. Clusters before Kafka 2.8 return no id.
+    Created { id: Option<TopicId> },
+    /// `topic create --if-not-exists` has found the topic, and changed nothing.
+    AlreadyExisted,
+    /// The partition now begins at this offset.
+    RecordsDeleted { log_start_offset: i64 },
+}
+
+impl AdminOutcome {
+    pub(crate) fn with_effect(effect: TopicEffect, result: impl Into<Reply>) -> AdminOutcome {
+        AdminOutcome { reply: result.into(), topic_effect: Some(effect) }
+    }
+}
+
+impl From<Reply> for AdminOutcome {
+    fn from(reply: Reply) -> AdminOutcome {
+        AdminOutcome { reply, topic_effect: None }
+    }
+}
