@@ -150,6 +150,7 @@ impl RandomUser {
                 .filter(|name| with_internal || !name.is_internal());
             self.partition = self.rng.choose(&Vec::from_iter(names)).cloned();
         }
+
         let group =
             self.rng.choose(&Vec::from_iter(truth.groups.keys())).map(|name| Arc::clone(name));
         let subjects = [
@@ -169,6 +170,7 @@ impl RandomUser {
             ViewRequest { explain, selected: self.partition.clone(), ..self.choose_screen(group) };
     }
 
+    /// The request of a random screen, with the selected partition or `group`.
     fn choose_screen(&mut self, group: Option<Arc<str>>) -> ViewRequest {
         let mut request = ViewRequest {
             row_count: 0,
@@ -183,6 +185,7 @@ impl RandomUser {
                 to,
             })
         };
+
         match self.rng.next_below(10) {
             0..=3 => {
                 let orders = [
@@ -218,6 +221,7 @@ impl RandomUser {
                 request.quorum = self.rng.chance(1, 2);
             }
         }
+
         request
     }
 }

@@ -6,9 +6,12 @@
 //! Not here: the findings that are missing (`omissions`), and remedies (`predictions`).
 
 use super::SOUND;
+use super::conditions::{
+    has_unreadable, is_leaderless, is_out_of_service, is_silent, is_stale_leader,
+    may_get_no_answer_from_controller, may_stall,
+};
 use super::history::PastElection;
 use super::judge::{Judge, is_true_count};
-use super::replicas::is_silent;
 use super::truth::{PartitionTruth, Truth};
 use kafkarium_engine::observe::{EventKind, PartitionElectionReason};
 use kafkarium_faults::{BrokerExit, CLIENTS};
@@ -26,6 +29,8 @@ const THROTTLE_SHOWN_MS: u64 = 15_000;
 const TRANSACTION_PRECISION_MS: u64 = 1_000;
 
 impl Judge<'_> {
+    /// Records a verdict on each finding. Its problem, its cause and its diagnosis all have to be
+    /// true.
     pub(super) fn judge_findings(&mut self, findings: &[Finding]) {
         let at_ms = self.now().at_ms;
         for finding in findings {
@@ -54,9 +59,11 @@ impl Judge<'_> {
         }
     }
 
+    /// Whether the problem that a finding reports has existed within the tolerance.
     fn is_true_problem(&self, finding: &Finding) -> bool {
         let lately = self.lately();
         let is_hosted = self.tolerances.is_hosted;
+
         match &finding.problem {
             Problem::NoResponse | Problem::NoBroker { .. } => self.had_no_broker(),
             // The rules of the simulator end a run that breaks one, so only a planted bug gets this
@@ -122,19 +129,13 @@ impl Judge<'_> {
             Problem::NoCoordinator(groups) => self.lacked_coordinator(lately, &groups.group),
             Problem::CommitBeyondLogEnd(commit) => self.is_true_commit_beyond_log_end(commit),
             Problem::OpenTransaction(long) => lately.any(|truth| {
-                let open_ms = truth.transactions.get(&long.id).map(|open| {
-                    (self.now().at_ms - open.since_ms)
-                        .max(self.now().at_ms.saturating_add_signed(-open.stamped_since_ms))
-                });
-                open_ms
-                    .is_some_and(|open_ms| open_ms + TRANSACTION_PRECISION_MS >= long.open.for_ms)
+                let Some(open) = truth.transactions.get(&long.id) else { return false };
+                let now_ms = self.now().at_ms;
+                let true_age_ms = now_ms - open.since_ms;
+                let stamped_age_ms = now_ms.saturating_add_signed(-open.stamped_since_ms);
+                true_age_ms.max(stamped_age_ms) + TRANSACTION_PRECISION_MS >= long.open.for_ms
             }),
-            Problem::Throttled(throttled) => {
-                let is_meant = |kind: &_| matches!(kind, EventKind::ClientThrottled { client_id, .. } if **client_id == *throttled.client);
-                let period = self.history.last(THROTTLE_SHOWN_MS + self.tolerances.finding_ms);
-                period.any(Truth::has_quotas)
-                    && self.history.events.iter().any(|event| is_meant(&event.kind))
-            }
+            Problem::Throttled(throttled) => self.was_throttled(&throttled.client),
             Problem::Bottleneck { bottleneck, groups } => {
                 let share = bottleneck.waits.div_ceil(groups.len().max(1) as u64);
                 groups.iter().any(|group| self.has_waiting_records(group, share))
@@ -171,6 +172,17 @@ impl Judge<'_> {
         }
     }
 
+    /// Whether a broker has throttled a client, and quotas were set in the period of the finding.
+    fn was_throttled(&self, client: &str) -> bool {
+        let period = self.history.last(THROTTLE_SHOWN_MS + self.tolerances.finding_ms);
+        period.any(Truth::has_quotas)
+            && self.history.events.iter().any(|event| match &event.kind {
+                EventKind::ClientThrottled { client_id, .. } => **client_id == *client,
+                _ => false,
+            })
+    }
+
+    /// Whether each broker was out of the console's reach at some time within the tolerance.
     pub(super) fn had_no_broker(&self) -> bool {
         self.now().brokers().all(|id| self.lately().any(|truth| !truth.is_observable(id)))
     }
@@ -218,6 +230,7 @@ impl Judge<'_> {
         };
         let is_bare_majority =
             shown.voters.checked_sub(shown.missing.len()) == Some(shown.voters / 2 + 1);
+
         let lately = self.lately();
         is_bare_majority
             && lately.any(|truth| {
@@ -233,6 +246,8 @@ impl Judge<'_> {
         id.map_or(&[], |id| self.history.elections(id))
     }
 
+    /// Whether the broker has won an unclean election, with a log that lacked at least the offsets
+    /// that are shown as lost.
     fn is_true_unclean_election(&self, shown: &UncleanElection, is_certain: bool) -> bool {
         let mut won = self
             .elections_of(&shown.name)
@@ -252,6 +267,7 @@ impl Judge<'_> {
                 .samples()
                 .filter_map(|truth| truth.high_watermark(truth.partition_id(&shown.name)?));
             let committed = committed.map(|range| *range.end()).max().unwrap_or(0);
+
             let is_shorter = |partition: PartitionTruth<'_>| {
                 let lacks = |end: i64| (committed - end).max(0).unsigned_abs();
                 partition
@@ -292,6 +308,7 @@ impl Judge<'_> {
         else {
             return false;
         };
+
         self.history.batches_at(id, lost.first_offset).any(|batch| {
             let later = || {
                 self.history
@@ -304,6 +321,7 @@ impl Judge<'_> {
             let replaced_ms = later().next().map_or(u64::MAX, |election| election.at_ms);
             let has_died =
                 exits().any(|exit| exit.node == batch.leader && exit.at_ms <= replaced_ms);
+
             match &*lost.rule {
                 "a leader was elected out of sync" => {
                     has_election(PartitionElectionReason::Unclean)
@@ -332,6 +350,7 @@ impl Judge<'_> {
         }
     }
 
+    /// Whether a suspect has had a fault that fits the cause.
     pub(super) fn is_at_fault(&self, suspect: &FaultSuspect, cause: DiagnosisCause) -> bool {
         let lately = self.lately();
         let has_faulty_disk =
@@ -345,6 +364,7 @@ impl Judge<'_> {
                         .is_some_and(|leader| brokers.may_answer(partition.truth, leader))
             })
         };
+
         match *suspect {
             FaultSuspect::Broker { broker } if cause == DiagnosisCause::CatchingUp => {
                 is_behind(broker)
@@ -394,51 +414,4 @@ impl Judge<'_> {
             error.key.kind.meaning().cause == cause && is_meant
         })
     }
-}
-
-pub(super) fn is_leaderless(partition: PartitionTruth<'_>) -> bool {
-    partition.observable_leader().is_none()
-}
-
-pub(super) fn has_uncommitted(partition: PartitionTruth<'_>) -> bool {
-    partition.pending_high_watermark().is_some()
-}
-
-/// Whether writes wait in the leader's log. A client may also have asked a leader that does not
-/// know of its successor.
-pub(super) fn may_stall(partition: PartitionTruth<'_>) -> bool {
-    let PartitionTruth { truth, id, leader, .. } = partition;
-    let suspended =
-        leader.filter(|leader| !truth.runs(*leader)).and_then(|leader| partition.replica(leader));
-    has_uncommitted(partition)
-        || suspended
-            .zip(truth.high_watermark(id))
-            .is_some_and(|(log, committed)| log.peak_end > *committed.start())
-        || (!truth.is_hosted
-            && truth.acting_leaders(id).any(|leader| leader.log_end > leader.high_watermark))
-}
-
-pub(super) fn has_unreadable(partition: PartitionTruth<'_>) -> bool {
-    has_uncommitted(partition) && partition.is_below_min_isr()
-}
-
-/// Whether a broker acts as the leader although the metadata has another.
-pub(super) fn is_stale_leader(partition: PartitionTruth<'_>, broker: BrokerId) -> bool {
-    partition.acts_as_leader(broker) && partition.leader != Some(broker)
-}
-
-/// Whether a node is down, starts, stops or is fenced.
-pub(super) fn is_out_of_service(truth: &Truth, id: BrokerId) -> bool {
-    let serves = truth.node_is(id, |node| node.serves && !node.is_stopping)
-        && !truth.fencing(id).any(|fenced| fenced);
-    !truth.runs(id) || (!serves && truth.node_is(id, |node| !node.is_dedicated_controller))
-}
-
-/// Whether a request for the state of the quorum can fail. The console sends it to any broker that
-/// answers.
-pub(super) fn may_get_no_answer_from_controller(truth: &Truth) -> bool {
-    let is_cut_off = |controller| {
-        truth.brokers().any(|id| truth.is_observable(id) && truth.is_link_faulty(id, controller))
-    };
-    !truth.reaches_controller() || truth.controller.is_some_and(is_cut_off)
 }

@@ -1,8 +1,8 @@
 //! Judges what a console shows of groups: their members, their lag and its age, and the findings
 //! about them.
 
+use super::conditions::{has_uncommitted, is_leaderless};
 use super::console::ConsoleOutput;
-use super::findings::{has_uncommitted, is_leaderless};
 use super::history::{LagBounds, Period};
 use super::judge::Judge;
 use super::truth::{GroupTruth, PartitionTruth, Truth};
@@ -78,6 +78,7 @@ impl Truth {
             names
                 .all(|name| self.must_be(&name, |one| !is_leaderless(one) && !has_uncommitted(one)))
         };
+
         self.group_is(name, |group| {
             // A coordinator returns only the offsets that are committed in its own partition.
             let is_committed = self.is_hosted
@@ -102,12 +103,15 @@ impl PartitionTruth<'_> {
 }
 
 impl Judge<'_> {
+    /// Judges the rows, summaries and details of groups, and requires a row for each group whose
+    /// coordinator is known.
     pub(super) fn judge_groups(&mut self, output: &ConsoleOutput) {
         let view = &output.view;
         let summaries = view.group_summaries.iter().flat_map(|groups| &groups.rows);
         let listed = view.groups.iter().flat_map(|groups| &groups.rows);
         let rows: Vec<&GroupRow> =
             listed.chain(summaries.clone().map(|summary| &summary.row)).collect();
+
         if output.request.groups.is_some() || output.request.group_summaries.is_some() {
             for name in self.now().groups.keys() {
                 let is_listed = rows.iter().any(|row| row.name == *name);
@@ -117,26 +121,28 @@ impl Judge<'_> {
             }
         }
 
-        rows.into_iter().for_each(|row| self.judge_group_row(row));
+        for row in rows {
+            self.judge_group_state(row);
+            self.judge_member_count(row);
+            self.judge_group_lag(row);
+        }
+
         for summary in summaries {
             let name = &summary.row.name;
             if let age @ (Measured::Current(_) | Measured::AtLeast(_) | Measured::AtMost(_)) =
                 summary.age_ms
             {
-                self.check(
-                    "age of a lag",
-                    name,
-                    age,
-                    self.was_age(name, None, age, summary.row.state == GroupState::NoCoordinator),
-                );
+                let is_old = summary.row.state == GroupState::NoCoordinator;
+                self.check("age of a lag", name, age, self.was_age(name, None, age, is_old));
             }
         }
+
         if let Some(detail) = view.groups.as_ref().and_then(|groups| groups.detail.as_ref()) {
             self.judge_group_detail(detail);
         }
     }
 
-    fn judge_group_row(&mut self, row: &GroupRow) {
+    fn judge_group_state(&mut self, row: &GroupRow) {
         let name = &row.name;
         let period = self.just_now();
         let has_state = |group: &GroupTruth| match row.state {
@@ -148,38 +154,42 @@ impl Judge<'_> {
             | GroupState::Assigning
             | GroupState::Reconciling => !group.is_stable,
         };
+
         // Without its members, the state is dimmed as the last known one.
         let described = if row.members.value().is_some() { period } else { self.ever() };
-        self.check(
-            "group state",
-            name,
-            row.state,
-            described.any(|truth| truth.group_is(name, has_state)),
-        );
+        let is_true = described.any(|truth| truth.group_is(name, has_state));
+        self.check("group state", name, row.state, is_true);
+    }
+
+    fn judge_member_count(&mut self, row: &GroupRow) {
+        let Some(members) = row.members.value() else { return };
+
+        let count = |truth: &Truth| {
+            let group = truth.groups.get(&row.name)?;
+            let sampled = i64::try_from(group.members).ok()?;
+            // Members join and leave a rebalance between two samples, without an event.
+            let unseen = if group.is_stable || sampled == 0 { 0 } else { JOINING_MAX };
+            Some(sampled..=sampled + unseen)
+        };
 
         // Beside the mark of a missing coordinator, the members are the last known ones.
-        if let Some(members) = row.members.value() {
-            let period = if row.state == GroupState::NoCoordinator { self.ever() } else { period };
-            let count = |truth: &Truth| {
-                let group = truth.groups.get(name)?;
-                let sampled = i64::try_from(group.members).ok()?;
-                // Members join and leave a rebalance between two samples, without an event.
-                Some(
-                    sampled..=if group.is_stable || sampled == 0 {
-                        sampled
-                    } else {
-                        sampled + JOINING_MAX
-                    },
-                )
-            };
-            let is_true = period.spans(members.try_into().unwrap_or(i64::MAX), count);
-            self.check("members of a group", name, members, is_true);
-        }
+        let period =
+            if row.state == GroupState::NoCoordinator { self.ever() } else { self.just_now() };
+        let is_true = period.spans(members.try_into().unwrap_or(i64::MAX), count);
+        self.check("members of a group", &row.name, members, is_true);
+    }
+
+    /// Requires a lag that can be observed, and judges the shown one in the period that its mark
+    /// claims.
+    fn judge_group_lag(&mut self, row: &GroupRow) {
+        let name = &row.name;
+        let period = self.just_now();
 
         let has_lag = matches!(row.lag, Measured::Current(_) | Measured::AtLeast(_));
         self.require("missing lag of a group", name, has_lag, |truth| {
             truth.is_lag_observable(name)
         });
+
         let is_true = match row.lag {
             Measured::Old { value, age_ms } => {
                 let measured_ms =
@@ -226,10 +236,12 @@ impl Judge<'_> {
         // the deletion of an offset.
         let positions = self.now().groups.get(name).map(|group| &group.positions);
         let to_present_ends = |truth: &Truth| {
-            self.now()
-                .lag_from(&truth.groups.get(name)?.positions)
-                .filter(|_| !self.tolerances.is_hosted)
+            if self.tolerances.is_hosted {
+                return None;
+            }
+            self.now().lag_from(&truth.groups.get(name)?.positions)
         };
+
         let bounds = |truth: &Truth| {
             [
                 truth.group_lag(name),
@@ -261,6 +273,7 @@ impl Judge<'_> {
             self.ever()
                 .any(|truth| truth.group_is(name, |group| group.positions.contains_key(&one.id)))
         };
+
         self.now().partition_names().iter().any(|partition| {
             let is_needed = self.now().may_be(partition, is_read)
                 || (is_share_group && *partition.topic == *SHARE_TOPIC);
@@ -277,19 +290,18 @@ impl Judge<'_> {
         })
     }
 
+    /// Judges the committed offset, the lag and its age in each partition of the selected group.
     fn judge_group_detail(&mut self, detail: &GroupDetail) {
         let is_old = detail.state == GroupState::NoCoordinator;
         let period = if is_old { self.ever() } else { self.just_now() };
+
         for partition in &detail.partitions {
             let subject = format!("{} in {}", detail.name, partition.name);
             let position = |truth: &Truth| {
-                truth
-                    .groups
-                    .get(&detail.name)?
-                    .positions
-                    .get(&truth.partition_id(&partition.name)?)
-                    .cloned()
+                let id = truth.partition_id(&partition.name)?;
+                truth.groups.get(&detail.name)?.positions.get(&id).cloned()
             };
+
             if let Some(committed) = partition.committed {
                 self.check(
                     "committed offset",
@@ -298,6 +310,7 @@ impl Judge<'_> {
                     period.spans(committed, position),
                 );
             }
+
             if let Some(lag) = partition.lag().value() {
                 let is_end_last_known = partition.end.current().is_none();
                 let bounds = |truth: &Truth| {
@@ -320,6 +333,7 @@ impl Judge<'_> {
                     has_true_mark && period.spans_lag(lag, bounds),
                 );
             }
+
             if partition.age_ms.value().is_some() {
                 let age = partition.age_ms;
                 let is_true = self.was_age(
@@ -355,27 +369,25 @@ impl Judge<'_> {
         let bounds = |truth: &Truth| {
             let mut least_ms = 0;
             let mut most_ms = 0;
-            for (id, position) in truth
-                .groups
-                .get(name)?
-                .positions
-                .iter()
-                .filter(|(id, _)| only.is_none_or(|only| only == **id))
-            {
+            for (id, position) in &truth.groups.get(name)?.positions {
+                if only.is_some_and(|only| only != *id) {
+                    continue;
+                }
+
                 let latest = if is_old { self.now() } else { truth };
-                if [truth, latest].iter().any(|one| {
-                    one.high_watermark(*id).is_some_and(|end| end.end() > position.start())
-                }) {
+                let has_lag = |sample: &Truth| {
+                    sample.high_watermark(*id).is_some_and(|end| end.end() > position.start())
+                };
+                if has_lag(truth) || has_lag(latest) {
                     let first_arrival_ms = arrival_ms(*id, *position.start());
                     most_ms = most_ms.max(latest.at_ms.saturating_sub(*first_arrival_ms.start()));
                     let last_arrival_ms = arrival_ms(*id, *position.end());
                     least_ms = least_ms.max(truth.at_ms.saturating_sub(*last_arrival_ms.end()));
                 }
             }
-            Some(
-                least_ms.saturating_sub(AGE_STEP_MS).cast_signed()
-                    ..=(most_ms + AGE_STEP_MS).cast_signed(),
-            )
+
+            let least_ms = least_ms.saturating_sub(AGE_STEP_MS);
+            Some(least_ms.cast_signed()..=(most_ms + AGE_STEP_MS).cast_signed())
         };
 
         // An age is computed from a history, as a finding is.
@@ -402,16 +414,17 @@ impl Judge<'_> {
         let GroupLagDiagnosis { group, lag: shown, age_ms, .. } = lagging;
         let lag = shown.value().unwrap_or(0);
         let is_last_known = shown.current().is_none();
-        let is_true = match is_last_known {
-            true => {
-                let has_reason = !self.tolerances.is_hosted
-                    || self.lacked_coordinator(self.lately(), group)
-                    || self.lacked_high_watermark(group);
-                has_reason && self.was_lag(self.ever(), group, lag)
-            }
-            false => self.was_lag(self.lately(), group, lag),
+
+        let is_true = if is_last_known {
+            let has_reason = !self.tolerances.is_hosted
+                || self.lacked_coordinator(self.lately(), group)
+                || self.lacked_high_watermark(group);
+            has_reason && self.was_lag(self.ever(), group, lag)
+        } else {
+            self.was_lag(self.lately(), group, lag)
         };
         self.check("lag in a finding", group, shown, is_true);
+
         if age_ms.value().is_some() {
             self.check(
                 "age in a finding",
@@ -431,11 +444,13 @@ impl Judge<'_> {
         if diagnosis.is_certain { verdicts.all(|slows| slows) } else { verdicts.any(|slows| slows) }
     }
 
+    /// Whether a suspect has lately been in the state that the cause of a group's lag describes.
     fn slows_group(&self, name: &str, suspect: &FaultSuspect, cause: DiagnosisCause) -> bool {
         let lately = self.lately();
         let was = |period: Period<'_>, holds: &dyn Fn(&Truth, &GroupTruth) -> bool| {
             period.any(|truth| truth.group_is(name, |group| holds(truth, group)))
         };
+
         match (suspect, cause) {
             (FaultSuspect::Quota { .. }, _) => lately.any(Truth::has_quotas),
             (FaultSuspect::Transaction { .. }, _) => was(lately, &|truth, group| {
@@ -493,9 +508,12 @@ impl Judge<'_> {
         })
     }
 
+    /// Whether the group's committed offset was beyond the end of the log, and both shown offsets
+    /// were true.
     pub(super) fn is_true_commit_beyond_log_end(&self, shown: &CommitBeyondLogEnd) -> bool {
         let committed =
             |one: PartitionTruth<'_>| one.committed_by(&shown.group).map(|offset| offset..=offset);
+
         // It is the end of the leader that the console shows. That one may have been replaced
         // lately, and append without knowing it.
         let states = self.lately().samples().flat_map(|truth| truth.partition(&shown.partition));
@@ -505,6 +523,7 @@ impl Judge<'_> {
             let logs = leaders.iter().filter(leads).filter_map(|id| one.replica(*id));
             logs.map(|log| log.log_end..=log.peak_end).collect()
         };
+
         self.was(&shown.partition, |one| one.has_commit_beyond_end(&shown.group))
             && self.lately().spans(shown.committed, |truth| {
                 truth.partition(&shown.partition).into_iter().filter_map(committed)

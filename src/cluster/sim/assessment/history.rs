@@ -3,7 +3,7 @@
 //! Invariant: it uses nothing of the observer or the assessment. A run is short, so it keeps every
 //! sample.
 
-use super::truth::{ProgressSinceSample, Truth, newest_metadata};
+use super::truth::{ProgressSinceSample, Truth, hull, newest_metadata};
 use crate::world::{SimProcessState, World};
 use kafkarium_cluster::ack_audit::compacted_end;
 use kafkarium_engine::io::LogReader;
@@ -96,11 +96,14 @@ impl<'a> Period<'a> {
     {
         let mut has_lower = false;
         let mut has_higher = false;
-        self.samples().flat_map(bounds).any(|range| {
+        for range in self.samples().flat_map(bounds) {
             has_lower |= *range.start() <= shown;
             has_higher |= *range.end() >= shown;
-            has_lower && has_higher
-        })
+            if has_lower && has_higher {
+                return true;
+            }
+        }
+        false
     }
 
     /// Whether a lag is the distance from a true position to a true end. A client reads the two
@@ -111,16 +114,23 @@ impl<'a> Period<'a> {
     {
         let shown = shown.cast_signed();
         let mut widest: Option<LagBounds> = None;
-        self.samples().flat_map(bounds).any(|next| {
-            let all = widest.take().map_or(next.clone(), |known| LagBounds {
-                position: hull(&known.position, &next.position),
-                end: hull(&known.end, &next.end),
-            });
+        for next in self.samples().flat_map(bounds) {
+            let all = match widest {
+                Some(known) => LagBounds {
+                    position: hull(&known.position, &next.position),
+                    end: hull(&known.end, &next.end),
+                },
+                None => next,
+            };
+
             let least = all.end.start() - all.position.end();
             let most = all.end.end() - all.position.start();
+            if (least..=most.max(0)).contains(&shown) {
+                return true;
+            }
             widest = Some(all);
-            (least..=most.max(0)).contains(&shown)
-        })
+        }
+        false
     }
 }
 
@@ -131,16 +141,12 @@ pub(super) struct LagBounds {
     pub(super) end: RangeInclusive<i64>,
 }
 
-/// The smallest range that has both.
-pub(super) fn hull(one: &RangeInclusive<i64>, other: &RangeInclusive<i64>) -> RangeInclusive<i64> {
-    *one.start().min(other.start())..=*one.end().max(other.end())
-}
-
 impl RunHistory {
     /// Notes an event of a broker.
     pub(super) fn on_event(&mut self, at_ms: u64, event: &BrokerEvent) {
         let reporter = event.id.broker;
         self.progress.on_event(at_ms, reporter, &event.kind);
+
         match event.kind {
             EventKind::Appended { partition, first, last, crc, leader_epoch, .. } => {
                 let record_count = last.abs_diff(first) + 1;
@@ -164,6 +170,7 @@ impl RunHistory {
             }
             _ => {}
         }
+
         if event.kind.is_state_change() {
             self.events.push(PastEvent { at_ms, reporter, kind: event.kind.clone() });
         }
@@ -186,13 +193,14 @@ impl RunHistory {
         for (id, _, state) in newest_metadata(world).iter().flat_map(|image| image.partitions()) {
             let Some(leader) = state.leader else { continue };
             let Some(log) = world.nodes[&leader].disk.partition_log(id) else { continue };
+
             let known = self.appended.entry(id).or_default();
             for header in log.batches_from(log.start_offset).map(|batch| &batch.header) {
                 let BatchHeader { base_offset: offset, crc, leader_epoch, .. } = *header;
-                if !known
+                let is_known = known
                     .iter()
-                    .any(|batch| (batch.offset, batch.leader_epoch) == (offset, leader_epoch))
-                {
+                    .any(|batch| batch.offset == offset && batch.leader_epoch == leader_epoch);
+                if !is_known {
                     let record_count = header.last_offset().abs_diff(offset) + 1;
                     known.push(AppendedBatch {
                         at_ms: world.now.as_millis(),
@@ -210,6 +218,7 @@ impl RunHistory {
     /// Notes what is true now. `is_hosted`: the console needs no link to observe the cluster.
     pub(super) fn sample(&mut self, world: &World, is_hosted: bool) {
         let truth = Truth::read(world, self.samples.last(), &self.progress, is_hosted);
+
         for (id, before) in self.samples.last().iter().flat_map(|previous| &previous.nodes) {
             let node = &world.nodes[id];
             let has_ended =
@@ -218,6 +227,7 @@ impl RunHistory {
                 self.exits.push(PastExit { at_ms: truth.at_ms, node: *id, how: node.last_exit });
             }
         }
+
         truth.add_last_records(&mut self.samples, &self.progress);
         self.samples.push(truth);
         self.progress.on_sample();
@@ -296,6 +306,7 @@ impl RunHistory {
                     .chain(one.acked_by_leader.iter().copied())
             })
             .collect();
+
         let mut least = 0;
         let mut most = 0;
         for (id, batches) in &self.appended {
@@ -307,6 +318,7 @@ impl RunHistory {
             };
             let cleaned: BTreeSet<_> =
                 batches.iter().filter(may_keep).map(|batch| (batch.offset, batch.crc)).collect();
+
             for batch in batches {
                 let key = (batch.offset, batch.crc);
                 if leader.as_ref().is_some_and(|log| log.stored.contains(&key)) {
@@ -350,10 +362,12 @@ fn leader_batches(world: &World, id: PartitionId) -> Option<LeaderBatches> {
     let led = node.broker.as_ref()?.leader_log_cleanup_progress(id)?;
     let log = node.broker.as_ref()?.replica_manager().partition_log(id)?;
     let clean_end = compacted_end(node.broker.as_ref()?, id)?;
+
     let mut stored = BTreeSet::new();
     let scanned = node.disk.scan_headers(led.log, log.start_offset(), &mut |header| {
         stored.insert((header.base_offset, header.crc));
         ControlFlow::Continue(())
     });
-    scanned.ok().map(|_| LeaderBatches { clean_end, epoch: log.epochs().last(), stored })
+    scanned.ok()?;
+    Some(LeaderBatches { clean_end, epoch: log.epochs().last(), stored })
 }

@@ -4,9 +4,9 @@
 //! Invariants: a console has one tolerance for its findings and one for its values, whatever their
 //! kind. Values are compared, never texts.
 
+use super::conditions::is_silent;
 use super::console::ConsoleOutput;
 use super::history::{Period, RunHistory};
-use super::replicas::is_silent;
 use super::truth::{PartitionTruth, Truth};
 use super::{COMPLETE, VALUES_TRUE};
 use crate::world::World;
@@ -104,9 +104,12 @@ impl BrokerEvidence {
     pub(super) fn new(history: &RunHistory, tolerances: Tolerances) -> BrokerEvidence {
         let lately = history.last(tolerances.finding_ms);
         let ever = |holds: &dyn Fn(&Truth, BrokerId) -> bool| -> BTreeSet<BrokerId> {
-            let polled = history.now().brokers().filter(|_| !tolerances.is_hosted);
-            polled.filter(|id| lately.any(|truth| holds(truth, *id))).collect()
+            if tolerances.is_hosted {
+                return BTreeSet::new();
+            }
+            history.now().brokers().filter(|id| lately.any(|truth| holds(truth, *id))).collect()
         };
+
         BrokerEvidence {
             answered: ever(&|truth, id| truth.is_observable(id)),
             unanswered: ever(&|truth, id| !truth.is_observable(id)),
@@ -157,6 +160,7 @@ impl<'a> Judge<'a> {
             self.check("mark of old values", "the console", errors, self.had_no_broker());
             return;
         }
+
         self.judge_nodes(&output.view);
         self.judge_partitions(output);
         self.judge_scene(output);
@@ -242,12 +246,15 @@ pub(super) fn is_true_count(
 
     // A console combines what it has heard from each broker, so the partitions need not have
     // counted at the same moment.
-    period.any(|truth| {
+    for truth in period.samples() {
         let names: Vec<PartitionName> =
             truth.partition_names().into_iter().filter(&is_chosen).collect();
         has_lower = has_lower
             || names.iter().filter(|name| truth.must_be(name, &must_count)).count() <= shown;
         ever.extend(names.into_iter().filter(|name| truth.may_be(name, &may_count)));
-        has_lower && ever.len() >= shown
-    })
+        if has_lower && ever.len() >= shown {
+            return true;
+        }
+    }
+    false
 }

@@ -9,6 +9,7 @@
 //! Not here: the rules of the brokers (`check`). The tests are in
 //! `cluster/attached/assessment_tests`, which has both consoles.
 
+mod conditions;
 mod console;
 mod findings;
 mod groups;
@@ -232,8 +233,11 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
             let until = self.timeline.now().plus_millis(C::VIEW_INTERVAL_MS);
             while self.broken.is_none()
                 && self.timeline.next_event_at().is_some_and(|at| at <= until)
-                && self.step()
-            {}
+            {
+                if !self.step() {
+                    break;
+                }
+            }
             if self.broken.is_some() {
                 return;
             }
@@ -277,11 +281,10 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
     pub fn try_preview(&mut self, line: &str) {
         let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
         let output = self.draw();
-        let Some(preview) =
-            self.console.predict_effect(&command).filter(|preview| !preview.outcomes.is_empty())
-        else {
+        let Some(preview) = self.console.predict_effect(&command) else { return };
+        if preview.outcomes.is_empty() {
             return;
-        };
+        }
 
         let trial = previews::run_on_copy(self.timeline.run_mut(), line);
         self.check_variants(
@@ -343,29 +346,29 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
             || outcome.events.iter().any(|event| {
                 commits_offsets(self.timeline.world(), &event.kind)
                     || self.history.begins_stall(&event.kind)
+                    || changes_truth(&event.kind)
             });
-        self.observe(
-            &outcome,
-            has_changed || outcome.events.iter().any(|event| changes_truth(&event.kind)),
-        );
+        self.observe(&outcome, has_changed);
         true
     }
 
     /// Passes the new events to the history and the console.
     fn observe(&mut self, outcome: &SimStepOutcome, takes_sample: bool) {
         let world = &mut self.timeline.run_mut().world;
-        let progress = outcome.events.iter().filter(|event| !event.kind.is_state_change());
-        world
-            .observed_events
-            .iter()
-            .flatten()
-            .for_each(|event| self.history.on_event(event.at.as_millis(), event));
-        progress.for_each(|event| self.history.on_event(world.now.as_millis(), event));
+        for event in world.observed_events.iter().flatten() {
+            self.history.on_event(event.at.as_millis(), event);
+        }
+        for progress in outcome.events.iter().filter(|event| !event.kind.is_state_change()) {
+            self.history.on_event(world.now.as_millis(), progress);
+        }
         if takes_sample {
             self.history.sample(world, C::IS_HOSTED);
         }
+
         self.console.on_step(world);
-        world.observed_events.iter_mut().for_each(Vec::clear);
+        if let Some(events) = &mut world.observed_events {
+            events.clear();
+        }
     }
 
     /// Draws the present screen, and passes it to a check of each variant.
@@ -381,11 +384,13 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
         let run = &*self.timeline.run_mut();
         let request = self.user.request.clone();
         let view = self.console.view(&run.world, &request);
+
         let (columns, rows) = self.user.scene_size;
         let scene =
             request.scene.as_ref().map(|name| (self.scene_layout)(&view, name, columns, rows));
         let status_findings =
             if self.user.asks_for_status() { self.console.status_findings() } else { Vec::new() };
+
         ConsoleOutput {
             findings: assess(&view),
             status_findings,
@@ -396,6 +401,8 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
         }
     }
 
+    /// Checks the output with each variant's bug applied, and drops the variants whose bug is
+    /// found.
     fn check_variants(
         &mut self,
         output: &ConsoleOutput,

@@ -5,7 +5,7 @@
 //! by the truth, never by another finding.
 
 use super::COMPLETE;
-use super::findings::{has_unreadable, is_leaderless, is_stale_leader};
+use super::conditions::{has_unreadable, is_leaderless, is_stale_leader};
 use super::judge::Judge;
 use super::truth::{PartitionTruth, Truth};
 use kafkarium_protocol::ids::BrokerId;
@@ -16,6 +16,13 @@ use std::sync::Arc;
 /// A lag grows if it has risen by this many records in each of two such periods, in milliseconds.
 const GROWTH_RECORDS: i64 = 40;
 const GROWTH_PERIOD_MS: u64 = 6_000;
+
+/// A group at one moment, summed over its partitions.
+#[derive(Clone, Copy)]
+struct GroupProgress {
+    position: i64,
+    lag: i64,
+}
 
 fn has(findings: &[Finding], is_wanted: impl Fn(&Problem) -> bool) -> bool {
     findings.iter().any(|finding| is_wanted(&finding.problem))
@@ -47,10 +54,12 @@ impl Judge<'_> {
         }
     }
 
+    /// Requires the findings about the quorum, and about each node that is down or does not serve.
     fn require_node_findings(&mut self, findings: &[Finding]) {
         let is_hosted = self.tolerances.is_hosted;
         let sees_cluster =
             move |truth: &Truth| is_hosted || truth.brokers().any(|id| truth.is_observable(id));
+
         let says_no_controller = has(findings, |problem| match problem {
             // Timeouts alone prove to an attached console only after 30 s that there is none.
             Problem::NotObserved(kafkarium_view::AttachedClusterDataKind::Quorum) => !is_hosted,
@@ -80,10 +89,14 @@ impl Judge<'_> {
 
             // A client learns of a broker from the partitions that it has, and of a dedicated
             // controller from the active one.
-            let is_known = |truth: &Truth| match node.is_dedicated_controller {
-                _ if is_hosted => true,
-                true => truth.reaches_controller(),
-                false => sees_cluster(truth) && has_replica(truth, id),
+            let is_known = |truth: &Truth| {
+                if is_hosted {
+                    true
+                } else if node.is_dedicated_controller {
+                    truth.reaches_controller()
+                } else {
+                    sees_cluster(truth) && has_replica(truth, id)
+                }
             };
             self.require("missing node_down", id, is_down, |truth| {
                 !truth.runs(id) && is_known(truth)
@@ -97,6 +110,7 @@ impl Judge<'_> {
         }
     }
 
+    /// Requires the findings about the leader, the ISR and the writes of one partition.
     fn require_partition_findings(&mut self, findings: &[Finding], name: &PartitionName) {
         let is_hosted = self.tolerances.is_hosted;
         let mut require = |kind, is_shown, holds: &dyn Fn(PartitionTruth<'_>) -> bool| {
@@ -132,7 +146,8 @@ impl Judge<'_> {
 
         // An attached console asks for the offsets and settings of an internal topic only while
         // that is in view.
-        if is_hosted || !name.is_internal() {
+        let knows_offsets = is_hosted || !name.is_internal();
+        if knows_offsets {
             let mut diagnoses = findings.iter().filter_map(Finding::any_diagnosis);
             let says_refused =
                 diagnoses.any(|diagnosis| diagnosis.cause == DiagnosisCause::NotEnoughReplicas);
@@ -145,8 +160,7 @@ impl Judge<'_> {
         }
 
         let Some(present) = self.now().partition(name).first().copied() else { return };
-        let stuck_at =
-            present.pending_high_watermark().filter(|_| is_hosted || !name.is_internal());
+        let stuck_at = if knows_offsets { present.pending_high_watermark() } else { None };
         self.require("missing stalled", name, says_stalled || stuck_at.is_none(), |truth| {
             truth.must_be(name, |one| {
                 one.has_observable_high_watermark()
@@ -154,6 +168,7 @@ impl Judge<'_> {
                     && one.pending_high_watermark() == stuck_at
             })
         });
+
         for id in &present.state.replicas {
             let says_stale = has(findings, |problem| matches!(problem, Problem::StaleLeader(_)));
             self.require("missing stale_leader", format!("{name} on {id}"), says_stale, |truth| {
@@ -161,12 +176,11 @@ impl Judge<'_> {
                     && truth.must_be(name, |one| is_stale_leader(one, *id) && is_led(one))
             });
         }
+
         if is_hosted {
-            present
-                .state
-                .replicas
-                .iter()
-                .for_each(|id| self.require_replica_findings(findings, name, *id));
+            for id in &present.state.replicas {
+                self.require_replica_findings(findings, name, *id);
+            }
         }
     }
 
@@ -207,13 +221,9 @@ impl Judge<'_> {
         let says_open = has(findings, |problem| matches!(problem, Problem::OpenTransaction(_)));
         for id in self.now().transactions.keys() {
             self.require("missing open_transaction", id, says_open, |truth| {
-                let open = truth.transactions.get(id);
-                open.is_some_and(|open| {
-                    open.has_coordinator
-                        && truth.at_ms
-                            >= open.since_ms.max(open.stamped_since_ms.max(0).unsigned_abs())
-                                + LONG_TRANSACTION_MS
-                })
+                let Some(open) = truth.transactions.get(id) else { return false };
+                let since_ms = open.since_ms.max(open.stamped_since_ms.max(0).unsigned_abs());
+                open.has_coordinator && truth.at_ms >= since_ms + LONG_TRANSACTION_MS
             });
         }
 
@@ -227,9 +237,11 @@ impl Judge<'_> {
             }
             let is_known =
                 !group.positions.is_empty() && self.verdicts.observable_groups.contains(name);
+
             self.require("missing no_coordinator", name, says_none, |truth| {
                 is_known && truth.must_be(&group.offsets_partition, is_leaderless)
             });
+
             self.require("missing commit_beyond_log_end", name, says_beyond, |truth| {
                 let is_beyond = |one: PartitionTruth<'_>| {
                     !is_leaderless(one) && one.has_commit_beyond_end(name)
@@ -243,30 +255,37 @@ impl Judge<'_> {
                         .any(|partition| truth.must_be(partition, is_beyond))
             });
         }
+
         self.require_lag_findings(findings);
     }
 
+    /// Requires a finding for each group without members whose lag grows while its position stays.
     fn require_lag_findings(&mut self, findings: &[Finding]) {
         let history = self.history;
         let says_lag = has(findings, |problem| {
             matches!(problem, Problem::GroupLag(_) | Problem::GroupStuck(_))
         });
+
         for name in self.now().groups.keys() {
-            let lag_at = |at_ms: u64| {
+            let progress_at = |at_ms: u64| {
                 let truth = history.period(at_ms, at_ms).samples().next()?;
-                let bounds =
-                    truth.group_lag(name).filter(|_| truth.groups[name].has_coordinator)?;
-                Some((*bounds.position.end(), bounds.end.start() - bounds.position.end()))
+                let bounds = truth.group_lag(name)?;
+                if !truth.groups[name].has_coordinator {
+                    return None;
+                }
+                let position = *bounds.position.end();
+                Some(GroupProgress { position, lag: bounds.end.start() - position })
             };
-            // A group whose members do not commit may only have a long commit interval.
+
             let falls_behind = |truth: &Truth| {
-                let lags = [2, 1, 0]
-                    .map(|periods| lag_at(truth.at_ms.checked_sub(periods * GROWTH_PERIOD_MS)?));
-                let grows = lags.windows(2).all(|pair| {
-                    pair[0]
-                        .zip(pair[1])
-                        .is_some_and(|(old, new)| old.0 == new.0 && new.1 >= old.1 + GROWTH_RECORDS)
+                let samples = [2, 1, 0].map(|periods| {
+                    progress_at(truth.at_ms.checked_sub(periods * GROWTH_PERIOD_MS)?)
                 });
+                let grows = samples.windows(2).all(|pair| {
+                    let [Some(old), Some(new)] = pair else { return false };
+                    new.position == old.position && new.lag >= old.lag + GROWTH_RECORDS
+                });
+                // A group whose members do not commit may only have a long commit interval.
                 grows && truth.groups[name].members == 0
             };
             self.require("missing group_lag", name, says_lag, falls_behind);
@@ -284,6 +303,7 @@ impl Judge<'_> {
         };
         let shown: u64 = findings.iter().filter_map(count).sum();
         let least = *self.history.lost_records(self.world).start();
+
         if self.tolerances.is_hosted && shown < least {
             let describe =
                 || format!("{least} acknowledged records are lost, and the findings have {shown}");

@@ -73,6 +73,7 @@ pub(super) fn remedy_works(run: &SimRun, finding: &Finding) -> bool {
         if has_ended(history.now()) {
             return true;
         }
+
         let until = world.now.plus_millis(CHECK_INTERVAL_MS);
         while world.now < until && world.step().is_some() {}
     }
@@ -90,6 +91,7 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
     };
     let leader_epoch =
         |world: &World| Some(newest_metadata(world)?.partition(partition)?.leader_epoch);
+
     let first_epoch = leader_epoch(world);
     let first_end = log_end(world);
     let mut lowest_end = first_end;
@@ -129,6 +131,7 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
                 }
             }
         }
+
         if has_rejoined(world, partition, broker) {
             break;
         }
@@ -147,12 +150,14 @@ fn has_rejoined(world: &World, partition: PartitionId, broker: BrokerId) -> bool
     let Some(state) = newest_metadata(world).and_then(|image| image.partition(partition)) else {
         return true;
     };
+
     let log_of = |id: BrokerId| world.nodes[&id].disk.partition_log(partition);
     let own_end = log_of(broker).map_or(0, |log| log.end_offset);
     let serves =
         |id: BrokerId| world.nodes[&id].broker.as_ref().is_some_and(|one| one.serves_clients());
     let matches_leader =
         |leader| serves(leader) && *shared_end(log_of(broker), log_of(leader)).end() == own_end;
+
     !state.replicas.contains(&broker)
         || (serves(broker)
             && state.isr.contains(&broker)

@@ -63,6 +63,8 @@ pub(super) fn run_on_copy(run: &SimRun, line: &str) -> RunHistory {
     history
 }
 
+/// Whether an outcome holds in the settled copy (`after`). `before` is the cluster at the time of
+/// the preview.
 pub(super) fn has_come_true(outcome: &PredictedOutcome, before: &Truth, after: &Truth) -> bool {
     let all_are = |names: &[PartitionName],
                    holds: &dyn Fn(&PartitionName, PartitionTruth<'_>) -> bool| {
@@ -100,7 +102,10 @@ pub(super) fn has_come_true(outcome: &PredictedOutcome, before: &Truth, after: &
 /// The leader, if it serves clients and knows of its election. A controller can end between the
 /// commit of an election and the next fetch of the metadata.
 fn acting_leader(partition: PartitionTruth<'_>) -> Option<BrokerId> {
-    partition.serving_leader().filter(|_| partition.leader_state().is_some())
+    match partition.leader_state() {
+        Some(_) => partition.serving_leader(),
+        None => None,
+    }
 }
 
 /// Whether a write with `acks=all` is refused, or waits for a replica that cannot fetch it.

@@ -4,10 +4,8 @@
 //! Not here: whether a predicted truncation happens (`predictions`), and the cells of the scene
 //! (`scene`).
 
+use super::conditions::{is_leaderless, is_out_of_service, is_silent, is_stale_leader, may_stall};
 use super::console::ConsoleOutput;
-use super::findings::{
-    is_leaderless, is_out_of_service, is_stale_leader, may_get_no_answer_from_controller, may_stall,
-};
 use super::history::{LagBounds, Period};
 use super::judge::{BrokerEvidence, Judge, is_true_count};
 use super::truth::{PartitionTruth, Truth};
@@ -60,21 +58,22 @@ fn is_led(detail: &PartitionDetailView) -> bool {
 pub(super) fn shown_replicas(view: &ClusterView) -> Vec<ShownReplica<'_>> {
     let mut shown = Vec::new();
     for row in partition_rows(view) {
-        shown.extend(row.replicas.iter().map(|replica| {
-            ShownReplica {
-                partition: &row.name,
-                broker: replica.broker,
-                role: replica.role,
-                log_end: replica.log_end,
-                behind: replica.behind,
-                has_leader: row.leader.is_some(),
-                diverges_at: replica
-                    .log_end
-                    .filter(|_| replica.to_truncate > 0)
-                    .map(|end| end - replica.to_truncate.cast_signed()),
-            }
+        shown.extend(row.replicas.iter().map(|replica| ShownReplica {
+            partition: &row.name,
+            broker: replica.broker,
+            role: replica.role,
+            log_end: replica.log_end,
+            behind: replica.behind,
+            has_leader: row.leader.is_some(),
+            diverges_at: match replica.log_end {
+                Some(end) if replica.to_truncate > 0 => {
+                    Some(end - replica.to_truncate.cast_signed())
+                }
+                _ => None,
+            },
         }));
     }
+
     for detail in partition_details(view) {
         shown.extend(detail.replicas.iter().map(|replica| ShownReplica {
             partition: &detail.name,
@@ -90,6 +89,7 @@ pub(super) fn shown_replicas(view: &ClusterView) -> Vec<ShownReplica<'_>> {
 }
 
 impl Judge<'_> {
+    /// Judges the state on each node's card, and requires a card for each broker that serves.
     pub(super) fn judge_nodes(&mut self, view: &ClusterView) {
         let period = self.just_now();
         for card in view.nodes() {
@@ -103,12 +103,14 @@ impl Judge<'_> {
                 _ => self.was_in_state(period, card.id, &card.state),
             };
             self.check("broker state", card.id, &card.state, is_true);
+
             if card.quorum == QuorumRoleView::Controller {
                 let leads_quorum =
                     period.any(|truth| truth.node_is(card.id, |node| node.leads_quorum));
                 self.check("controller", card.id, card.quorum, leads_quorum);
             }
         }
+
         for id in self.now().brokers() {
             let serves =
                 |truth: &Truth| truth.is_observable(id) && !truth.fencing(id).any(|fenced| fenced);
@@ -116,6 +118,7 @@ impl Judge<'_> {
         }
     }
 
+    /// Whether a node was in a state at some time in the period, as far as this console can tell.
     pub(super) fn was_in_state(
         &self,
         period: Period<'_>,
@@ -127,6 +130,7 @@ impl Judge<'_> {
             let Some(node) = truth.nodes.get(&id) else { return false };
             let has_ended = |how| node.power == SimProcessState::Off && node.last_exit == how;
             let may_be_fenced = truth.fencing(id).any(|fenced| fenced);
+
             match state {
                 BrokerState::Running if node.is_dedicated_controller => truth.runs(id),
                 BrokerState::Running => {
@@ -151,6 +155,7 @@ impl Judge<'_> {
         })
     }
 
+    /// Judges the totals, then each partition in the rows and the details, then each replica.
     pub(super) fn judge_partitions(&mut self, output: &ConsoleOutput) {
         let view = &output.view;
         let brokers = &self.brokers.clone();
@@ -169,6 +174,7 @@ impl Judge<'_> {
         {
             self.judge_in_sync_count(&row.name, row.in_sync(), brokers);
         }
+
         for row in partition_rows(view) {
             let is_leader = |one: PartitionTruth<'_>| match row.leader {
                 Some(id) => one.leader == row.leader && brokers.may_answer(one.truth, id),
@@ -178,6 +184,7 @@ impl Judge<'_> {
             self.judge_isr(&row.name, &row.isr);
             self.judge_high_watermark(&row.name, row.high_watermark, row.leader.is_none());
         }
+
         for detail in partition_details(view) {
             self.check_partition("leader", &detail.name, detail.leader, |one| {
                 one.leader == detail.leader
@@ -187,6 +194,7 @@ impl Judge<'_> {
             self.judge_high_watermark(&detail.name, detail.high_watermark, !is_led(detail));
             self.judge_past_truncation(detail);
         }
+
         for replica in shown_replicas(view) {
             self.judge_replica(replica, brokers);
         }
@@ -210,6 +218,7 @@ impl Judge<'_> {
             one.leader.is_some_and(|id| brokers.may_answer(one.truth, id))
                 && !one.state.is_under_replicated()
         };
+
         let counts: [(&str, u32, Counts, Counts); 5] = [
             ("all", totals.partitions, &|_| true, &|_| true),
             ("without a leader", totals.no_leader, lacks_leader, &is_leaderless),
@@ -217,6 +226,7 @@ impl Judge<'_> {
             ("under-replicated", totals.missing_copy, &|one| one.lacks_replica(), &|_| false),
             ("in sync", totals.all_in_sync, is_whole, &|_| false),
         ];
+
         for (subject, shown, may_count, must_count) in counts {
             let is_true = is_true_count(self.just_now(), shown, |_| true, may_count, must_count);
             self.check("count of partitions", subject, shown, is_true);
@@ -242,19 +252,22 @@ impl Judge<'_> {
             let members = || one.state.isr.iter().copied();
             let serving = members()
                 .filter(|id| !brokers.may_be_silent(*id) && !is_out_of_service(one.truth, *id));
-            size(serving.count())
-                ..=size(members().filter(|id| brokers.may_answer(one.truth, *id)).count())
+            let answering = members().filter(|id| brokers.may_answer(one.truth, *id));
+            size(serving.count())..=size(answering.count())
         };
+
         let of_versions = |truth: &Truth| -> Vec<_> {
             if !name.is_all_of_topic() {
                 return truth.partition(name).into_iter().map(bounds).collect();
             }
+
             // All internal topics share one row.
             let is_in_row = |one: &PartitionName| {
                 one.topic == name.topic || (one.is_internal() && name.is_internal())
             };
             let names = truth.partition_names().into_iter().filter(is_in_row);
             let all: Vec<_> = names.flat_map(|one| truth.partition(&one)).collect();
+
             let lacks =
                 |one: &PartitionTruth<'_>, in_sync: i64| size(one.state.replicas.len()) - in_sync;
             let worst = all.iter().map(|one| lacks(one, *bounds(*one).end())).max().unwrap_or(0);
@@ -264,6 +277,7 @@ impl Judge<'_> {
             };
             all.iter().filter(may_be_worst).copied().map(bounds).collect()
         };
+
         self.check(
             "count in sync",
             name,
@@ -296,6 +310,7 @@ impl Judge<'_> {
         else {
             return;
         };
+
         let has_happened = self.history.events.iter().any(|event| {
             let EventKind::Truncated { from, to, .. } = event.kind else { return false };
             (event.reporter, from, to) == (shown.broker, shown.from, shown.to)
@@ -303,10 +318,12 @@ impl Judge<'_> {
         self.check("past truncation", &detail.name, shown, has_happened);
     }
 
+    /// Judges the state, the log end, the lag and the divergence of one replica.
     fn judge_replica(&mut self, replica: ShownReplica<'_>, brokers: &BrokerEvidence) {
         let ShownReplica { partition: name, broker, .. } = replica;
         let period = self.just_now();
         let is_hosted = self.tolerances.is_hosted;
+
         let has_role = match replica.role {
             // A client reads the ISR and the log end with different requests.
             ReplicaSyncStatus::CatchingUp if !is_hosted => {
@@ -355,6 +372,8 @@ impl Judge<'_> {
         self.judge_divergence(replica, log_end);
     }
 
+    /// Requires that a hosted console shows a log that diverges from the leader's, and judges the
+    /// shown offset.
     fn judge_divergence(&mut self, replica: ShownReplica<'_>, log_end: i64) {
         let ShownReplica { partition: name, broker, .. } = replica;
         let own_end = |one: PartitionTruth<'_>| one.replica(broker).map(|own| own.log_end);
@@ -379,18 +398,7 @@ impl Judge<'_> {
     }
 }
 
-/// Whether an attached console hears nothing of a node.
-pub(super) fn is_silent(truth: &Truth, id: BrokerId) -> bool {
-    if truth.node_is(id, |node| node.is_dedicated_controller) {
-        // Only the active controller reports it.
-        let is_cut_off =
-            truth.controller.is_some_and(|controller| truth.is_link_faulty(controller, id));
-        return !truth.runs(id) || is_cut_off || may_get_no_answer_from_controller(truth);
-    }
-    // The metadata has no address of a fenced broker.
-    !truth.is_observable(id) || truth.fencing(id).any(|fenced| fenced)
-}
-
+/// Whether the shown state of a replica fits this version of the partition.
 fn has_role(
     partition: PartitionTruth<'_>,
     shown: ShownReplica<'_>,
@@ -403,6 +411,7 @@ fn has_role(
     let is_dead =
         if is_hosted { has_power(SimProcessState::Off) } else { brokers.may_be_silent(broker) };
     let is_in_isr = partition.state.isr.contains(&broker);
+
     match role {
         ReplicaSyncStatus::Leader => {
             partition.leader == Some(broker) && brokers.may_answer(truth, broker)

@@ -1,9 +1,8 @@
 //! Judges the cells of the scene: each stands for records that are as its symbol says.
 
+use super::conditions::{is_leaderless, is_silent};
 use super::console::ConsoleOutput;
-use super::findings::is_leaderless;
 use super::judge::Judge;
-use super::replicas::is_silent;
 use super::truth::PartitionTruth;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::BrokerId;
@@ -30,12 +29,14 @@ impl Judge<'_> {
         }
     }
 
+    /// Whether the records of a cell were in the state that its symbol shows.
     fn is_true_cell(&self, name: &PartitionName, cell: &SceneLogCell) -> bool {
         let SceneLogCell { broker, offsets, .. } = cell;
         // The box of a silent broker is marked, and has its last known log.
         let is_old =
             !self.tolerances.is_hosted && self.just_now().any(|truth| is_silent(truth, *broker));
         let period = if is_old { self.ever() } else { self.just_now() };
+
         let was = |holds: &dyn Fn(PartitionTruth<'_>) -> bool| {
             period.any(|truth| truth.may_be(name, holds))
         };
@@ -44,15 +45,17 @@ impl Judge<'_> {
         let lacks_last = |one: PartitionTruth<'_>| {
             one.shared_end(*broker).is_some_and(|end| *end.start() < offsets.end)
         };
+
         match cell.state {
             SceneRecordState::Committed => {
                 // A client cannot see that the log of a follower diverges. A leader that is down
                 // can have lost committed records.
-                let is_shared = |one: PartitionTruth<'_>| match self.tolerances.is_hosted
-                    && one.leader_state().is_some()
-                {
-                    true => one.shared_end(*broker).is_some_and(|end| *end.end() >= offsets.end),
-                    false => is_stored(one),
+                let is_shared = |one: PartitionTruth<'_>| {
+                    if self.tolerances.is_hosted && one.leader_state().is_some() {
+                        one.shared_end(*broker).is_some_and(|end| *end.end() >= offsets.end)
+                    } else {
+                        is_stored(one)
+                    }
                 };
                 let is_committed = |one: PartitionTruth<'_>| {
                     one.truth.high_watermark(one.id).is_some_and(|end| *end.end() >= offsets.end)
@@ -84,6 +87,7 @@ impl Judge<'_> {
         else {
             return;
         };
+
         for follower in partition.replicas.iter().filter(|replica| replica.log_end < leader.log_end)
         {
             // Retention can have removed the leader's first records.

@@ -2,10 +2,11 @@
 //!
 //! Not here: events that change nothing in the cluster's health, such as a mark or a new setting.
 
-use super::findings::{is_out_of_service, may_get_no_answer_from_controller, may_stall};
+use super::conditions::{
+    is_out_of_service, is_silent, may_get_no_answer_from_controller, may_stall,
+};
 use super::history::PastEvent;
 use super::judge::Judge;
-use super::replicas::is_silent;
 use super::truth::Truth;
 use crate::world::SimProcessState;
 use kafkarium_engine::observe::{EventKind, GroupCoordinatorEvent, QuorumRole};
@@ -28,6 +29,7 @@ struct ShownEvent<'a> {
 }
 
 impl Judge<'_> {
+    /// Judges the time of each new event on the timeline, and of each past step of the explanation.
     pub(super) fn judge_times(&mut self, view: &ClusterView) {
         for event in &view.timeline.events {
             if self.verdicts.judged_events.insert(event.id) {
@@ -50,6 +52,7 @@ impl Judge<'_> {
             // for the same event.
             let time_ms = self.time_range((!self.tolerances.is_hosted).then_some(0), step.at_ms);
             let shown = ShownEvent { kind: step.kind, broker: None, partition: None, time_ms };
+
             // The same symbol stands for a committed offset that does not move.
             let has_lag = |truth: &Truth| {
                 let mut lags = truth.groups.keys().filter_map(|name| truth.group_lag(name));
@@ -82,6 +85,7 @@ impl Judge<'_> {
                 && matches!(event.kind, Kind::BrokerDied | Kind::BrokerStopped | Kind::Suspended)
         };
         let is_hosted = self.tolerances.is_hosted;
+
         for &id in self.now().nodes.keys() {
             let outage = events.iter().filter(is_outage).find(|event| event.broker == Some(id));
             if let Some(outage) = outage {
@@ -95,7 +99,8 @@ impl Judge<'_> {
         }
     }
 
-    /// `None` for the kinds that say nothing about the cluster's health.
+    /// Whether an event has happened in its range of time. Returns `None` for the kinds that say
+    /// nothing about the cluster's health.
     fn has_happened(&self, shown: &ShownEvent<'_>) -> Option<bool> {
         let (from_ms, until_ms) = shown.time_ms.clone().into_inner();
         let then = self.history.period(from_ms, until_ms);
@@ -114,6 +119,7 @@ impl Judge<'_> {
         // A fault is measured by its effects, which come later. It is never dated before it began.
         let until_then =
             self.history.period(from_ms.saturating_sub(self.tolerances.finding_ms), until_ms);
+
         Some(match shown.kind {
             // Without a broker, it is about a consumer that a command has slowed down.
             Kind::Suspended | Kind::Resumed if shown.broker.is_none() => return None,
@@ -123,39 +129,14 @@ impl Judge<'_> {
                 let is_controller = shown
                     .broker
                     .is_some_and(|id| self.now().node_is(id, |node| node.is_dedicated_controller));
+                let was_unobservable = |id| until_then.any(|truth| !truth.is_observable(id));
                 node_was(&is_silent)
-                    || (is_controller
-                        && self
-                            .now()
-                            .brokers()
-                            .all(|id| until_then.any(|truth| !truth.is_observable(id))))
+                    || (is_controller && self.now().brokers().all(was_unobservable))
             }
             Kind::BrokerUp if !is_hosted => node_was(&|truth, id| truth.runs(id)),
-            Kind::BrokerUp => {
-                then.any(|last| {
-                    // A broker that resumes before it is fenced is up without any event.
-                    let was_out = |id: BrokerId| {
-                        then.any(|truth| truth.at_ms < last.at_ms && is_out_of_service(truth, id))
-                    };
-                    let is_up = |id: BrokerId| {
-                        !is_out_of_service(last, id)
-                            || (last.is_observable(id) && last.fencing(id).next() == Some(false))
-                    };
-                    last.nodes.keys().any(|id| is_meant(*id) && is_up(*id) && was_out(*id))
-                }) || self.has_event(shown)
-            }
-            // A group is also said to be stable or empty since the console first saw it.
-            Kind::GroupStable => {
-                then.any(|truth| {
-                    truth.groups.values().any(|group| group.is_stable || group.members == 0)
-                }) || self.history.events.iter().any(|event| {
-                    shown.time_ms.contains(&event.at_ms)
-                        && matches!(
-                            event.kind,
-                            EventKind::Group(GroupCoordinatorEvent::Stable { .. })
-                        )
-                })
-            }
+            // A broker that resumes before it is fenced is up without any event.
+            Kind::BrokerUp => self.has_returned_to_service(shown) || self.has_event(shown),
+            Kind::GroupStable => self.had_stable_group(shown),
             Kind::BrokerDied => has_exit(),
             Kind::BrokerStopped => {
                 has_exit() || node_was(&|truth, id| truth.nodes[&id].is_stopping)
@@ -191,6 +172,39 @@ impl Judge<'_> {
         })
     }
 
+    /// Whether the samples of that time have the broker first out of service, and then up.
+    fn has_returned_to_service(&self, shown: &ShownEvent<'_>) -> bool {
+        let then = self.history.period(*shown.time_ms.start(), *shown.time_ms.end());
+        let is_meant = |id: BrokerId| shown.broker.is_none_or(|broker| broker == id);
+
+        then.any(|last| {
+            let was_out = |id: BrokerId| {
+                then.any(|truth| truth.at_ms < last.at_ms && is_out_of_service(truth, id))
+            };
+            let is_up = |id: BrokerId| {
+                !is_out_of_service(last, id)
+                    || (last.is_observable(id) && last.fencing(id).next() == Some(false))
+            };
+            last.nodes.keys().any(|id| is_meant(*id) && is_up(*id) && was_out(*id))
+        })
+    }
+
+    /// Whether a group became stable at that time, or was stable or empty already. A console dates
+    /// such a state from when it first saw the group.
+    fn had_stable_group(&self, shown: &ShownEvent<'_>) -> bool {
+        let then = self.history.period(*shown.time_ms.start(), *shown.time_ms.end());
+        if then
+            .any(|truth| truth.groups.values().any(|group| group.is_stable || group.members == 0))
+        {
+            return true;
+        }
+
+        self.history.events.iter().any(|event| {
+            shown.time_ms.contains(&event.at_ms)
+                && matches!(event.kind, EventKind::Group(GroupCoordinatorEvent::Stable { .. }))
+        })
+    }
+
     /// Whether a high watermark was below the log end at that time.
     fn had_stall(&self, shown: &ShownEvent<'_>) -> bool {
         // A stall begins between two samples.
@@ -218,6 +232,7 @@ impl Judge<'_> {
             .samples()
             .find(is_applied)
             .map_or(0, |truth| truth.at_ms);
+
         let period = self.history.period(applied_ms, until_ms);
         period
             .samples()
@@ -250,8 +265,8 @@ fn commits_change(before: &Truth, after: &Truth, shown: &ShownEvent<'_>) -> bool
     if shown.kind == Kind::Fenced {
         return after.brokers().any(|id| {
             is_meant(id)
-                && [before, after].map(|truth| truth.fencing(id).next())
-                    == [Some(false), Some(true)]
+                && before.fencing(id).next() == Some(false)
+                && after.fencing(id).next() == Some(true)
         });
     }
 
@@ -265,6 +280,7 @@ fn commits_change(before: &Truth, after: &Truth, shown: &ShownEvent<'_>) -> bool
         else {
             return false;
         };
+
         match shown.kind {
             Kind::LeaderElected => {
                 new.leader_epoch > old.leader_epoch && new.leader.is_some_and(is_meant)
@@ -283,6 +299,7 @@ struct TrueEvent {
     partition: Option<PartitionId>,
 }
 
+/// Translates an event of a broker. Returns `None` if no time on the timeline is judged by it.
 fn describe(event: &PastEvent) -> Option<TrueEvent> {
     let reporter = Some(event.reporter);
     let (kind, broker, partition) = match event.kind {

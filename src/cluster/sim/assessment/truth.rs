@@ -3,7 +3,6 @@
 //!
 //! Invariant: it uses nothing of the observer or the assessment.
 
-use super::history::hull;
 use crate::world::disk::SimDiskPartitionLog;
 use crate::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, ShareRecordState};
@@ -171,7 +170,7 @@ impl ProgressSinceSample {
                 *end = (last + 1).max(*end);
             }
             EventKind::Truncated { partition, from, .. } => {
-                _ = self.truncated_ends.entry((partition, reporter)).or_insert(from)
+                self.truncated_ends.entry((partition, reporter)).or_insert(from);
             }
             EventKind::HighWatermark { partition, leader_epoch, offset }
             | EventKind::BecameLeader { partition, leader_epoch, high_watermark: offset, .. } => {
@@ -447,9 +446,11 @@ impl Truth {
     /// Whether the console can get the controller's metadata. An attached one needs a broker that
     /// passes it on.
     pub(super) fn reaches_controller(&self) -> bool {
-        let Some(controller) = self.controller.filter(|_| self.has_working_quorum()) else {
+        let Some(controller) = self.controller else { return false };
+        if !self.has_working_quorum() {
             return false;
-        };
+        }
+
         self.is_hosted
             || self
                 .brokers()
@@ -469,6 +470,7 @@ impl Truth {
             .chain(earlier_images)
             .max_by_key(|image| image.end_offset);
         let controllers = running(world).filter(|(_, broker)| broker.is_active_controller());
+
         let mut truth = Truth {
             at_ms: world.now.as_millis(),
             is_hosted,
@@ -497,53 +499,75 @@ impl Truth {
         };
         let Some(image) = newest else { return truth };
 
-        let replaced = earlier_images
-            .first()
-            .filter(|earlier| earlier.end_offset < image.end_offset)
-            .map(|earlier| (truth.at_ms, Arc::clone(earlier)));
-        let recent = previous
-            .iter()
-            .flat_map(|previous| &previous.replaced_images)
-            .filter(|(at_ms, _)| truth.at_ms <= at_ms + REPORT_DELAY_MS);
-        truth.replaced_images = recent.cloned().chain(replaced).collect();
-
-        // The last sample was in force until now. A controller that ends at once has reported
-        // nothing.
-        if !truth.reaches_controller()
-            || previous.is_some_and(|previous| !previous.reaches_controller())
-        {
-            truth.unreachable_at_ms = Some(truth.at_ms);
-        }
-        if truth.unreachable_at_ms.is_some_and(|at_ms| truth.at_ms <= at_ms + REPORT_DELAY_MS) {
-            let of_processes = running(world).filter(|(_, broker)| broker.serves_clients());
-            let earlier = earlier_images
-                .iter()
-                .take(EARLIER_IMAGES_MAX)
-                .chain(truth.replaced_images.iter().map(|(_, image)| image));
-            truth.images.extend(
-                of_processes.map(|(_, broker)| broker.metadata_image()).chain(earlier).cloned(),
-            );
-            truth.images.sort_by_key(|image| Reverse(image.end_offset));
-            truth.images.dedup_by_key(|image| image.end_offset);
-        }
-        for (id, decision) in &progress.decisions {
-            let is_ahead = image
-                .partition(*id)
-                .is_some_and(|state| state.leader_epoch < decision.leader_epoch);
-            if is_ahead && truth.at_ms <= decision.at_ms + UNCOMMITTED_DECISION_MS {
-                truth.decided_leaders.insert(*id, decision.leader);
-            }
-        }
+        truth.read_older_images(world, image, previous);
+        truth.read_decided_leaders(image, progress);
 
         truth.read_replicas(world);
-        previous.into_iter().for_each(|previous| truth.read_log_changes(previous, progress));
+        if let Some(previous) = previous {
+            truth.read_log_changes(previous, progress);
+        }
         truth.read_high_watermarks(previous, progress);
+
         truth.read_groups(world, image, previous);
         truth.read_transactions(world, image, previous);
         truth.read_writes(world, image);
         truth
     }
 
+    /// Adds the older versions of the metadata that a console may be left with while it cannot get
+    /// the `newest` from the controller.
+    fn read_older_images(
+        &mut self,
+        world: &World,
+        newest: &MetadataImage,
+        previous: Option<&Truth>,
+    ) {
+        let earlier_images = previous.map_or(&[][..], |previous| &previous.images);
+        if let Some(previous) = previous {
+            let recent = previous
+                .replaced_images
+                .iter()
+                .filter(|(at_ms, _)| self.at_ms <= at_ms + REPORT_DELAY_MS);
+            self.replaced_images = recent.cloned().collect();
+        }
+        if let Some(earlier) = earlier_images.first()
+            && earlier.end_offset < newest.end_offset
+        {
+            self.replaced_images.push((self.at_ms, Arc::clone(earlier)));
+        }
+
+        // The last sample was in force until now. A controller that ends at once has reported
+        // nothing.
+        if !self.reaches_controller()
+            || previous.is_some_and(|previous| !previous.reaches_controller())
+        {
+            self.unreachable_at_ms = Some(self.at_ms);
+        }
+
+        if self.unreachable_at_ms.is_some_and(|at_ms| self.at_ms <= at_ms + REPORT_DELAY_MS) {
+            let serving = running(world).filter(|(_, broker)| broker.serves_clients());
+            self.images.extend(serving.map(|(_, broker)| Arc::clone(broker.metadata_image())));
+            self.images.extend(earlier_images.iter().take(EARLIER_IMAGES_MAX).cloned());
+            self.images.extend(self.replaced_images.iter().map(|(_, image)| Arc::clone(image)));
+
+            self.images.sort_by_key(|image| Reverse(image.end_offset));
+            self.images.dedup_by_key(|image| image.end_offset);
+        }
+    }
+
+    fn read_decided_leaders(&mut self, image: &MetadataImage, progress: &ProgressSinceSample) {
+        for (id, decision) in &progress.decisions {
+            let is_ahead = image
+                .partition(*id)
+                .is_some_and(|state| state.leader_epoch < decision.leader_epoch);
+            if is_ahead && self.at_ms <= decision.at_ms + UNCOMMITTED_DECISION_MS {
+                self.decided_leaders.insert(*id, decision.leader);
+            }
+        }
+    }
+
+    /// Reads the log of each replica in any version of the metadata from its disk, and its state
+    /// from its broker if that runs.
     fn read_replicas(&mut self, world: &World) {
         let mut hosts: BTreeMap<PartitionId, BTreeSet<BrokerId>> = BTreeMap::new();
         let mut leaders: BTreeSet<(PartitionId, BrokerId)> = BTreeSet::new();
@@ -562,17 +586,16 @@ impl Truth {
                     .filter(|other| *other != broker && leaders.contains(&(id, **other)));
                 let shared_ends =
                     others.map(|leader| (*leader, shared_end(own, log_of(*leader)))).collect();
+
                 let log_end = own.map_or(0, |log| log.end_offset);
-                (
-                    *broker,
-                    ReplicaTruth {
-                        state: None,
-                        log_end,
-                        peak_end: log_end,
-                        fetched_at_ms: None,
-                        shared_ends,
-                    },
-                )
+                let replica = ReplicaTruth {
+                    state: None,
+                    log_end,
+                    peak_end: log_end,
+                    fetched_at_ms: None,
+                    shared_ends,
+                };
+                (*broker, replica)
             };
             self.replicas.insert(id, brokers.iter().map(read).collect());
         }
@@ -630,6 +653,7 @@ impl Truth {
                                 || now.incarnation != before.incarnation
                         })
                 });
+
                 let before = previous.replicas.get(id).and_then(|all| all.get(broker));
                 let truncated_end = progress.truncated_ends.get(&(*id, *broker)).copied();
                 let is_deleted = truncated_end.is_none()
@@ -670,6 +694,8 @@ impl Truth {
         }
     }
 
+    /// Reads the groups from the running coordinators. Any other group stays as it was in the
+    /// previous sample.
     fn read_groups(&mut self, world: &World, image: &MetadataImage, previous: Option<&Truth>) {
         for (name, group) in previous.iter().flat_map(|previous| &previous.groups) {
             self.groups
@@ -709,6 +735,8 @@ impl Truth {
         }
     }
 
+    /// Converts a coordinator's snapshot of a group. The caller decides whether that coordinator is
+    /// the present one.
     fn read_group(
         &self,
         world: &World,
@@ -717,55 +745,18 @@ impl Truth {
     ) -> GroupTruth {
         let id_of =
             |topic: &str, number: i32| Some(PartitionId::new(*image.topic_ids.get(topic)?, number));
-        let mut positions = BTreeMap::new();
-        for (topic, offsets) in &group.offsets {
-            for (number, committed) in offsets {
-                positions.extend(
-                    id_of(topic, *number).map(|id| (id, committed.offset..=committed.offset)),
-                );
-            }
-        }
-
         let is_share_group = group.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
-        if is_share_group {
-            positions = self
-                .groups
-                .get(&group.group)
-                .map(|known| known.positions.clone())
-                .unwrap_or_default();
-            let mut reported: BTreeMap<PartitionId, RangeInclusive<i64>> = BTreeMap::new();
-            let mut add = |id, position: RangeInclusive<i64>| {
-                _ = reported
-                    .entry(id)
-                    .and_modify(|known| *known = hull(known, &position))
-                    .or_insert(position.clone())
-            };
-            for (_, broker) in running(world) {
-                for share in broker.share_partition_snapshots(&group.group) {
-                    let is_waiting = |state| {
-                        matches!(state, ShareRecordState::Available | ShareRecordState::Acquired)
-                    };
-                    let is_contiguous = share.ranges.iter().all(|range| is_waiting(range.state));
-                    add(
-                        share.partition,
-                        share.start..=if is_contiguous { share.start } else { share.end },
-                    );
-                }
 
-                // A leader stores its progress a little later.
-                for stored in broker
-                    .stored_share_progress()
-                    .into_iter()
-                    .filter(|stored| stored.group == group.group)
-                {
-                    add(stored.partition, stored.start..=stored.start + stored.finished);
+        let mut positions = BTreeMap::new();
+        if is_share_group {
+            positions = self.read_share_positions(world, group);
+        } else {
+            for (topic, offsets) in &group.offsets {
+                for (number, committed) in offsets {
+                    if let Some(id) = id_of(topic, *number) {
+                        positions.insert(id, committed.offset..=committed.offset);
+                    }
                 }
-            }
-            for (id, position) in reported {
-                // A share partition that has appeared since the previous sample has passed earlier
-                // offsets meanwhile.
-                let earliest = if positions.contains_key(&id) { *position.start() } else { 0 };
-                positions.insert(id, earliest..=*position.end());
             }
         }
 
@@ -776,17 +767,59 @@ impl Truth {
             offsets_partition: PartitionName::new(OFFSETS_TOPIC, group.partition),
             members: group.members.len(),
             is_share_group,
-            is_stable: group
-                .consumer
-                .as_ref()
-                .map_or(group.state == ClassicGroupState::Stable, |consumer| {
-                    consumer.state == ConsumerGroupState::Stable
-                }),
+            is_stable: match &group.consumer {
+                Some(consumer) => consumer.state == ConsumerGroupState::Stable,
+                None => group.state == ClassicGroupState::Stable,
+            },
             positions,
             assigned: owned.filter_map(|(topic, number)| id_of(topic, *number)).collect(),
         }
     }
 
+    /// The position of a share group in each partition: the range of all that leaders and share
+    /// coordinators have. A partition that none of them has keeps its last position.
+    fn read_share_positions(
+        &self,
+        world: &World,
+        group: &GroupSnapshot,
+    ) -> BTreeMap<PartitionId, RangeInclusive<i64>> {
+        let mut reported: BTreeMap<PartitionId, RangeInclusive<i64>> = BTreeMap::new();
+        let mut add = |id, position: RangeInclusive<i64>| {
+            let known = reported.entry(id).or_insert(position.clone());
+            *known = hull(known, &position);
+        };
+
+        for (_, broker) in running(world) {
+            for share in broker.share_partition_snapshots(&group.group) {
+                let is_waiting = |state| {
+                    matches!(state, ShareRecordState::Available | ShareRecordState::Acquired)
+                };
+                let is_contiguous = share.ranges.iter().all(|range| is_waiting(range.state));
+                let furthest = if is_contiguous { share.start } else { share.end };
+                add(share.partition, share.start..=furthest);
+            }
+
+            // A leader stores its progress a little later.
+            for stored in broker.stored_share_progress() {
+                if stored.group == group.group {
+                    add(stored.partition, stored.start..=stored.start + stored.finished);
+                }
+            }
+        }
+
+        let known = self.groups.get(&group.group);
+        let mut positions = known.map(|known| known.positions.clone()).unwrap_or_default();
+        for (id, position) in reported {
+            // A share partition that has appeared since the previous sample has passed earlier
+            // offsets meanwhile.
+            let earliest = if positions.contains_key(&id) { *position.start() } else { 0 };
+            positions.insert(id, earliest..=*position.end());
+        }
+        positions
+    }
+
+    /// Reads the ongoing transactions from the coordinators that the metadata names, and dates the
+    /// new ones.
     fn read_transactions(
         &mut self,
         world: &World,
@@ -822,6 +855,7 @@ impl Truth {
                     let first_ms =
                         if is_skewed { previous.at_ms } else { by_wall_clock.min(previous.at_ms) };
                     let since_ms = same.map_or(first_ms, |known| known.since_ms);
+
                     let has_coordinator = self.is_observable(node);
                     self.transactions.insert(
                         one.id,
@@ -902,19 +936,19 @@ fn read_links(world: &World) -> BTreeMap<[BrokerId; 2], bool> {
     let mut links: BTreeMap<[BrokerId; 2], bool> = BTreeMap::new();
     let mut add =
         |from, to, is_blocked: bool| *links.entry(link_ends(from, to)).or_default() |= is_blocked;
+
     for ((from, to), link) in world.network.faulty_links() {
         add(from, to, link.is_cut);
     }
+
     for fault in world.faults.injected() {
         if let FaultTarget::Link((from, to)) = fault.target() {
             add(from, to, world.links.faults((from, to)).is_blocked());
         }
         if let Fault::DropMessages { broker: Some(broker), .. } = fault {
-            world
-                .nodes
-                .keys()
-                .filter(|other| *other != broker)
-                .for_each(|other| add(*broker, *other, false));
+            for other in world.nodes.keys().filter(|other| *other != broker) {
+                add(*broker, *other, false);
+            }
         }
     }
     links
@@ -934,6 +968,7 @@ pub(super) fn shared_end(
         if header.base_offset >= end {
             continue;
         }
+
         let other = leader
             .and_then(|log| log.batches_from(header.base_offset).next())
             .map(|batch| &batch.header);
@@ -949,4 +984,9 @@ pub(super) fn shared_end(
         }
     }
     if own.start_offset == 0 { end..=end } else { 0..=end }
+}
+
+/// The smallest range that has both.
+pub(super) fn hull(one: &RangeInclusive<i64>, other: &RangeInclusive<i64>) -> RangeInclusive<i64> {
+    *one.start().min(other.start())..=*one.end().max(other.end())
 }
