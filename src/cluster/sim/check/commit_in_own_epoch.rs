@@ -17,6 +17,7 @@ pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), Invar
             continue;
         };
         let Some(last) = log.batches.get(log.batch_index(offset - 1)) else { continue };
+
         let epoch = last.header.leader_epoch;
         let own_epoch = broker.quorum().epoch();
         if epoch != own_epoch && broker.quorum().is_leader() {

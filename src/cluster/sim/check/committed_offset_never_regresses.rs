@@ -21,8 +21,21 @@ const RULE: &str = "CommittedOffsetNeverRegresses";
 /// Group and partition.
 type GroupPartition = (String, TopicPartition);
 
-/// An offset, and the place of its record in the log.
-type OffsetCommitRecord = (i64, i64);
+/// A record of `__consumer_offsets` that commits an offset.
+#[derive(Debug, Clone, Copy)]
+struct OffsetCommitRecord {
+    /// The group's offset.
+    offset: i64,
+    /// The offset of the record itself.
+    at: i64,
+}
+
+/// An offset that a member knows to be committed, and the generation in which it learned that.
+#[derive(Debug, Clone, Copy)]
+struct AcknowledgedOffset {
+    generation: i32,
+    offset: i64,
+}
 
 /// Checks that the committed offsets of a group never decrease.
 #[derive(Debug, Clone, Default)]
@@ -33,8 +46,8 @@ pub(crate) struct OffsetCommitRegressionChecker {
     pending: BTreeMap<i64, BTreeMap<GroupPartition, OffsetCommitRecord>>,
     /// How many of each member's offsets were checked.
     checked: BTreeMap<SimClientId, usize>,
-    /// The largest offset that was acknowledged, and the generation in which it was.
-    acknowledged: BTreeMap<GroupPartition, (i32, i64)>,
+    /// The largest offset that was acknowledged.
+    acknowledged: BTreeMap<GroupPartition, AcknowledgedOffset>,
 }
 
 impl OffsetCommitRegressionChecker {
@@ -52,6 +65,7 @@ impl OffsetCommitRegressionChecker {
             else {
                 continue;
             };
+
             for committed in history.batches(*partition).iter_from(*from) {
                 let batch = &log.batches[log.batch_index(committed.header.base_offset)];
                 self.apply_batch(batch)?;
@@ -60,20 +74,23 @@ impl OffsetCommitRegressionChecker {
         Ok(())
     }
 
+    /// Replays a committed batch of `__consumer_offsets`. Offsets in a transaction wait for its
+    /// marker.
     fn apply_batch(&mut self, batch: &Batch) -> Result<(), InvariantViolation> {
         let producer = batch.header.producer_id;
         if batch.header.is_control() {
             let ended = self.pending.remove(&producer).unwrap_or_default();
-            for (key, (offset, at)) in
-                ended.into_iter().filter(|_| is_commit_marker(batch) == Some(true))
-            {
-                // A later commit outside the transaction stays.
-                if self.committed.get(&key).is_none_or(|(_, before)| *before < at) {
-                    self.record_commit(key, (offset, at))?;
+            if is_commit_marker(batch) == Some(true) {
+                for (key, logged) in ended {
+                    // A later commit outside the transaction stays.
+                    if self.committed.get(&key).is_none_or(|before| before.at < logged.at) {
+                        self.record_commit(key, logged)?;
+                    }
                 }
             }
             return Ok(());
         }
+
         for (at, record) in
             (batch.header.base_offset..).zip(records::decode(batch).unwrap_or_default())
         {
@@ -83,17 +100,20 @@ impl OffsetCommitRegressionChecker {
             else {
                 continue;
             };
+
             let key = (group.to_string(), TopicPartition::new(&topic, partition));
-            match value {
-                Some(value) if batch.header.is_transactional() => {
-                    self.pending.entry(producer).or_default().insert(key, (value.offset, at));
+            match value.map(|value| OffsetCommitRecord { offset: value.offset, at }) {
+                Some(logged) if batch.header.is_transactional() => {
+                    self.pending.entry(producer).or_default().insert(key, logged);
                 }
-                Some(value) => self.record_commit(key, (value.offset, at))?,
-                None if key.0 != READERS_GROUP => _ = self.committed.remove(&key),
+                Some(logged) => self.record_commit(key, logged)?,
+                None if *group != *READERS_GROUP => {
+                    self.committed.remove(&key);
+                }
                 None => {
+                    let (group, partition) = key;
                     let what = format!(
-                        "{} is forgotten for {} at {at}, and no client asked for it",
-                        key.1, key.0
+                        "{partition} is forgotten for {group} at {at}, and no client asked for it"
                     );
                     return Err(InvariantViolation { rule: RULE, what });
                 }
@@ -107,11 +127,12 @@ impl OffsetCommitRegressionChecker {
         key: GroupPartition,
         logged: OffsetCommitRecord,
     ) -> Result<(), InvariantViolation> {
+        let (group, partition) = &key;
         match self.committed.insert(key.clone(), logged) {
-            Some((before, _)) if before > logged.0 && key.0 == READERS_GROUP => {
+            Some(before) if before.offset > logged.offset && group == READERS_GROUP => {
                 let what = format!(
-                    "{} of {} goes from {before} back to {} at {}",
-                    key.1, key.0, logged.0, logged.1
+                    "{partition} of {group} goes from {} back to {} at {}",
+                    before.offset, logged.offset, logged.at
                 );
                 Err(InvariantViolation { rule: RULE, what })
             }
@@ -119,46 +140,53 @@ impl OffsetCommitRegressionChecker {
         }
     }
 
-    /// Checks the offsets that a member got since then.
+    /// Checks the offsets that a member has learned since the last call: none that it has fetched
+    /// is below one that was acknowledged in the same or an earlier generation.
     pub(super) fn check_member(&mut self, client: &SimClient) -> Result<(), InvariantViolation> {
         let Some(membership) = client.as_group_member() else { return Ok(()) };
         let checked = self.checked.entry(client.id()).or_default();
+
         for SimMemberCommittedOffset { partition, generation, offset, is_fetched } in
             &membership.known_offsets[*checked..]
         {
             let key = (membership.config.group.clone(), partition.clone());
-            let acknowledged = self.acknowledged.entry(key).or_insert((-1, -1));
+            let none = AcknowledgedOffset { generation: -1, offset: -1 };
+            let acknowledged = self.acknowledged.entry(key).or_insert(none);
             let received = offset.unwrap_or(-1);
+
             if *is_fetched
                 && !membership.config.is_mixed
-                && *generation >= acknowledged.0
-                && received < acknowledged.1
+                && *generation >= acknowledged.generation
+                && received < acknowledged.offset
             {
                 let what = format!(
                     "client {} has to continue in {partition} at {offset:?} in generation \
                      {generation}: {} was acknowledged in {}",
                     client.id().0,
-                    acknowledged.1,
-                    acknowledged.0
+                    acknowledged.offset,
+                    acknowledged.generation
                 );
                 return Err(InvariantViolation { rule: RULE, what });
             }
-            if received > acknowledged.1 {
-                *acknowledged = (*generation, received);
+
+            if received > acknowledged.offset {
+                *acknowledged = AcknowledgedOffset { generation: *generation, offset: received };
             }
         }
+
         *checked = membership.known_offsets.len();
         Ok(())
     }
 
     /// After healing: the log has at least the acknowledged offsets.
     pub(super) fn check_final(&self) -> Result<(), InvariantViolation> {
-        for (key, (_, acknowledged)) in &self.acknowledged {
-            let committed = self.committed.get(key).map_or(-1, |(offset, _)| *offset);
+        for (key, AcknowledgedOffset { offset: acknowledged, .. }) in &self.acknowledged {
+            let committed = self.committed.get(key).map_or(-1, |logged| logged.offset);
             if committed < *acknowledged {
+                let (group, partition) = key;
                 let what = format!(
-                    "{} of {}: {acknowledged} was acknowledged, the log says {committed}",
-                    key.1, key.0
+                    "{partition} of {group}: {acknowledged} was acknowledged, the log says \
+                     {committed}"
                 );
                 return Err(InvariantViolation { rule: RULE, what });
             }

@@ -76,10 +76,9 @@ impl CompactionChecker {
     /// All replicas of all compacted partitions.
     pub(super) fn check_final(&self, world: &World) -> Result<(), InvariantViolation> {
         for partition in self.partitions.keys() {
-            world
-                .nodes
-                .keys()
-                .try_for_each(|id| self.check_replica(world, *id, *partition, i64::MAX))?;
+            for id in world.nodes.keys() {
+                self.check_replica(world, *id, *partition, i64::MAX)?;
+            }
         }
         Ok(())
     }
@@ -105,11 +104,11 @@ impl CompactionChecker {
         // The leader can have failed in this step: any broker's metadata will do, and its disk is
         // still there.
         let mut brokers = world.nodes.values().filter_map(|node| node.broker.as_ref());
-        let is_compacted = brokers.any(|broker| is_compacted(broker.metadata_image(), partition));
-        let (Some(log), true) = (world.nodes[&leader].disk.partition_log(partition), is_compacted)
-        else {
+        if !brokers.any(|broker| is_compacted(broker.metadata_image(), partition)) {
             return;
-        };
+        }
+        let Some(log) = world.nodes[&leader].disk.partition_log(partition) else { return };
+
         let contents = self.partitions.entry(partition).or_default();
         for batch in log.batches_from(contents.end) {
             if batch.header.next_offset() > high_watermark {
@@ -119,6 +118,7 @@ impl CompactionChecker {
             if batch.header.is_control() {
                 continue;
             }
+
             let is_transactional = batch.header.is_transactional();
             let new = records::decode(batch)
                 .unwrap_or_default()
@@ -142,54 +142,51 @@ impl CompactionChecker {
     ) -> Result<(), InvariantViolation> {
         let Some(contents) = self.partitions.get(&partition) else { return Ok(()) };
         let Some(log) = world.nodes[&id].disk.partition_log(partition) else { return Ok(()) };
+
         let mut found: BTreeMap<i64, KeyValue> = BTreeMap::new();
         for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
             let decoded = records::decode(batch).map_err(|error| {
-                build_violation(
-                    partition,
-                    id,
-                    &format!("offset {}: {error}", batch.header.base_offset),
-                )
+                let what = format!("offset {}: {error}", batch.header.base_offset);
+                build_violation(partition, id, &what)
             })?;
             found.extend(
                 decoded.into_iter().map(|record| (record.offset, (record.key, record.value))),
             );
         }
-        let mut committed = found.range(..contents.end);
-        let other = committed
+
+        let wrong_record = found
+            .range(..contents.end)
             .find(|(offset, pair)| contents.contradicts(**offset, pair))
             .map(|(at, _)| *at);
         // A former leader can also have a transaction's marker where a record was committed.
-        let markers = log
+        let wrong_markers = log
             .batches
             .iter()
             .filter(|batch| batch.header.is_control())
-            .map(|batch| batch.header.base_offset);
-        let other =
-            markers.filter(|offset| contents.record_at(*offset).is_some()).chain(other).min();
-        if let Some(offset) = other.filter(|offset| *offset < clean_end) {
-            return Err(build_violation(
-                partition,
-                id,
-                &format!("what is at {offset} was not committed there"),
-            ));
+            .map(|batch| batch.header.base_offset)
+            .filter(|offset| contents.record_at(*offset).is_some());
+        let diverges_at = wrong_markers.chain(wrong_record).min();
+        if let Some(offset) = diverges_at
+            && offset < clean_end
+        {
+            let what = format!("what is at {offset} was not committed there");
+            return Err(build_violation(partition, id, &what));
         }
-        if other.is_none() && log.end_offset < contents.end {
+
+        // A follower that lags can lack both a record and its replacement.
+        if diverges_at.is_none() && log.end_offset < contents.end {
             return Ok(());
         }
-        let required =
-            contents.last_offsets_by_key(log.start_offset, other.unwrap_or(contents.end));
-        match required.into_iter().find(|(_, offset)| !found.contains_key(offset)) {
-            Some((key, offset)) => {
+
+        let checked_end = diverges_at.unwrap_or(contents.end);
+        for (key, offset) in contents.last_offsets_by_key(log.start_offset, checked_end) {
+            if !found.contains_key(&offset) {
                 let key = String::from_utf8_lossy(key);
-                Err(build_violation(
-                    partition,
-                    id,
-                    &format!("the last record of {key}, committed at {offset}, is gone"),
-                ))
+                let what = format!("the last record of {key}, committed at {offset}, is gone");
+                return Err(build_violation(partition, id, &what));
             }
-            None => Ok(()),
         }
+        Ok(())
     }
 }
 
@@ -226,18 +223,17 @@ impl CompactionCheckRecords {
     /// remain.
     fn forget_deleted(&mut self, start_offset: i64) {
         self.records.remove_prefix(self.index_of(start_offset));
+
         if self.cleaned_end > self.complete_from {
             let last = self.last_offsets_by_key(start_offset, self.cleaned_end);
             let remains = |record: &&CompactionCheckRecord| {
+                let (key, _) = &record.content;
                 record.offset >= self.cleaned_end
-                    || record
-                        .content
-                        .0
-                        .as_ref()
-                        .is_some_and(|key| last.get(key) == Some(&record.offset))
+                    || key.as_ref().is_some_and(|key| last.get(key) == Some(&record.offset))
             };
             self.records = self.records.iter().filter(remains).cloned().collect();
         }
+
         self.complete_from = self.complete_from.max(self.cleaned_end).max(start_offset);
     }
 }

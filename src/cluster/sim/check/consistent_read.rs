@@ -14,6 +14,7 @@ pub(crate) fn check(
     if history.was_compacted(partition) {
         return Ok(());
     }
+
     let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
     for batch in partitions.flat_map(|data| &data.records) {
         let header = &batch.header;

@@ -42,6 +42,7 @@ impl CoordinatorReplayChecker {
                 Some(world.now.plus_millis(CHECK_INTERVAL_MS + DELAY_PER_BATCH_MS * batches));
             return Ok(());
         }
+
         let has_loaded = |kind: &EventKind| {
             matches!(
                 kind,
@@ -63,9 +64,12 @@ pub(super) fn check_all(world: &World) -> Result<u64, InvariantViolation> {
     world.nodes.iter().try_fold(0, |longest, (id, node)| Ok(longest.max(check_broker(*id, node)?)))
 }
 
+/// Compares each active coordinator of a broker with a replay of its log. Returns the length of the
+/// longest log in batches.
 fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolation> {
     let Some(broker) = &node.broker else { return Ok(0) };
     let mut longest = 0;
+
     for shard in broker.group_coordinators().shards().filter(|shard| shard.is_active()) {
         let Some(log) = node.disk.partition_log(shard.id()) else { continue };
         longest = longest.max(log.batches.len());
@@ -75,6 +79,7 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolatio
             return Err(build_violation(id, log, shard.id().partition, &what));
         }
     }
+
     for shard in broker.transaction_coordinators().shards().filter(|shard| shard.is_active()) {
         let Some(log) = node.disk.partition_log(shard.partition_id()) else { continue };
         let live: BTreeMap<String, Bytes> = shard
@@ -84,6 +89,7 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolatio
                 Some((id.to_string(), record.encode_value()?))
             })
             .collect();
+
         longest = longest.max(log.batches.len());
         let replayed = replay_transactions(log);
         let differs = |id: &&String| live.get(*id) != replayed.get(*id);
@@ -96,6 +102,7 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolatio
             ));
         }
     }
+
     Ok(u64::try_from(longest).unwrap_or(u64::MAX))
 }
 
@@ -123,12 +130,14 @@ fn replay_groups(log: &SimDiskPartitionLog) -> GroupShardImage {
             }
             continue;
         }
+
         let decoded = records::decode(batch).unwrap_or_default().into_iter();
         let read = decoded.filter_map(|record| {
             GroupRecord::decode(&record.key?, record.value.as_deref()).ok()?
         });
         let read: Vec<GroupRecord> = read.collect();
-        image.apply_change(&if batch.header.is_transactional() {
+
+        let change = if batch.header.is_transactional() {
             GroupImageChange::InTransaction {
                 producer_id,
                 end: batch.header.next_offset(),
@@ -136,7 +145,8 @@ fn replay_groups(log: &SimDiskPartitionLog) -> GroupShardImage {
             }
         } else {
             GroupImageChange::Plain(read)
-        });
+        };
+        image.apply_change(&change);
     }
     image
 }

@@ -32,7 +32,7 @@ pub(super) fn check(
     Ok(())
 }
 
-/// All replicas of all partitions.
+/// Checks the log start offset of every replica, and that only deleted topics are gone.
 pub(super) fn check_final(
     history: &CommittedBatchHistory,
     world: &World,
@@ -43,16 +43,15 @@ pub(super) fn check_final(
     else {
         return Ok(());
     };
+
     for (partition, _) in history.partitions() {
         for id in world.nodes.keys() {
             check_start_offset(history, world, *id, *partition)?;
         }
-        let is_there = image.partition(*partition).is_some();
-        if !is_there
-            && !history
-                .names_of_topic(partition.topic)
-                .any(|name| operator.is_some_and(|one| one.may_have_deleted_topic(name)))
-        {
+
+        let is_gone = image.partition(*partition).is_none();
+        let may_be_deleted = |name| operator.is_some_and(|one| one.may_have_deleted_topic(name));
+        if is_gone && !history.names_of_topic(partition.topic).any(may_be_deleted) {
             return Err(InvariantViolation {
                 rule: RULE,
                 what: format!("{partition} is gone, and its topic was not deleted"),
@@ -79,6 +78,7 @@ fn check_start_offset(
     if log.start_offset <= allowed {
         return Ok(());
     }
+
     let topic = &log.topic;
     let number = partition.partition;
     let start = log.start_offset;

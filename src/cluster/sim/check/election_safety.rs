@@ -40,7 +40,9 @@ impl QuorumElectionChecker {
         let Some(broker) = outcome.stepped else { return Ok(()) };
         for event in &outcome.events {
             match event.kind {
-                EventKind::Started { .. } => _ = self.unsynced_votes.remove(&broker),
+                EventKind::Started { .. } => {
+                    self.unsynced_votes.remove(&broker);
+                }
                 EventKind::Voted { epoch, candidate } => {
                     let vote = SimUnsyncedQuorumVote {
                         epoch,
@@ -52,6 +54,7 @@ impl QuorumElectionChecker {
                 _ => self.leaders.check_event(broker, &event.kind)?,
             }
         }
+
         self.check_votes_persisted(world, broker)
     }
 
@@ -71,6 +74,7 @@ impl QuorumElectionChecker {
         let persisted = node.disk.last_persisted_step();
         let safe: Vec<SimUnsyncedQuorumVote> =
             waiting.extract_if(.., |vote| vote.step <= persisted).collect();
+
         for SimUnsyncedQuorumVote { epoch, candidate, .. } in safe {
             let first = *self.votes.entry((node.config.directory, epoch)).or_insert(candidate);
             if first != candidate {

@@ -21,8 +21,10 @@ pub(super) fn check(
         match event.kind {
             EventKind::BecameLeader { partition, leader_epoch, .. } => {
                 // One step can apply several epochs, and the log is seen after the last one.
-                let is_later = |kind: &EventKind| matches!(kind, EventKind::BecameLeader { partition: of, .. } if *of == partition);
-                let is_last = !outcome.events[at + 1..].iter().any(|later| is_later(&later.kind));
+                let is_last = !outcome.events[at + 1..].iter().any(|later| match later.kind {
+                    EventKind::BecameLeader { partition: other, .. } => other == partition,
+                    _ => false,
+                });
                 check_replica(history, world, id, partition, is_last.then_some(leader_epoch))?;
             }
             EventKind::BecameFollower { partition, .. }
@@ -42,15 +44,15 @@ pub(super) fn check_all(
 ) -> Result<(), InvariantViolation> {
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
-        let partitions: Vec<PartitionId> =
-            broker.metadata_image().partitions().map(|(partition, _, _)| partition).collect();
-        partitions
-            .into_iter()
-            .try_for_each(|partition| check_replica(history, world, *id, partition, None))?;
+        for (partition, _, _) in broker.metadata_image().partitions() {
+            check_replica(history, world, *id, partition, None)?;
+        }
     }
     Ok(())
 }
 
+/// Compares a replica's leader epoch cache with the epochs of its batches. `leads_in` is the epoch
+/// in which it has just become the leader, which has to be the last one in the cache.
 fn check_replica(
     history: &CommittedBatchHistory,
     world: &World,
@@ -65,14 +67,15 @@ fn check_replica(
         return Ok(());
     };
     let Some(log) = node.disk.partition_log(partition) else { return Ok(()) };
+    let cached_epoch_at = |offset: i64| {
+        replica.epochs().take_while(|(_, start)| *start <= offset).last().map(|(epoch, _)| epoch)
+    };
+
+    // Both lists have the epochs that begin after the log start offset, with their first offsets.
     let cached: Vec<(i32, i64)> =
         replica.epochs().filter(|(_, start)| *start > log.start_offset).collect();
     let mut written: Vec<(i32, i64)> = Vec::new();
-    let mut last = replica
-        .epochs()
-        .take_while(|(_, start)| *start <= log.start_offset)
-        .last()
-        .map(|(epoch, _)| epoch);
+    let mut last = cached_epoch_at(log.start_offset);
     for batch in log.batches.iter() {
         let header = &batch.header;
         if last != Some(header.leader_epoch) {
@@ -80,24 +83,30 @@ fn check_replica(
             last = Some(header.leader_epoch);
         }
     }
-    let without_records = cached.last().filter(|(_, start)| *start == log.end_offset);
-    let with_records = &cached[..cached.len() - usize::from(without_records.is_some())];
+
+    let with_records = match cached.split_last() {
+        Some(((_, start), earlier)) if *start == log.end_offset => earlier,
+        _ => &cached[..],
+    };
     let is_compacted = history.was_compacted(partition)
         || log.batches.iter().any(|batch| batch.header.record_count == 0);
-    // Each batch lies in its epoch's range, also if records are missing.
-    let strays = |&(epoch, start): &(i32, i64)| {
-        replica.epochs().take_while(|(_, from)| *from <= start).last().map(|(epoch, _)| epoch)
-            != Some(epoch)
+    let is_consistent = if is_compacted {
+        // Each batch lies in its epoch's range, also if records are missing.
+        written.iter().all(|&(epoch, start)| cached_epoch_at(start) == Some(epoch))
+    } else {
+        with_records == written
     };
-    if (is_compacted && written.iter().any(strays)) || (!is_compacted && with_records != written) {
+    if !is_consistent {
         let what = format!(
             "{partition} on broker {id}: the epochs are {cached:?}, the log has {written:?}"
         );
         return Err(InvariantViolation { rule: RULE, what });
     }
-    if leads_in.is_some_and(|epoch| replica.last_epoch() != Some(epoch)) {
-        let epoch = leads_in.unwrap_or(-1);
-        let last = replica.last_epoch();
+
+    let last = replica.last_epoch();
+    if let Some(epoch) = leads_in
+        && last != Some(epoch)
+    {
         let what = format!(
             "{partition}: broker {id} leads in epoch {epoch}, its log knows of {last:?} only"
         );

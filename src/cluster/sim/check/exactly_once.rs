@@ -21,6 +21,7 @@ impl ExactlyOnceChecker {
         if consumer.read_committed_topic().is_none() {
             return Ok(());
         }
+
         let checked = self.checked.entry(client.id()).or_default();
         for (partition, offset, checked_record) in &consumer.checked_records[*checked..] {
             let SimTxnTestRecord::Processed(done) = checked_record else { continue };
@@ -34,23 +35,25 @@ impl ExactlyOnceChecker {
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }
+
         *checked = consumer.checked_records.len();
         Ok(())
     }
 
-    /// After healing, when every reader has read to the end.
+    /// Checks that each reader has seen a result for every committed input record. It runs after
+    /// healing, when every reader has read to the end.
     pub(super) fn check_final(
         &self,
         history: &CommittedBatchHistory,
         world: &World,
     ) -> Result<(), InvariantViolation> {
-        let processed = world
+        let mut processors = world
             .clients
             .values()
             .filter_map(|client| client.as_group_member().filter(|one| one.is_processor()));
-        let input: Option<&String> =
-            processed.flat_map(|membership| membership.config.topics.first()).next();
+        let input = processors.find_map(|membership| membership.config.topics.first());
         let Some(input) = input else { return Ok(()) };
+
         let images =
             world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
         let Some(topic) =
@@ -58,6 +61,7 @@ impl ExactlyOnceChecker {
         else {
             return Ok(());
         };
+
         for done in self.processed.values() {
             for (partition, batches) in
                 history.partitions().filter(|(partition, _)| partition.topic == topic)

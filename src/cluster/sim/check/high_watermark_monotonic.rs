@@ -30,12 +30,14 @@ impl SimHighWatermarkChecker {
         if self.steps.is_multiple_of(FULL_CHECK_ONE_IN) {
             check_within_logs(world, id)?;
         }
+
         for event in &outcome.events {
             check_epoch_start(id, &event.kind)?;
             let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else {
                 continue;
             };
             self.known.check_leader(id, partition, leader_epoch, offset)?;
+
             let end = world.nodes[&id]
                 .disk
                 .partition_log(partition)

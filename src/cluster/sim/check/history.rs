@@ -151,7 +151,8 @@ impl CommittedBatchHistory {
     }
 
     /// Forgets the batches that any replica has deleted, and the partitions that no broker has any
-    /// more. Not the replica that has deleted least counts, because a broker may stay down.
+    /// more. It does not wait for the replica that has deleted least, because a broker may stay
+    /// down.
     pub(super) fn forget_deleted(&mut self, world: &World, image: &MetadataImage) {
         let logs = |id: PartitionId| {
             world.nodes.values().filter_map(move |node| node.disk.partition_log(id))
@@ -163,11 +164,13 @@ impl CommittedBatchHistory {
         self.unclean.retain(|id, _| exists(id));
         self.compacted.retain(exists);
         self.skipped.clear();
+
         let known: BTreeSet<TopicId> = self.partitions.keys().map(|id| id.topic).collect();
         self.topics.retain(|_, ids| {
             ids.retain(|id| known.contains(id));
             !ids.is_empty()
         });
+
         for (id, batches) in &mut self.partitions {
             // Compaction has replaced the batches before the end of its pass, and
             // CompactionKeepsLast checks those.
@@ -180,6 +183,8 @@ impl CommittedBatchHistory {
         self.cleaned_ends.clear();
     }
 
+    /// Notes unclean starts, and restarts the history of each partition whose new leader may lack
+    /// committed records without breaking Kafka's contract.
     fn reset_after_data_loss(
         &mut self,
         world: &World,
@@ -195,6 +200,7 @@ impl CommittedBatchHistory {
                     self.unclean.entry(*partition).or_default().insert(stepped);
                 }
             }
+
             let EventKind::LeaderElected { partition, leader, leader_epoch, reason } = event.kind
             else {
                 continue;
@@ -232,6 +238,7 @@ impl CommittedBatchHistory {
         let controller = &world.nodes[&controller];
         let has_lost = node.power_losses > 0
             && node.disk.partition_log(id).is_some_and(|log| log.end_offset < self.end_offset(id));
+
         let Some(image) = controller.broker.as_ref().map(|broker| broker.metadata_image()) else {
             return false;
         };
@@ -243,6 +250,7 @@ impl CommittedBatchHistory {
             &controller.config.cluster,
             &topic.name,
         ));
+
         let Some(unclean) = self.unclean.get(&id) else { return false };
         let is_complete = |node: &SimBroker| {
             node.disk.partition_log(id).is_some_and(|log| log.end_offset >= self.end_offset(id))
@@ -266,10 +274,12 @@ impl CommittedBatchHistory {
         if let Some(node) = world.nodes.get(&leader) {
             self.compacted.extend(node.disk.compacted_partitions());
         }
+
         for event in &outcome.events {
             if let EventKind::LogCleaned { partition, end, .. } = event.kind {
                 self.cleaned_ends.insert(partition, end);
             }
+
             let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else {
                 continue;
             };
@@ -277,14 +287,18 @@ impl CommittedBatchHistory {
             if self.reset_epochs.get(&partition).is_some_and(|epoch| leader_epoch < *epoch) {
                 continue;
             }
+
             let log = world.nodes[&leader].disk.partition_log(partition);
             let end = self.ends.entry(partition).or_default();
             if offset > *end {
                 let removed = *end..log.map_or(offset, |log| log.start_offset.min(offset));
-                self.skipped.extend((!removed.is_empty()).then_some((partition, removed)));
+                if !removed.is_empty() {
+                    self.skipped.push((partition, removed));
+                }
                 *end = offset;
                 self.unclean.remove(&partition);
             }
+
             let Some(log) = log else { continue };
             let known = self.partitions.entry(partition).or_default();
             let from = known.len();
@@ -295,6 +309,7 @@ impl CommittedBatchHistory {
                 }
                 known.push(SimCommittedBatch { header: batch.header, committed_in: leader_epoch });
             }
+
             if known.len() > from {
                 if from == 0 {
                     self.topics.entry(log.topic.clone()).or_default().insert(partition.topic);

@@ -29,6 +29,7 @@ impl IdempotenceChecker {
         });
     }
 
+    /// Checks that each new batch continues the sequence numbers of its producer's previous one.
     pub(super) fn check(
         &mut self,
         history: &CommittedBatchHistory,
@@ -42,12 +43,14 @@ impl IdempotenceChecker {
                 .disk
                 .partition_log(*partition)
                 .map_or(0, |log| log.start_offset);
+
             for batch in history.batches(*partition).iter_from(*from) {
                 let header = &batch.header;
                 // A coordinator writes a transaction's offsets without sequence numbers.
                 if !header.has_producer_id() || header.is_control() || header.base_sequence < 0 {
                     continue;
                 }
+
                 // A producer's sequence numbers rise, so comparing with its previous batch is
                 // enough.
                 let key = (*partition, header.producer_id, header.producer_epoch);
@@ -57,6 +60,7 @@ impl IdempotenceChecker {
                     before.base_offset < header.base_offset && before.next_offset() > start
                 };
                 let Some(before) = before.filter(is_comparable) else { continue };
+
                 let expected = before.last_sequence().wrapping_add(1).max(0);
                 if header.base_sequence != expected {
                     let what = format!(

@@ -14,6 +14,8 @@ use kafkarium_engine::observe::EventKind;
 
 const RULE: &str = "LeaderCandidateCompleteness";
 
+/// Checks the ELR after a commit, the new members of an ISR, and a replica that has truncated its
+/// log. `before` is the previous metadata, if this step has changed it.
 pub(super) fn check(
     metadata: &NewestAppliedMetadata,
     history: &CommittedBatchHistory,
@@ -26,11 +28,11 @@ pub(super) fn check(
     for SimNewlyCommittedBatches { partition, leader, .. } in new_commits {
         let Some(state) = metadata.partition(*partition) else { continue };
         let end = history.end_offset(*partition);
-        for member in state
-            .elr
-            .iter()
-            .filter(|member| !strong_isr.lost_power_since_join(world, *partition, **member))
-        {
+        for member in &state.elr {
+            if strong_isr.lost_power_since_join(world, *partition, *member) {
+                continue;
+            }
+
             let own_end =
                 world.nodes[member].disk.partition_log(*partition).map_or(0, |log| log.end_offset);
             if own_end < end {
@@ -42,9 +44,11 @@ pub(super) fn check(
             }
         }
     }
+
     if let Some(before) = before {
         check_new_isr_members(metadata, before, history, strong_isr, world)?;
     }
+
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         let EventKind::Truncated { partition, from, to, reason } = event.kind else { continue };
@@ -60,7 +64,7 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Replicas that just joined an ISR.
+/// Checks that each replica which has just joined an ISR has all committed records.
 fn check_new_isr_members(
     metadata: &NewestAppliedMetadata,
     before: &MetadataImage,
@@ -74,6 +78,7 @@ fn check_new_isr_members(
         let joined = state.isr.iter().filter(|member| {
             !old.contains(member) && !strong_isr.lost_power_since_join(world, id, **member)
         });
+
         for member in joined {
             let own_end =
                 world.nodes[member].disk.partition_log(id).map_or(0, |log| log.end_offset);

@@ -8,6 +8,7 @@ use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 
+/// Checks the log of each partition whose leader the broker of this step has just become.
 pub(super) fn check(
     history: &CommittedBatchHistory,
     world: &World,
@@ -24,6 +25,7 @@ pub(super) fn check(
             let what = format!("broker {leader} leads {partition} and has no log of it");
             return Err(InvariantViolation { rule: "LeaderCompleteness", what });
         };
+
         let is_required = |batch: &&SimCommittedBatch| {
             batch.committed_in < leader_epoch && batch.header.base_offset >= log.start_offset
         };

@@ -12,6 +12,7 @@ pub(super) fn check(world: &World) -> Result<(), InvariantViolation> {
     if counts.lost == 0 && counts.duplicated == 0 && counts.reordered == 0 {
         return Ok(());
     }
+
     let what = match world.ledger.report().lost {
         Some(lost) => {
             format!(

@@ -28,6 +28,7 @@ pub(crate) fn find_blocker_with_broker_down(world: &World, down: BrokerId) -> Op
     if let Some(missing) = find_metadata_blocker(world, Some(down)) {
         return Some(missing);
     }
+
     let image = Arc::clone(any_metadata_image(world)?);
     if !image.brokers.get(&down).is_none_or(|broker| broker.fenced) {
         return Some(format!("broker {down} is not fenced, although it is down"));
@@ -35,6 +36,7 @@ pub(crate) fn find_blocker_with_broker_down(world: &World, down: BrokerId) -> Op
     if let Some(missing) = find_partition_blocker(world, &image, Some(down)) {
         return Some(missing);
     }
+
     if needs_down_broker(&image, Some(down)) {
         return None;
     }
@@ -71,15 +73,18 @@ pub(crate) fn find_recovery_blocker(world: &mut World) -> Option<String> {
     if let Some(missing) = missing.or_else(|| find_group_blocker(world)) {
         return Some(missing);
     }
+
     if world.has_recent_writes() {
         return Some("records are still arriving".to_owned());
     }
     if let Some(missing) = find_share_group_blocker(world) {
         return Some(missing);
     }
+
     if world.stop_group_members() {
         return Some("members are to leave".to_owned());
     }
+
     let image = Arc::clone(any_metadata_image(world)?);
     find_client_blocker(world, reads)
         .or_else(|| find_partition_blocker(world, &image, None))
@@ -90,13 +95,13 @@ fn find_metadata_blocker(world: &World, down: Option<BrokerId>) -> Option<String
     let mut end = None;
     for (id, node) in world.nodes.iter().filter(|(id, _)| Some(**id) != down) {
         // A broker that was asked to stop may have stopped only now. It has to run again.
-        let Some(broker) = node.broker.as_ref().filter(|_| node.power == SimProcessState::On)
-        else {
+        let (Some(broker), SimProcessState::On) = (&node.broker, node.power) else {
             return Some(format!("broker {id} does not run"));
         };
         if broker.is_fenced() {
             return Some(format!("broker {id} is fenced"));
         }
+
         let applied = broker.metadata_image().end_offset;
         if *end.get_or_insert(applied) != applied {
             return Some(format!("broker {id} has not applied the same metadata"));
@@ -130,6 +135,7 @@ fn find_group_blocker(world: &World) -> Option<String> {
             .filter_map(|client| client.as_group_member()?.owned_partitions());
         let of_group: Vec<OwnedPartitions> =
             others.filter(|ownership| ownership.group == group).collect();
+
         for name in &membership.config.topics {
             let Some(topic) = image.topic_by_name(name) else {
                 return Some(format!("there is no topic {name}"));
@@ -154,6 +160,7 @@ fn find_share_group_blocker(world: &World) -> Option<String> {
         let Some(topic) = image.topic_by_name(&config.topic) else {
             return Some(format!("there is no {}", config.topic));
         };
+
         for (partition, _, _) in image.partitions().filter(|(_, of, _)| of.name == topic.name) {
             let key = SharePartitionKey::new(&Arc::from(config.group.as_str()), partition);
             let coordinator = ShareCoordinators::coordinator_of(image, &key.coordinator_key());
@@ -161,9 +168,11 @@ fn find_share_group_blocker(world: &World) -> Option<String> {
             let mut shards =
                 coordinator.into_iter().flat_map(|broker| broker.share_coordinators().shards());
             let stored = shards.find_map(|shard| Some(shard.states().get(&key)?.start_offset));
+
             let leader = image.partition(partition).and_then(|state| state.leader);
             let end = leader
                 .and_then(|id| Some(world.nodes[&id].disk.partition_log(partition)?.end_offset));
+
             if stored.is_none() || stored != end {
                 let group = &config.group;
                 let name = &config.topic;
@@ -177,6 +186,8 @@ fn find_share_group_blocker(world: &World) -> Option<String> {
     None
 }
 
+/// Describes the first partition that lacks a leader, still moves, or has a replica that is not
+/// caught up. The broker that is `down`, and the partitions that only it can lead, are left out.
 fn find_partition_blocker(
     world: &World,
     image: &MetadataImage,
@@ -187,6 +198,7 @@ fn find_partition_blocker(
         if down.is_some_and(|down| is_only_leader_candidate(state, down)) {
             continue;
         }
+
         let name = format!("{}-{}", topic.name, partition.partition);
         let Some(leader) = state.leader else { return Some(format!("{name} has no leader")) };
         if state.is_reassigning() && !down.is_some_and(|down| state.replicas.contains(&down)) {
@@ -194,17 +206,20 @@ fn find_partition_blocker(
             let removing = &state.removing;
             return Some(format!("{name} is still moving: {adding:?} come, {removing:?} go"));
         }
+
         let live: Vec<BrokerId> =
             state.replicas.iter().copied().filter(|id| Some(*id) != down).collect();
         if !live.iter().all(|id| state.isr.contains(id)) || state.isr.len() != live.len() {
             return Some(format!("{name} misses an in-sync replica: {:?} of {live:?}", state.isr));
         }
+
         let end =
             |id: &BrokerId| world.nodes[id].disk.partition_log(partition).map(|log| log.end_offset);
         let ends: Vec<Option<i64>> = live.iter().map(end).collect();
         if ends.windows(2).any(|pair| pair[0] != pair[1]) {
             return Some(format!("{name} ends differently: {ends:?}"));
         }
+
         if let Some(missing) =
             unsettled_leader_reason(&world.nodes[&leader], partition, &name, may_be_open)
         {
@@ -214,6 +229,8 @@ fn find_partition_blocker(
     None
 }
 
+/// Describes what a leader still has to do: take over, commit its log, or end a transaction. With
+/// `may_be_open`, a transaction is allowed to stay open.
 fn unsettled_leader_reason(
     leader: &SimBroker,
     partition: PartitionId,
@@ -226,11 +243,13 @@ fn unsettled_leader_reason(
     if replica.role != ReplicaRole::Leader {
         return Some(format!("the leader of {name} does not know yet that it is"));
     }
+
     let high_watermark = replica.high_watermark;
     let end = replica.log_end;
     if high_watermark < end {
         return Some(format!("the high watermark of {name} stands at {high_watermark} of {end}"));
     }
+
     // Its producer has ended each transaction, or its coordinator after the timeout.
     let stable = replica.last_stable_offset;
     (stable < end && !may_be_open).then(|| {
@@ -245,6 +264,7 @@ fn find_broker_blocker(world: &World, image: &MetadataImage) -> Option<String> {
         if node.disk.log_summaries().len() != 1 + expected {
             return Some(format!("broker {id} has logs it should not have"));
         }
+
         let broker = node.broker.as_ref()?;
         let parked = broker.replica_manager().parked_request_count()
             + broker.share_partition_manager().parked_request_count();

@@ -67,6 +67,8 @@ pub(super) fn check_all(
         .try_for_each(|partition| compare_replicas(history, world, partition, usize::MAX))
 }
 
+/// Compares each pair of a partition's logs backwards from their last common batch, for at most
+/// `last` batches.
 fn compare_replicas(
     history: &CommittedBatchHistory,
     world: &World,
@@ -76,13 +78,16 @@ fn compare_replicas(
     if history.was_compacted(partition) {
         return Ok(());
     }
+
     let note = data_loss::loss_key(partition);
     let intact = world.nodes.iter().filter(|(_, node)| node.disk.meta_value(&note).is_none());
     let logs: Vec<(BrokerId, &SimDiskPartitionLog)> =
         intact.filter_map(|(id, node)| Some((*id, node.disk.partition_log(partition)?))).collect();
+
     for (index, (a, log_a)) in logs.iter().enumerate() {
         for (b, log_b) in &logs[index + 1..] {
             let Some((at_a, at_b)) = last_common_batch(log_a, log_b) else { continue };
+
             // Before it both logs have to be equal, as far as both reach.
             let before =
                 log_a.batches.range(0..at_a + 1).rev().zip(log_b.batches.range(0..at_b + 1).rev());
@@ -120,7 +125,10 @@ fn last_common_batch(a: &SimDiskPartitionLog, b: &SimDiskPartitionLog) -> Option
             Ordering::Equal if ours.leader_epoch == theirs.leader_epoch => {
                 return Some((at_a, at_b));
             }
-            Ordering::Equal => (at_a, at_b) = (at_a.checked_sub(1)?, at_b.checked_sub(1)?),
+            Ordering::Equal => {
+                at_a = at_a.checked_sub(1)?;
+                at_b = at_b.checked_sub(1)?;
+            }
             Ordering::Greater => at_a = at_a.checked_sub(1)?,
             Ordering::Less => at_b = at_b.checked_sub(1)?,
         }

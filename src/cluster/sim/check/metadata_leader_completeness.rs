@@ -19,6 +19,7 @@ pub(super) fn check(
         let EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } = event.kind else {
             continue;
         };
+
         let log = world.nodes[&id].disk.log(LogId::METADATA);
         let start = log.map_or(0, |log| log.start_offset);
         for (offset, batch_epoch, crc) in committed.committed_since(start, epoch) {

@@ -69,7 +69,7 @@ pub struct SimInvariantCheckers {
 }
 
 impl SimInvariantCheckers {
-    /// After an event.
+    /// Checks every rule after an event: the quorum, the metadata, the logs, and then the clients.
     ///
     /// # Errors
     /// The first rule that is broken.
@@ -79,6 +79,7 @@ impl SimInvariantCheckers {
         outcome: &SimStepOutcome,
     ) -> Result<(), InvariantViolation> {
         self.check_quorum(world, outcome)?;
+
         let new_commits = self.history.update(world, outcome)?;
         let before = self.metadata.update(world, outcome);
         self.valid_isr_and_elr.record_unclean_starts(world, outcome);
@@ -87,14 +88,17 @@ impl SimInvariantCheckers {
             self.valid_isr_and_elr.check(world, &self.metadata, before, outcome.stepped)?;
         }
         replication_quorum_superset::check(&self.metadata, world, outcome, before.is_some())?;
+
         self.check_records(world, outcome, &new_commits, before.as_deref())?;
         epoch_cache_matches_log::check(&self.history, world, outcome)?;
         replay_equals_live::check(world, outcome)?;
         self.log_matching.check(&self.history, world, outcome)?;
+
         if self.history.was_reset() {
             // Clients still know records that are lost now.
             return Ok(());
         }
+
         if !self.is_interactive {
             deleted_as_requested::check(&self.history, world, outcome)?;
         }
@@ -102,8 +106,11 @@ impl SimInvariantCheckers {
         self.coordinators.check(world, outcome)?;
         self.committed_offset.check(&self.history, world, &new_commits)?;
         self.share_groups.track_leaders(world, outcome);
-        let client = outcome.client.and_then(|id| world.clients.get(&id));
-        client.map_or(Ok(()), |client| self.check_client(world, client))
+
+        match outcome.client.and_then(|id| world.clients.get(&id)) {
+            Some(client) => self.check_client(world, client),
+            None => Ok(()),
+        }
     }
 
     /// What a client received and believes: only its own steps change it.
@@ -157,7 +164,7 @@ impl SimInvariantCheckers {
         )
     }
 
-    /// After healing, when the cluster is idle.
+    /// Checks the rules about the end of a run, when the cluster has healed and is idle.
     ///
     /// # Errors
     /// The first rule that is broken.
@@ -167,9 +174,11 @@ impl SimInvariantCheckers {
         nothing_without_acl::check_final(world)?;
         replay_equals_live::check_all(world)?;
         coordinators_replay::check_all(world)?;
+
         if self.history.was_reset() {
             return Ok(());
         }
+
         if !self.is_interactive {
             deleted_as_requested::check_final(&self.history, world)?;
         }

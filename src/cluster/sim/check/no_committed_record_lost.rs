@@ -17,6 +17,8 @@ pub(crate) struct RecordLossChecker {
 }
 
 impl RecordLossChecker {
+    /// Checks that each batch which was acknowledged to the client since the last call is committed
+    /// at the returned offset.
     pub(super) fn check(
         &mut self,
         history: &CommittedBatchHistory,
@@ -29,17 +31,18 @@ impl RecordLossChecker {
                 what: format!("client {}: {what}", id.0),
             });
         }
+
         let Some(producer) = client.as_producer() else { return Ok(()) };
         let checked = self.checked.entry(id).or_default();
         for acked in &producer.acked[*checked..] {
-            // The topic may have been deleted since, and another one may have its name.
-            let mut topics = history
-                .topic_ids_by_name(&producer.config().topic)
-                .map(|id| PartitionId::new(id, acked.partition));
-            let matches = |batch: &SimCommittedBatch| batch.header.crc == acked.crc;
             let topic = &producer.config().topic;
             let partition = acked.partition;
             let offset = acked.base_offset;
+
+            // The topic may have been deleted since, and another one may have its name.
+            let mut topics =
+                history.topic_ids_by_name(topic).map(|id| PartitionId::new(id, partition));
+            let matches = |batch: &SimCommittedBatch| batch.header.crc == acked.crc;
             let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(matches));
             if !is_known && !history.was_committed_and_removed(topic, partition, offset) {
                 let what = format!(
@@ -50,6 +53,7 @@ impl RecordLossChecker {
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }
+
         *checked = producer.acked.len();
         Ok(())
     }
@@ -60,20 +64,18 @@ pub(super) fn check_final(
     history: &CommittedBatchHistory,
     world: &World,
 ) -> Result<(), InvariantViolation> {
-    let Some(image) = world
-        .nodes
-        .values()
-        .filter_map(|node| node.broker.as_ref())
-        .map(|broker| broker.metadata_image())
-        .next()
+    let Some(image) =
+        world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.metadata_image()))
     else {
         return Ok(());
     };
+
     for (partition, committed) in history.partitions() {
         let Some(leader) = image.partition(*partition).and_then(|state| state.leader) else {
             continue;
         };
         let log = world.nodes[&leader].disk.partition_log(*partition);
+
         // Earlier records were deleted; DeletedAsAsked checks whether that was allowed.
         let start_offset = log.map_or(0, |log| log.start_offset);
         let mut required =

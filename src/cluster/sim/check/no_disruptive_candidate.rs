@@ -21,6 +21,7 @@ pub(crate) struct PreVoteChecker {
 }
 
 impl PreVoteChecker {
+    /// Fails if a voter becomes a candidate after it has reached no majority for [`GRACE_MS`].
     pub(super) fn check(
         &mut self,
         world: &World,
@@ -32,6 +33,7 @@ impl PreVoteChecker {
         });
         let has_started =
             outcome.events.iter().any(|event| matches!(event.kind, EventKind::Started { .. }));
+
         // Links, processes and disks change in events without a broker or client.
         if (outcome.stepped.is_some() || outcome.client.is_some())
             && candidate_epoch.is_none()
@@ -39,6 +41,22 @@ impl PreVoteChecker {
         {
             return Ok(());
         }
+        self.update_isolation(world);
+
+        let (Some(id), Some(epoch)) = (outcome.stepped, candidate_epoch) else { return Ok(()) };
+        let Some(since) = self.isolated_since.get(&id) else { return Ok(()) };
+        if since.plus_millis(GRACE_MS) > world.now {
+            return Ok(());
+        }
+
+        let what = format!(
+            "broker {id} raises the epoch to {epoch}, and has reached no majority since {since}"
+        );
+        Err(InvariantViolation { rule: "NoDisruptiveCandidate", what })
+    }
+
+    /// Notes since when each voter is isolated. The time restarts when one of its links opens.
+    fn update_isolation(&mut self, world: &World) {
         // A request and its response pass their directions at different times, so those need never
         // be open together.
         for (from, to) in self.cuts.drain(..).filter(|(from, to)| !world.network.is_cut(*from, *to))
@@ -49,6 +67,7 @@ impl PreVoteChecker {
         self.cuts.extend(
             world.network.faulty_links().filter(|(_, link)| link.is_cut).map(|(ends, _)| ends),
         );
+
         for (id, node) in &world.nodes {
             // A suspended voter has not received earlier pre-votes yet: its time begins when it
             // resumes.
@@ -58,15 +77,6 @@ impl PreVoteChecker {
                 self.isolated_since.remove(id);
             }
         }
-        let (Some(id), Some(epoch)) = (outcome.stepped, candidate_epoch) else { return Ok(()) };
-        let Some(since) = self.isolated_since.get(&id) else { return Ok(()) };
-        if since.plus_millis(GRACE_MS) > world.now {
-            return Ok(());
-        }
-        let what = format!(
-            "broker {id} raises the epoch to {epoch}, and has reached no majority since {since}"
-        );
-        Err(InvariantViolation { rule: "NoDisruptiveCandidate", what })
     }
 }
 

@@ -12,15 +12,16 @@ pub(crate) const RULE: &str = "NoHangingTransaction";
 /// and any clock error.
 const HANGING_AFTER_MS: i64 = 15_000;
 
-/// A transaction that hangs.
+/// Describes a transaction that has been open for too long, on its coordinator or in a log.
 pub(crate) fn find_hanging(world: &World) -> Option<String> {
     let now_ms = wall_time(world.now).0;
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
+
         let open = broker.transaction_coordinators().snapshot().into_iter().find(|transaction| {
-            transaction.is_open()
-                && now_ms - transaction.state.updated_at_ms.max(transaction.state.started_at_ms)
-                    > HANGING_AFTER_MS
+            let changed_at_ms =
+                transaction.state.updated_at_ms.max(transaction.state.started_at_ms);
+            transaction.is_open() && now_ms - changed_at_ms > HANGING_AFTER_MS
         });
         if let Some(open) = open {
             return Some(format!(
@@ -29,11 +30,13 @@ pub(crate) fn find_hanging(world: &World) -> Option<String> {
                 open.state.status.name()
             ));
         }
+
         for replica in broker.replica_manager().snapshot(&BrokerSnapshotScope::default()) {
             let stable = replica.last_stable_offset;
             if stable >= replica.high_watermark {
                 continue;
             }
+
             let log = node.disk.partition_log(replica.partition)?;
             let batch = &log.batches[log.batch_index(stable)];
             if now_ms - batch.header.max_timestamp > HANGING_AFTER_MS {

@@ -20,6 +20,7 @@ const RULE: &str = "NothingWithoutAcl";
 
 /// The last version with topic names.
 const VERSION: i16 = 12;
+const FETCH_MAX_BYTES: i32 = 1 << 20;
 
 /// After healing: no partition is open to clients without ACLs.
 pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
@@ -31,6 +32,7 @@ pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
         if led.is_empty() {
             continue;
         }
+
         let refused = count_denied_probes(world, node, &led);
         if refused < 2 * led.len() {
             let what = format!(
@@ -70,10 +72,11 @@ fn count_denied_probes(
         .build()
         .expect("a batch")
         .to_bytes();
+
     let read = led.iter().map(|(id, topic, start)| {
         let partition =
             FetchPartition::default().with_partition(id.partition).with_fetch_offset(*start);
-        let partition = partition.with_partition_max_bytes(1 << 20);
+        let partition = partition.with_partition_max_bytes(FETCH_MAX_BYTES);
         FetchTopic::default().with_topic(name(topic)).with_partitions(vec![partition])
     });
     let written = led.iter().map(|(id, topic, _)| {
@@ -82,12 +85,14 @@ fn count_denied_probes(
             .with_records(Some(records.clone()));
         TopicProduceData::default().with_name(name(topic)).with_partition_data(vec![data])
     });
-    let fetch = FetchRequest::default().with_max_bytes(1 << 20).with_topics(read.collect());
+
+    let fetch = FetchRequest::default().with_max_bytes(FETCH_MAX_BYTES).with_topics(read.collect());
     let produce = ProduceRequest::default()
         .with_acks(1)
         .with_timeout_ms(1_000)
         .with_topic_data(written.collect());
     let requests = vec![(VERSION, Request::Fetch(fetch)), (VERSION, Request::Produce(produce))];
+
     let is_denied = |error: ErrorCode| error == ErrorCode::TopicAuthorizationFailed;
     let count = |response: Response| match response {
         Response::Fetch(reply) => {

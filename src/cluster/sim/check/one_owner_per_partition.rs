@@ -15,6 +15,7 @@ pub(super) fn check(world: &World, client: &SimClient) -> Result<(), InvariantVi
     let Some(one) = client.as_group_member().and_then(SimGroupMember::owned_partitions) else {
         return Ok(());
     };
+
     let others = world.clients.values().filter(|other| other.id() != client.id());
     let ownerships = others.filter_map(|other| other.as_group_member()?.owned_partitions());
     for other in ownerships.filter(|other| other.group == one.group) {
@@ -40,6 +41,7 @@ fn is_confirmed_owner(world: &World, ownership: &OwnedPartitions) -> bool {
     let coordinator = group::coordinator_of(newest, ownership.group)
         .and_then(|id| world.nodes[&id].broker.as_ref());
     let Some(coordinator) = coordinator else { return false };
+
     let shards = coordinator.group_coordinators().shards().filter(|shard| shard.is_active());
     let found = shards.filter_map(|shard| shard.appended_image().group(ownership.group)).next();
     found.is_some_and(|found| {

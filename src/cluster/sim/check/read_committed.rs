@@ -43,6 +43,8 @@ pub(crate) struct ReadCommittedChecker {
 }
 
 impl ReadCommittedChecker {
+    /// Compares the offsets that a consumer has read since the last call with the visible ones
+    /// between its old and new positions.
     pub(super) fn check(
         &mut self,
         history: &CommittedBatchHistory,
@@ -51,6 +53,7 @@ impl ReadCommittedChecker {
     ) -> Result<(), InvariantViolation> {
         let SimClientRole::Consumer(consumer) = &client.role else { return Ok(()) };
         let Some(topic) = consumer.read_committed_topic() else { return Ok(()) };
+
         let checked = self.readers.entry(client.id()).or_default();
         let is_same = |(partition, next): (i32, i64)| {
             checked.next.get(&partition).copied().unwrap_or(0) == next
@@ -58,11 +61,13 @@ impl ReadCommittedChecker {
         if consumer.checked_records.len() == checked.records && consumer.positions().all(is_same) {
             return Ok(());
         }
+
         let Some(topic) = topic_id(world, topic) else { return Ok(()) };
         for (partition, next) in consumer.positions() {
             let id = PartitionId::new(topic, partition);
             let decided = self.partitions.entry(id).or_default();
             decided.update(history, world, id);
+
             let from = checked.next.insert(partition, next).unwrap_or(0);
             let read: Vec<i64> = consumer.checked_records[checked.records..]
                 .iter()
@@ -76,6 +81,7 @@ impl ReadCommittedChecker {
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }
+
         checked.records = consumer.checked_records.len();
         Ok(())
     }
@@ -86,11 +92,12 @@ impl ReadCommittedCheckerPartition {
         let batches = history.batches(partition);
         for committed in batches.iter_from(self.checked_batches) {
             let header = &committed.header;
-            let range = (header.base_offset, header.last_offset());
+            let first = header.base_offset;
+            let last = header.last_offset();
             if !header.is_transactional() {
-                self.visible.insert(range.0, range.1);
+                self.visible.insert(first, last);
             } else if !header.is_control() {
-                self.open.entry(header.producer_id).or_default().push(range);
+                self.open.entry(header.producer_id).or_default().push((first, last));
             } else if let Some(ended) = self.open.remove(&header.producer_id)
                 && is_commit_marker(world, partition, header)
             {
@@ -113,6 +120,8 @@ fn is_commit_marker(world: &World, partition: PartitionId, marker: &BatchHeader)
         (batch.header.crc == marker.crc).then_some(batch)
     });
     let key = stored.and_then(|batch| records::decode(batch).ok()?.first()?.key.clone());
+
+    // The key has a version and a type, of two bytes each. Type 1 is a commit.
     key.is_some_and(|key| key.get(3) == Some(&1))
 }
 
@@ -130,17 +139,20 @@ pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
     Ok(())
 }
 
+/// Checks that a consumer has read both sides of each transfer or none, as its outcome demands.
 fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), InvariantViolation> {
     let mut read: BTreeMap<(SimClientId, usize), Vec<i64>> = BTreeMap::new();
     for (_, _, piece) in &consumer.checked_records {
         let SimTxnTestRecord::Transfer(leg) = piece else { continue };
         read.entry((leg.client, leg.number)).or_default().push(leg.amount);
     }
+
     for (id, client) in &world.clients {
         let SimClientRole::TransferProducer(transferring) = &client.role else { continue };
         if consumer.read_committed_topic() != Some(&transferring.config.topic) {
             continue;
         }
+
         for (number, outcome) in transferring.outcomes.iter().enumerate() {
             let legs = read.remove(&(*id, number)).unwrap_or_default();
             let is_complete = legs.len() == 2 && legs.iter().sum::<i64>() == 0;

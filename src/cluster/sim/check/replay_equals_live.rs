@@ -42,6 +42,7 @@ pub(super) fn check_all(world: &World) -> Result<(), InvariantViolation> {
     Ok(())
 }
 
+/// Compares the producer states of a replica with those that a recovery of its log yields.
 fn check_producers(
     world: &World,
     id: BrokerId,
@@ -61,6 +62,7 @@ fn check_producers(
     else {
         return Ok(());
     };
+
     let replayed = match PartitionLog::recover(&info, &node.disk, &TopicConfig::default()) {
         Ok(replayed) => replayed,
         // Damage that no reader has found yet.
@@ -69,27 +71,33 @@ fn check_producers(
             return Err(InvariantViolation { rule: RULE, what: format!("broker {id}: {error}") });
         }
     };
+
     // Compaction keeps the batch of a producer's last record, but can remove its latest timestamp,
     // as in Kafka. That only changes when the producer expires.
     let is_compacted = world
         .nodes
         .values()
         .any(|node| node.disk.compacted_partitions().any(|rewritten| rewritten == partition));
-    let comparable = |producer: DescribedProducerState| match is_compacted {
-        false => producer,
-        true => DescribedProducerState { last_timestamp: 0, ..producer },
+    let comparable = |producer: DescribedProducerState| {
+        if is_compacted {
+            DescribedProducerState { last_timestamp: 0, ..producer }
+        } else {
+            producer
+        }
     };
     let live: Vec<DescribedProducerState> = live.producers().map(comparable).collect();
     let replayed: Vec<DescribedProducerState> = replayed.producers().map(comparable).collect();
     if live == replayed {
         return Ok(());
     }
+
     let what =
         format!("{partition} on broker {id}: producers are {live:?}, the log says {replayed:?}");
     Err(InvariantViolation { rule: RULE, what })
 }
 
-/// A log that begins with a snapshot is not replayed: its beginning is gone.
+/// Compares a broker's metadata with a replay of its metadata log. A log that begins with a
+/// snapshot is not replayed, because its beginning is gone.
 fn check_metadata(
     id: BrokerId,
     node: &SimBroker,
@@ -102,6 +110,7 @@ fn check_metadata(
         rule: RULE,
         what: format!("metadata on broker {id}: {what}"),
     };
+
     let mut image = MetadataImage::default();
     let mut delta = MetadataDelta::default();
     for batch in log.batches.iter().filter(|batch| batch.header.next_offset() <= live.end_offset) {
@@ -112,6 +121,7 @@ fn check_metadata(
             image.apply(offset, batch.header.leader_epoch, &record, &mut delta);
         }
     }
+
     if image == *live {
         Ok(())
     } else {

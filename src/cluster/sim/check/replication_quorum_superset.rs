@@ -24,6 +24,7 @@ pub(super) fn check(
             }
         }
     }
+
     let Some(leader) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         if let EventKind::HighWatermark { partition, .. } = event.kind {
@@ -39,17 +40,17 @@ fn check_leader(
     leader: BrokerId,
     id: PartitionId,
 ) -> Result<(), InvariantViolation> {
-    let (Some(state), node) = (metadata.partition(id), &world.nodes[&leader]) else {
-        return Ok(());
-    };
-    let Some(broker) = node.broker.as_ref() else { return Ok(()) };
+    let node = &world.nodes[&leader];
+    let Some(state) = metadata.partition(id) else { return Ok(()) };
+    let Some(broker) = &node.broker else { return Ok(()) };
+
     let scope =
         BrokerSnapshotScope { partitions: Some(vec![id]), ..BrokerSnapshotScope::default() };
     for replica in broker.replica_manager().snapshot(&scope) {
         let is_this_term =
             replica.role == ReplicaRole::Leader && replica.leader_epoch == state.leader_epoch;
         let left_out = state.isr.iter().find(|member| !replica.maximal_isr.contains(member));
-        if let Some(member) = left_out.filter(|_| is_this_term) {
+        if is_this_term && let Some(member) = left_out {
             let what = format!(
                 "{id}: the controller counts {:?} as in sync, leader {leader} waits for {:?} and \
                  not for {member}",

@@ -65,7 +65,11 @@ fn partition_id(delivery: &AcquiredOffsetRange) -> PartitionId {
 impl ShareGroupChecker {
     /// Records the leaders of the partitions that share groups read.
     pub(super) fn track_leaders(&mut self, world: &World, outcome: &SimStepOutcome) {
-        let Some(id) = outcome.stepped.filter(|_| !self.terms.is_empty()) else { return };
+        let Some(id) = outcome.stepped else { return };
+        if self.terms.is_empty() {
+            return;
+        }
+
         let partition_ids: BTreeSet<PartitionId> =
             self.terms.keys().map(|(_, partition)| *partition).collect();
         for partition in partition_ids {
@@ -73,6 +77,8 @@ impl ShareGroupChecker {
         }
     }
 
+    /// Notes since when a broker leads a partition in its present epoch and process, or that it
+    /// does not lead it.
     fn record_leader_term(&mut self, world: &World, id: BrokerId, partition: PartitionId) {
         let node = &world.nodes[&id];
         let scope = BrokerSnapshotScope {
@@ -85,18 +91,19 @@ impl ShareGroupChecker {
             self.terms.remove(&(id, partition));
             return;
         };
-        let incarnation = node.incarnation;
+
         let leader_epoch = replica.leader_epoch;
-        let since_ms = world.now.as_millis();
         let highest = self.epochs.entry(partition).or_insert(leader_epoch);
         *highest = leader_epoch.max(*highest);
-        let known = self.terms.entry((id, partition)).or_insert(SimShareLeaderTerm {
-            incarnation,
+
+        let term = SimShareLeaderTerm {
+            incarnation: node.incarnation,
             leader_epoch,
-            since_ms,
-        });
-        if (known.incarnation, known.leader_epoch) != (incarnation, leader_epoch) {
-            *known = SimShareLeaderTerm { incarnation, leader_epoch, since_ms };
+            since_ms: world.now.as_millis(),
+        };
+        let known = self.terms.entry((id, partition)).or_insert(term);
+        if known.incarnation != term.incarnation || known.leader_epoch != term.leader_epoch {
+            *known = term;
         }
     }
 
@@ -126,6 +133,7 @@ impl ShareGroupChecker {
         for delivery in &member.delivered[delivered_count..] {
             self.check_delivery(world, client, member, delivery)?;
         }
+
         for settled in &member.ack_results[settled_count..] {
             let delivery = &settled.range;
             // In a new epoch a leader does not know the holders, and confirms records that another
@@ -137,9 +145,11 @@ impl ShareGroupChecker {
                 records.first =
                     Some(records.first.map_or(delivery.first, |first| first.min(delivery.first)));
             }
-            for offset in (delivery.first..=delivery.last)
-                .filter(|_| settled.ack_type == AcknowledgeType::Accept)
-            {
+
+            if settled.ack_type != AcknowledgeType::Accept {
+                continue;
+            }
+            for offset in delivery.first..=delivery.last {
                 let is_again = match settled.outcome {
                     ShareAckOutcome::Stored if is_sure => {
                         records.accepted.insert(offset, settled.at_ms).is_some()
@@ -159,10 +169,13 @@ impl ShareGroupChecker {
                 }
             }
         }
+
         self.checked.insert(client.id(), (member.delivered.len(), member.ack_results.len()));
         Ok(())
     }
 
+    /// Checks that the present leader has delivered no record that was accepted before the fetch,
+    /// or that a member still holds.
     fn check_delivery(
         &mut self,
         world: &World,
@@ -179,9 +192,11 @@ impl ShareGroupChecker {
                 .entry((client.id(), delivery.broker, delivery.session))
                 .or_insert(connection.id);
         }
+
         if !self.is_from_current_leader(world, delivery) {
             return Ok(());
         }
+
         let key = (member.config.group.clone(), delivery.partition.clone());
         let records = self.partitions.entry(key).or_default();
         let mut accepted = records.accepted.range(delivery.first..=delivery.last);
@@ -194,6 +209,19 @@ impl ShareGroupChecker {
             );
             return Err(InvariantViolation { rule: ACCEPTED_ONCE, what });
         }
+
+        self.check_not_held(world, client, member, delivery)
+    }
+
+    /// Checks that no member of the group, this one included, certainly holds one of the delivered
+    /// records from another fetch.
+    fn check_not_held(
+        &self,
+        world: &World,
+        client: &SimClient,
+        member: &SimShareMember,
+        delivery: &AcquiredOffsetRange,
+    ) -> Result<(), InvariantViolation> {
         let now_ms = world.now.as_millis();
         let others = std::iter::once(client)
             .chain(world.clients.values().filter(|other| other.id() != client.id()));
@@ -203,7 +231,8 @@ impl ShareGroupChecker {
             else {
                 continue;
             };
-            let has = |held: &&AcquiredOffsetRange| {
+
+            let conflicts = |held: &&AcquiredOffsetRange| {
                 let is_same = (other.id(), held.session, held.requested_ms)
                     == (client.id(), delivery.session, delivery.requested_ms);
                 !is_same
@@ -214,7 +243,7 @@ impl ShareGroupChecker {
                     && self.is_session_open(world, other, held)
                     && self.is_from_current_leader(world, held)
             };
-            if let Some(held) = theirs.unacknowledged_ranges().iter().find(has) {
+            if let Some(held) = theirs.unacknowledged_ranges().iter().find(conflicts) {
                 let partition = &delivery.partition;
                 let id = other.id().0;
                 let first = held.first;
@@ -247,7 +276,8 @@ impl ShareGroupChecker {
         })
     }
 
-    /// After healing, when every group is done with all records.
+    /// Checks that every record from the first stored acknowledgement on may have been accepted. It
+    /// runs after healing, when every group is done.
     pub(super) fn check_final(
         &self,
         history: &CommittedBatchHistory,
@@ -255,10 +285,11 @@ impl ShareGroupChecker {
         for ((group, partition), records) in &self.partitions {
             let Some(first) = records.first else { continue };
             let topics: BTreeSet<TopicId> = history.topic_ids_by_name(&partition.topic).collect();
-            let is_it = |id: &PartitionId| {
+            let is_named = |id: &PartitionId| {
                 topics.contains(&id.topic) && id.partition == partition.partition
             };
-            for (_, batches) in history.partitions().filter(|(id, _)| is_it(id)) {
+
+            for (_, batches) in history.partitions().filter(|(id, _)| is_named(id)) {
                 let offsets = batches
                     .iter()
                     .flat_map(|batch| batch.header.base_offset..batch.header.next_offset());

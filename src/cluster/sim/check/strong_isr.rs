@@ -19,6 +19,8 @@ pub(crate) struct StrongIsrChecker {
 }
 
 impl StrongIsrChecker {
+    /// Notes registrations and new members of ISRs, and checks that each member has the batches
+    /// that were just committed.
     pub(super) fn check(
         &mut self,
         metadata: &NewestAppliedMetadata,
@@ -41,6 +43,7 @@ impl StrongIsrChecker {
                 }
             }
         }
+
         for SimNewlyCommittedBatches { partition, leader, from } in new_commits {
             let isr =
                 metadata.partition(*partition).map(|state| state.isr.clone()).unwrap_or_default();
@@ -49,6 +52,7 @@ impl StrongIsrChecker {
                 if self.lost_power_since_join(world, *partition, member) {
                     continue;
                 }
+
                 let missing = history.batches(*partition).iter_from(*from).find(|batch| {
                     !history.is_in_log(*partition, node.disk.partition_log(*partition), batch)
                 });

@@ -164,12 +164,19 @@ fn wait_until_settled(world: &mut World) -> Option<BrokerId> {
         let is_unfenced =
             |id: &BrokerId| image.brokers.get(id).is_some_and(|registration| !registration.fenced);
         let is_settled = world.brokers().all(|(id, _)| is_unfenced(id) == is_available(world, *id));
-        image.brokers.keys().copied().find(|id| is_settled && is_unfenced(id))
+        if !is_settled {
+            return None;
+        }
+        image.brokers.keys().copied().find(is_unfenced)
     };
-    (0..ATTEMPTS).find_map(|_| {
+
+    for _ in 0..ATTEMPTS {
         world.wait_before_retry();
-        settled_broker(world)
-    })
+        if let Some(broker) = settled_broker(world) {
+            return Some(broker);
+        }
+    }
+    None
 }
 
 /// Runs every action whose conditions hold, and returns these.
@@ -183,9 +190,10 @@ fn check_actions(
         if !is_possible_on_kafka(world, action, &resources) {
             continue;
         }
-        match (User { transport: world, bootstrap, resources: &resources, attempts: ATTEMPTS })
-            .run(action)
-        {
+
+        let mut user =
+            User { transport: world, bootstrap, resources: &resources, attempts: ATTEMPTS };
+        match user.run(action) {
             Ok(()) => succeeded.push(action),
             // A broker repeats a request whose response is lost, and then gets an error such as
             // TOPIC_ALREADY_EXISTS, as on Kafka.
@@ -223,6 +231,7 @@ fn has_changed_topic(world: &World, action: UserAction, resources: &UserResource
     )
 }
 
+/// Whether Kafka's conditions for an action hold, by the active controller's metadata.
 fn is_possible_on_kafka(world: &World, action: UserAction, resources: &UserResources) -> bool {
     let Some(controller) = active_controller(world) else { return false };
     let image = controller.metadata_image();
@@ -240,6 +249,7 @@ fn is_possible_on_kafka(world: &World, action: UserAction, resources: &UserResou
         let available = state.replicas.iter().filter(|id| is_available(world, **id)).count();
         state.leader.is_some() && available >= min_isr
     };
+
     match action {
         UserAction::CreateTopic
         | UserAction::AddPartitions

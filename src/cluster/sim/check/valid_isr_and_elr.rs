@@ -47,6 +47,7 @@ impl IsrElrChecker {
         let Some(cluster) = stepped.map(|id| &world.nodes[&id].config.cluster) else {
             return Ok(());
         };
+
         let restarted: Vec<BrokerId> = image
             .brokers
             .iter()
@@ -56,6 +57,7 @@ impl IsrElrChecker {
             .filter(|(id, now)| self.unclean.get(id) == Some(&now.incarnation))
             .map(|(id, _)| *id)
             .collect();
+
         for (id, topic, state) in image.partitions() {
             check(image, cluster, &topic.name, id, state)?;
             if let Some(wrong) = describe_unclean_member(state, &restarted) {
