@@ -51,16 +51,21 @@ impl SharedSim {
         // A run that panicked can still be viewed: its user wants to see it.
         self.sim.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
 
-impl SharedSim {
     /// Calls `act` with the simulation; `None` if it panics, or the run has panicked before.
     fn try_with_sim<T>(&self, act: impl FnOnce(&mut InteractiveSim) -> T) -> Option<T> {
         if self.has_panicked() {
             return None;
         }
+
         let mut sim = self.lock_sim();
-        catch_expected(|| act(&mut sim)).map_err(|panic| self.record_panic(&*panic)).ok()
+        match catch_expected(|| act(&mut sim)) {
+            Ok(result) => Some(result),
+            Err(panic) => {
+                self.record_panic(&*panic);
+                None
+            }
+        }
     }
 
     fn has_panicked(&self) -> bool {
@@ -171,13 +176,18 @@ fn clock_loop(shared: &SharedSim) {
         let now = Instant::now();
         let real = now.saturating_duration_since(last).min(MAX_CATCH_UP);
         last = now;
+
         if shared.has_panicked() {
             return;
         }
         let is_behind = match catch_expected(|| sim.advance(real)) {
             Ok(is_behind) => is_behind,
-            Err(panic) => return shared.record_panic(&*panic),
+            Err(panic) => {
+                shared.record_panic(&*panic);
+                return;
+            }
         };
+
         let sleep = match (is_behind, sim.time_to_next_event()) {
             (true, _) => MIN_SLEEP,
             (false, Some(sleep)) => sleep.clamp(MIN_SLEEP, MAX_SLEEP),

@@ -56,14 +56,12 @@ pub struct SimConnection {
 impl SimConnection {
     /// A connection that is being opened.
     pub fn new(id: ConnectionId, incarnation: u32) -> SimConnection {
-        let queued = Vec::new();
-        let in_flight = VecDeque::new();
         SimConnection {
             id,
             incarnation,
             versions: None,
-            queued,
-            in_flight,
+            queued: Vec::new(),
+            in_flight: VecDeque::new(),
             last_arrival: Instant::ZERO,
         }
     }
@@ -100,14 +98,11 @@ pub struct SimConnectionPool {
 impl SimConnectionPool {
     /// A client that knows these brokers' addresses.
     pub fn new(bootstrap: Vec<BrokerId>) -> SimConnectionPool {
-        let addresses = BTreeSet::new();
-        let connections = BTreeMap::new();
-        let deadlines = BTreeMap::new();
         SimConnectionPool {
             bootstrap,
-            addresses,
-            connections,
-            deadlines,
+            addresses: BTreeSet::new(),
+            connections: BTreeMap::new(),
+            deadlines: BTreeMap::new(),
             rotation: AddressRotation::default(),
         }
     }
@@ -227,9 +222,12 @@ impl SimConnectionPool {
         response: Box<Response>,
     ) -> Vec<(u64, Box<Response>)> {
         let Some(connection) = self.connections.get_mut(&key) else { return Vec::new() };
-        if let Some(slot) = connection.in_flight.iter_mut().find(|(waiting, _)| *waiting == call) {
-            slot.1 = Some(response);
+        if let Some((_, slot)) =
+            connection.in_flight.iter_mut().find(|(waiting, _)| *waiting == call)
+        {
+            *slot = Some(response);
         }
+
         let mut ready = Vec::new();
         while connection.in_flight.front().is_some_and(|(_, response)| response.is_some()) {
             let (call, response) = connection.in_flight.pop_front().expect("just seen");
@@ -252,7 +250,9 @@ impl SimConnectionPool {
         let connection = self.connections.remove(&key)?;
         self.rotation.on_connection_closed();
         let calls: Vec<u64> = connection.in_flight.iter().map(|(call, _)| *call).collect();
-        calls.iter().for_each(|call| _ = self.deadlines.remove(call));
+        for call in &calls {
+            self.deadlines.remove(call);
+        }
         Some((connection, calls))
     }
 

@@ -44,6 +44,15 @@ pub enum SimTxnTestRecord {
     Processed(SimProcessedRecordId),
 }
 
+impl SimTxnTestRecord {
+    fn decode(value: &[u8]) -> Option<SimTxnTestRecord> {
+        match BankTransferLeg::decode(value) {
+            Some(leg) => Some(SimTxnTestRecord::Transfer(leg)),
+            None => SimProcessedRecordId::decode(value).map(SimTxnTestRecord::Processed),
+        }
+    }
+}
+
 /// A simulated consumer without a group that reports what it reads to the ledger.
 #[derive(Debug, Clone)]
 pub struct SimConsumer {
@@ -79,6 +88,7 @@ impl SimConsumer {
             rack: config.rack,
             ..defaults
         };
+
         SimConsumer {
             client: Consumer::new(&config.topics, options),
             follower: config.is_tracked.then(LedgerConsumerPositionTracker::default),
@@ -89,7 +99,11 @@ impl SimConsumer {
             violation: None,
             records: 0,
             checked_records: Vec::new(),
-            committed_topic: config.topics.into_iter().next().filter(|_| config.read_committed),
+            committed_topic: if config.read_committed {
+                config.topics.into_iter().next()
+            } else {
+                None
+            },
         }
     }
 
@@ -109,6 +123,7 @@ impl SimConsumer {
         (!self.is_done).then_some(self.begins_at)
     }
 
+    /// Passes the new records to the ledger and to the rules. Any error is a violation.
     pub(super) fn collect_results(
         &mut self,
         cx: &mut ClientContext,
@@ -124,34 +139,40 @@ impl SimConsumer {
                 first.record.offset
             ));
         }
+
         if let Some(follower) = &mut self.follower {
             follower.on_records(cx.ledger, &records);
             for (partition, next, high_watermark) in self.client.positions() {
                 follower.update_position(cx.ledger, partition, next, high_watermark);
             }
         }
+
         if self.committed_topic.is_some() {
             let checked_records = records.iter().filter_map(|read| {
-                let value = read.record.value.as_deref()?;
-                let checked =
-                    BankTransferLeg::decode(value).map(SimTxnTestRecord::Transfer).or_else(
-                        || SimProcessedRecordId::decode(value).map(SimTxnTestRecord::Processed),
-                    )?;
+                let checked = SimTxnTestRecord::decode(read.record.value.as_deref()?)?;
                 Some((read.partition.partition, read.record.offset, checked))
             });
             self.checked_records.extend(checked_records);
         }
+
         if let Some(error) = self.client.take_errors().pop() {
             trace(format_args!("got {error}"));
             self.violation.get_or_insert(format!("a reader got {error}"));
         }
-        let counts = cx.ledger.counts();
-        let has_all = counts.acked <= counts.readable + counts.lost;
+
+        self.update_is_done(cx);
+    }
+
+    /// It is done when its time is over, no client writes, and it has read all that was written.
+    fn update_is_done(&mut self, cx: &ClientContext) {
         if cx.now < self.until || !cx.is_quiet {
             self.quiet_since = None;
             return;
         }
         let since = *self.quiet_since.get_or_insert(cx.now);
+
+        let counts = cx.ledger.counts();
+        let has_all = counts.acked <= counts.readable + counts.lost;
         // A transaction's markers are written after the response to EndTxn.
         let is_settled = self.committed_topic.is_none()
             || self.client.is_transaction_free_since(since.plus_millis(SETTLING_MS).as_millis());

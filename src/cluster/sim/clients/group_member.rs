@@ -36,6 +36,8 @@ const NEVER_MS: u64 = 1 << 40;
 const LEAVE_TIMEOUT_MS: u64 = 1_500;
 /// This long after the last write, in milliseconds, a leader's responses cover all written records.
 const SETTLING_MS: u64 = 100;
+/// The most records that a member takes at a time.
+const MAX_POLL_RECORDS: usize = 100;
 /// Errors that a correct member can get: another process has its instance id, or its group has
 /// changed to the other protocol since it was removed.
 const EXPECTED_ERRORS: [ErrorCode; 3] =
@@ -231,47 +233,55 @@ impl SimGroupMember {
         if self.is_retired {
             return self.worker.is_some().then(|| format!("to leave {}", self.config.group));
         }
-        let Some(since) = self.quiet_since.filter(|_| now >= self.config.until) else {
-            return Some("time left as a member".to_owned());
+        let quiet_since = match self.quiet_since {
+            Some(since) if now >= self.config.until => since,
+            _ => return Some("time left as a member".to_owned()),
         };
-        let is_unfinished = || {
-            let consumer = self.consumer()?;
-            let is_in = consumer.member().owned_partitions_generation().is_some();
-            let settled_ms = since.plus_millis(SETTLING_MS).as_millis();
-            let is_at_end = consumer.is_at_end() && consumer.is_transaction_free_since(settled_ms);
-            let is_at_end = consumer.member().owned_partitions().is_empty() || is_at_end;
-            let is_idle = match self.worker.as_ref()? {
-                SimConsumerOrProcessor::Consumer(consumer) => consumer.member().has_committed_all(),
-                SimConsumerOrProcessor::Processor(processor) => processor.is_idle(),
-            };
-            Some(!(is_in && is_at_end && is_idle && self.works_until.is_none()))
+        let (Some(worker), Some(consumer)) = (&self.worker, self.consumer()) else {
+            return Some(format!("to come back to {}", self.config.group));
         };
-        match is_unfinished() {
-            None => Some(format!("to come back to {}", self.config.group)),
-            Some(true) => Some(format!("work to do in {}", self.config.group)),
-            Some(false) => None,
+
+        let member = consumer.member();
+        let has_joined = member.owned_partitions_generation().is_some();
+        let settled_ms = quiet_since.plus_millis(SETTLING_MS).as_millis();
+        let is_at_end = consumer.is_at_end() && consumer.is_transaction_free_since(settled_ms);
+        let has_read_all = member.owned_partitions().is_empty() || is_at_end;
+        let is_idle = match worker {
+            SimConsumerOrProcessor::Consumer(_) => member.has_committed_all(),
+            SimConsumerOrProcessor::Processor(processor) => processor.is_idle(),
+        };
+
+        if has_joined && has_read_all && is_idle && self.works_until.is_none() {
+            return None;
         }
+        Some(format!("work to do in {}", self.config.group))
     }
 
     pub(super) fn is_done(&self, now: Instant) -> bool {
         self.describe_pending_work(now).is_none()
     }
 
+    /// Joins or leaves if it is time for that, and finishes the records whose processing time is
+    /// over.
     pub(super) fn feed_client(&mut self, cx: &ClientContext) {
         let now = cx.now;
         self.quiet_since = cx.is_source_quiet.then(|| self.quiet_since.unwrap_or(now));
+
         if self.is_retired {
-            return self.leave_group(now);
+            self.leave_group(now);
+            return;
         }
         if self.next_change_at <= now {
             self.join_or_leave(now);
         }
+
         if self.works_until.is_some_and(|at| at <= now) {
             self.works_until = None;
             if let Some(SimConsumerOrProcessor::Consumer(consumer)) = &mut self.worker {
                 consumer.mark_processed();
             }
         }
+
         if self.works_until.is_none()
             && !self.is_leaving
             && let Some(SimConsumerOrProcessor::Processor(processor)) = &mut self.worker
@@ -303,6 +313,7 @@ impl SimGroupMember {
             }
             self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
         }
+
         self.next_change_at =
             self.next_change_at.min(self.config.until.max(now.plus_millis(REJOIN_DELAY_MS)));
         self.stop_client();
@@ -315,10 +326,14 @@ impl SimGroupMember {
         self.known.clear();
     }
 
+    /// Starts a client if none runs. Otherwise the member leaves or crashes, unless it has to stay
+    /// by now.
     fn join_or_leave(&mut self, now: Instant) {
-        let membership_ms = self.config.membership_ms.map_or(NEVER_MS, |membership_ms| {
-            self.rng.next_between(membership_ms / 2, membership_ms * 2)
-        });
+        let membership_ms = match self.config.membership_ms {
+            Some(typical_ms) => self.rng.next_between(typical_ms / 2, typical_ms * 2),
+            None => NEVER_MS,
+        };
+
         if self.worker.is_none() {
             self.worker = Some(self.build_client());
             self.next_change_at = now.plus_millis(membership_ms);
@@ -339,6 +354,8 @@ impl SimGroupMember {
         }
     }
 
+    /// A new process of this member: a consumer, with a transactional producer if it has an output
+    /// topic.
     fn build_client(&mut self) -> SimConsumerOrProcessor {
         self.starts += 1;
         let config = &self.config;
@@ -356,6 +373,7 @@ impl SimGroupMember {
                 vec![ClientSideAssignor::Range, ClientSideAssignor::RoundRobin]
             }
         };
+
         let member = GroupMemberClientOptions {
             protocol,
             assignors,
@@ -366,6 +384,7 @@ impl SimGroupMember {
             auto_commit_interval_ms: (!self.is_processor()).then_some(500),
             ..GroupMemberClientOptions::new(&config.group, &config.topics)
         };
+
         let options = ConsumerOptions {
             max_wait_ms: FETCH_MAX_WAIT_MS,
             request_timeout_ms: REQUEST_TIMEOUT_MS,
@@ -374,6 +393,7 @@ impl SimGroupMember {
             ..ConsumerOptions::default()
         };
         let consumer = GroupConsumer::new(member, options);
+
         match &config.output {
             None => SimConsumerOrProcessor::Consumer(Box::new(consumer)),
             Some((topic, partitions)) => {
@@ -394,6 +414,8 @@ impl SimGroupMember {
         }
     }
 
+    /// Takes the client's events and errors, and new records unless it still processes some. A
+    /// processor restarts if it cannot know whether its open transaction commits.
     pub(super) fn collect_results(
         &mut self,
         cx: &mut ClientContext,
@@ -401,8 +423,10 @@ impl SimGroupMember {
     ) {
         let now = cx.now;
         if self.consumer().is_some_and(|consumer| consumer.member().has_left_or_failed()) {
-            return self.on_member_exit(now);
+            self.on_member_exit(now);
+            return;
         }
+
         let can_take = self.works_until.is_none() && !self.is_leaving;
         let Some(worker) = &mut self.worker else { return };
         let (events, errors, taken) = match worker {
@@ -410,7 +434,7 @@ impl SimGroupMember {
                 let events = consumer.take_events();
                 let errors = consumer.take_errors();
                 let taken: Vec<ConsumerRecord> =
-                    if can_take { consumer.take_records(100) } else { Vec::new() };
+                    if can_take { consumer.take_records(MAX_POLL_RECORDS) } else { Vec::new() };
                 if can_take && taken.is_empty() {
                     // A position that was found without a record is committed too.
                     consumer.mark_processed();
@@ -421,21 +445,24 @@ impl SimGroupMember {
                 let (events, has_lost) = processor.take_events();
                 let errors = processor.consumer.take_errors();
                 let must_restart = processor.handle_transaction_outcome(trace) || has_lost;
-                let taken =
-                    if can_take && !must_restart { processor.take_input_records() } else { 0 };
                 if must_restart {
                     self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
                     self.stop_client();
                     return;
                 }
+
+                let taken = if can_take { processor.take_input_records() } else { 0 };
                 (events, errors, taken)
             }
         };
+
         self.records += taken as u64;
         if let Some(error) = errors.into_iter().next() {
             self.violation.get_or_insert(format!("a member of a group got {error}"));
         }
-        self.record_observed_commits(&events, trace);
+        self.record_events(&events, trace);
+        self.record_acknowledged_commits();
+
         if taken > 0 {
             let work_ms = if now < self.config.until { self.config.work_ms } else { 1 };
             self.works_until = Some(now.plus_millis(work_ms.max(1)));
@@ -454,8 +481,9 @@ impl SimGroupMember {
         }
     }
 
-    /// Stores the committed offsets that it got.
-    fn record_observed_commits(
+    /// Traces the member's events, and stores the committed offset that it has fetched for each
+    /// newly assigned partition.
+    fn record_events(
         &mut self,
         events: &[GroupMemberClientEvent],
         trace: &mut dyn FnMut(std::fmt::Arguments),
@@ -480,6 +508,7 @@ impl SimGroupMember {
                         if let Some(offset) = offset {
                             self.known.insert(partition.clone(), offset);
                         }
+
                         // It can continue at a position that it has not committed, so only the
                         // coordinator's response counts.
                         let fetched = self.consumer().and_then(|consumer| {
@@ -501,6 +530,10 @@ impl SimGroupMember {
                 GroupMemberClientEvent::Warning(what) => trace(format_args!("{what}")),
             }
         }
+    }
+
+    /// Stores the offsets whose commit was acknowledged since the last call.
+    fn record_acknowledged_commits(&mut self) {
         let committed: Vec<(TopicPartition, i64)> = match &mut self.worker {
             Some(SimConsumerOrProcessor::Consumer(consumer)) => consumer
                 .member()
@@ -518,10 +551,13 @@ impl SimGroupMember {
                         offset: Some(position.offset),
                         is_fetched: false,
                     });
-                return self.known_offsets.extend(known_offsets);
+                self.known_offsets.extend(known_offsets);
+                return;
             }
             None => return,
         };
+
+        // A consumer returns all its committed offsets each time, so only the changed ones are new.
         let generation = self.consumer().map_or(-1, |consumer| consumer.member().generation());
         self.known.retain(|partition, _| committed.iter().any(|(known, _)| known == partition));
         for (partition, offset) in committed {

@@ -309,8 +309,10 @@ impl SimClient {
             SimClientRole::TopicCreator(topics) => Some(&mut topics.admin),
             SimClientRole::Producer(producer) => Some(&mut producer.client),
             SimClientRole::TransferProducer(transfers) => Some(&mut transfers.producer),
-            SimClientRole::Consumer(consumer) => (now >= consumer.begins_at && !consumer.is_done)
-                .then_some(&mut consumer.client as &mut dyn Client),
+            SimClientRole::Consumer(consumer) if now < consumer.begins_at || consumer.is_done => {
+                None
+            }
+            SimClientRole::Consumer(consumer) => Some(&mut consumer.client),
             SimClientRole::Command(commanded) => commanded.client_mut(now),
             SimClientRole::GroupMember(member) => member.state_machine_mut(),
             SimClientRole::ShareMember(consumer) => consumer.state_machine_mut(),

@@ -115,13 +115,16 @@ impl SimTransactionalProcessor {
     fn process_group_events(&mut self) {
         let events = self.consumer.take_events();
         for event in &events {
-            let Some((generation, positions)) =
-                self.attempt.as_ref().filter(|_| self.producer.has_transaction())
-            else {
-                self.has_lost_partitions = false;
-                self.batch.retain(|read| !revokes_partition(event, &read.partition));
-                continue;
+            self.batch.retain(|read| !revokes_partition(event, &read.partition));
+
+            let (generation, positions) = match &self.attempt {
+                Some(attempt) if self.producer.has_transaction() => attempt,
+                _ => {
+                    self.has_lost_partitions = false;
+                    continue;
+                }
             };
+
             self.has_lost_partitions |=
                 positions.keys().any(|partition| revokes_partition(event, partition));
             let is_back = match event {
@@ -134,7 +137,6 @@ impl SimTransactionalProcessor {
                 _ => false,
             };
             self.must_restart |= is_back && self.has_lost_partitions;
-            self.batch.retain(|read| !revokes_partition(event, &read.partition));
         }
         self.events.extend(events);
     }
@@ -151,35 +153,35 @@ impl SimTransactionalProcessor {
     /// Begins a transaction with its records, if it is a member and none is open.
     pub(super) fn begin_transaction(&mut self, wall: WallTime) {
         self.process_group_events();
-        if self.must_restart {
+        if self.must_restart || self.batch.is_empty() || self.producer.has_transaction() {
             return;
         }
         let member = self.consumer.member();
-        let Some(generation) = member
-            .owned_partitions_generation()
-            .filter(|_| !self.batch.is_empty() && !self.producer.has_transaction())
-        else {
-            return;
-        };
+        let Some(generation) = member.owned_partitions_generation() else { return };
+
+        let (output_topic, output_partitions) = &self.output;
         let mut positions: BTreeMap<TopicPartition, OffsetAndEpoch> = BTreeMap::new();
         let mut records = Vec::new();
         for read in &self.batch {
             let position =
                 OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             positions.insert(read.partition.clone(), position);
+
             let done = SimProcessedRecordId {
                 partition: read.partition.partition,
                 offset: read.record.offset,
             };
-            let to = (i64::from(done.partition) + done.offset).rem_euclid(i64::from(self.output.1));
+            let to =
+                (i64::from(done.partition) + done.offset).rem_euclid(i64::from(*output_partitions));
             records.push(ProducerRecord {
-                topic: self.output.0.clone(),
+                topic: output_topic.clone(),
                 partition: Some(i32::try_from(to).expect("a few partitions")),
                 value: Some(done.encode()),
                 timestamp_ms: wall.0,
                 ..ProducerRecord::default()
             });
         }
+
         self.attempt = Some((generation, positions.clone()));
         self.has_lost_partitions = false;
         let offsets = TxnGroupOffsets {
@@ -224,7 +226,12 @@ impl SimTransactionalProcessor {
 
 /// Whether an event takes a partition away.
 fn revokes_partition(event: &GroupMemberClientEvent, partition: &TopicPartition) -> bool {
-    matches!(event, GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) if revoked.contains(partition))
+    match event {
+        GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) => {
+            revoked.contains(partition)
+        }
+        _ => false,
+    }
 }
 
 impl Client for SimTransactionalProcessor {

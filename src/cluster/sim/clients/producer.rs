@@ -122,6 +122,7 @@ impl SimProducer {
             violation: None,
             load,
         };
+
         producer.schedule_restart(producer.load.from);
         producer.register_in_ledger(ledger);
         producer
@@ -160,35 +161,50 @@ impl SimProducer {
         (self.next_at < self.load.until).then_some(self.next_at)
     }
 
-    /// Writes the records that are due. `has_in_flight`: a request of its machine waits for a
-    /// response.
+    /// Writes the records that are due, after a restart if that is due too. `has_in_flight`: one of
+    /// its requests waits for a response.
     pub(super) fn feed_client(&mut self, now: Instant, wall: WallTime, has_in_flight: bool) {
         if !self.is_producing(now) || now < self.next_at {
             return;
         }
         self.next_at = now.plus_millis(self.load.interval_ms);
+
         if self.renews_at.is_some_and(|at| at <= now) {
             if self.pending_count() > 0 || has_in_flight {
-                // It first finishes what is in flight: the next machine would take a response for
-                // one to its own request.
+                // It first finishes what is in flight: the next producer would mistake a late
+                // response for one to its own request.
                 return;
             }
-            self.client = Producer::new(producer_options(&self.load));
-            // Records that the previous producer gave up can still arrive: two producers have no
-            // order.
-            self.id = WorkloadId(self.id.0 + (1 << 32));
-            self.is_new = true;
-            self.in_flight.clear();
-            self.schedule_restart(now);
+            self.restart(now);
         }
-        if self.in_flight.len() >= IN_FLIGHT_MAX {
-            return;
+
+        if self.in_flight.len() < IN_FLIGHT_MAX {
+            self.send_burst(now, wall);
         }
+    }
+
+    /// Replaces the producer with a new one, which the ledger tracks as another load.
+    fn restart(&mut self, now: Instant) {
+        self.client = Producer::new(producer_options(&self.load));
+        // Records that the previous producer gave up can still arrive: two producers have no
+        // order. The lower half of the id stays that of the client.
+        self.id = WorkloadId(self.id.0 + (1 << 32));
+        self.is_new = true;
+        self.in_flight.clear();
+        self.schedule_restart(now);
+    }
+
+    /// Sends a few records with one random key.
+    fn send_burst(&mut self, now: Instant, wall: WallTime) {
         let key = self.rng.next_below(KEYS);
         let partitions = u64::try_from(self.load.partitions).expect("a few partitions");
         // Keys alone do not reach all partitions of a small topic evenly.
-        let chosen = self.rng.chance(1, 3).then(|| self.rng.next_below(partitions));
-        let partition = chosen.map(|partition| i32::try_from(partition).expect("a few partitions"));
+        let partition = if self.rng.chance(1, 3) {
+            Some(i32::try_from(self.rng.next_below(partitions)).expect("a few partitions"))
+        } else {
+            None
+        };
+
         for _ in 0..self.rng.next_between(1, BURST_MAX) {
             self.number += 1;
             let is_tombstone = self.load.is_compacted && self.rng.chance(1, 8);
@@ -208,12 +224,14 @@ impl SimProducer {
         }
     }
 
+    /// Takes the delivery reports, and keeps the acknowledgements for the ledger and the rules.
     pub(super) fn collect_results(
         &mut self,
         ledger: &mut Ledger,
         trace: &mut dyn FnMut(std::fmt::Arguments),
     ) {
         self.register_in_ledger(ledger);
+
         for delivery in self.client.take_delivery_reports() {
             let Some(number) = self.in_flight.remove(&delivery.record) else { continue };
             let Some(partition) = &delivery.partition else { continue };
@@ -225,12 +243,13 @@ impl SimProducer {
                     self.record_ack(partition, *offset, delivery.crc, trace);
                 }
                 Ok(offset) => {
-                    let is_new = |crc: &u32| {
-                        self.load.acks == Acks::Leader
-                            && self.acked_by_leader.last().is_none_or(|(_, last)| last != crc)
-                    };
-                    self.acked_by_leader
-                        .extend(delivery.crc.filter(is_new).map(|crc| (*offset, crc)));
+                    // The records of a batch have the same checksum, and only the first is kept.
+                    if self.load.acks == Acks::Leader
+                        && let Some(crc) = delivery.crc
+                        && self.acked_by_leader.last().is_none_or(|(_, last)| *last != crc)
+                    {
+                        self.acked_by_leader.push((*offset, crc));
+                    }
                 }
                 Err(error) => {
                     trace(format_args!("gives up record {number} for {partition}: {error}"));
@@ -250,12 +269,14 @@ impl SimProducer {
     ) {
         let Some(crc) = crc else { return };
         if let Some(last) = self.acked.last_mut()
-            && (last.partition, last.crc, last.base_offset + i64::from(last.count))
-                == (partition.partition, crc, offset)
+            && last.partition == partition.partition
+            && last.crc == crc
+            && last.base_offset + i64::from(last.count) == offset
         {
             last.count += 1;
             return;
         }
+
         trace(format_args!("acked {partition} at {offset}"));
         self.acked.push(SimAckedBatch {
             partition: partition.partition,

@@ -52,49 +52,50 @@ struct SimNonTransactionalCommitter {
 }
 
 impl SimNonTransactionalCommitter {
+    /// Sends the pending request, or FindCoordinator if the coordinator is unknown. One call is in
+    /// flight at a time.
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = ClientStateMachineOutput {
             addresses: std::mem::take(&mut self.addresses),
             ..ClientStateMachineOutput::default()
         };
-        let Some(pending) = self.pending.as_ref().filter(|_| self.call.is_none()) else {
+        let Some(pending) = &self.pending else { return output };
+        if self.call.is_some() {
             return output;
-        };
+        }
         if now_ms < self.not_before_ms {
             output.wake_at(self.not_before_ms);
             return output;
         }
-        self.last_call += 1;
+
         let (to, request) = match self.coordinator {
             Some(coordinator) => (DestinationBroker::Broker(coordinator), pending.clone()),
             None => {
                 let keys = vec![StrBytes::from_static_str(RANDOM_COMMITS_GROUP)];
-                (
-                    DestinationBroker::Any,
-                    Request::FindCoordinator(
-                        FindCoordinatorRequest::default().with_coordinator_keys(keys),
-                    ),
-                )
+                let request = FindCoordinatorRequest::default().with_coordinator_keys(keys);
+                (DestinationBroker::Any, Request::FindCoordinator(request))
             }
         };
+
+        self.last_call += 1;
         self.call = Some((self.last_call, self.coordinator.is_none()));
-        let id = self.last_call;
-        let timeout_ms = REQUEST_TIMEOUT_MS;
         output.requests.push(OutgoingClientRequest {
-            id,
+            id: self.last_call,
             to,
             request,
-            timeout_ms,
+            timeout_ms: REQUEST_TIMEOUT_MS,
             expects_response: true,
         });
         output
     }
 
+    /// Ends the call in flight. The pending request is repeated only if it has got no response.
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some((_, finds_coordinator)) = self.call.take_if(|(sent, _)| *sent == call) else {
             return;
         };
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
+
         match result {
             ClientRequestResult::Response(response) => match *response {
                 Response::FindCoordinator(found) if finds_coordinator => {
@@ -176,15 +177,19 @@ impl RandomOffsetCommitter {
         (self.next_at < self.until).then_some(self.next_at)
     }
 
+    /// If it is time, draws an offset, and may commit it in a transaction, directly, or both. A
+    /// direct request deletes the offset at times.
     pub(super) fn feed_client(&mut self, now: Instant) {
         _ = self.producer.take_outcome();
         if now < self.next_at || now >= self.until {
             return;
         }
         self.next_at = now.plus_millis(self.rng.next_between(1, PAUSE_MS_MAX));
+
         let partitions = u64::try_from(self.partitions).expect("a few partitions");
         let partition = i32::try_from(self.rng.next_below(partitions)).expect("a few partitions");
         let offset = i64::try_from(self.rng.next_below(OFFSET_MAX)).expect("a small offset");
+
         if !self.producer.has_transaction() && self.rng.chance(1, 2) {
             let position = OffsetAndEpoch { offset, leader_epoch: -1 };
             let offsets = TxnGroupOffsets {
@@ -204,6 +209,7 @@ impl RandomOffsetCommitter {
                 commits,
             });
         }
+
         if self.committer.pending.is_none() && self.rng.chance(1, 2) {
             let deletes = self.rng.chance(1, 6);
             let request = if deletes {

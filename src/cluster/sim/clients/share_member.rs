@@ -47,6 +47,14 @@ pub struct SimShareMemberConfig {
     pub until: Instant,
 }
 
+/// An acknowledgement that a member sends once it has processed the records.
+#[derive(Debug, Clone)]
+struct PlannedShareAck {
+    at: Instant,
+    range: AcquiredOffsetRange,
+    ack_type: AcknowledgeType,
+}
+
 /// A simulated member of a share group that accepts, releases or ignores the records it gets.
 #[derive(Debug, Clone)]
 pub struct SimShareMember {
@@ -60,8 +68,7 @@ pub struct SimShareMember {
     /// When it joins or leaves next.
     next_change_at: Instant,
     is_retired: bool,
-    /// Its planned acknowledgements, with times.
-    planned_acks: Vec<(Instant, AcquiredOffsetRange, AcknowledgeType)>,
+    planned_acks: Vec<PlannedShareAck>,
     pub(super) violation: Option<String>,
     /// All deliveries to it, in order.
     pub delivered: Vec<AcquiredOffsetRange>,
@@ -122,7 +129,7 @@ impl SimShareMember {
         }
         let change = (self.consumer.is_none() || self.next_change_at < self.config.until)
             .then_some(self.next_change_at);
-        self.planned_acks.iter().map(|(at, ..)| *at).chain(change).min()
+        self.planned_acks.iter().map(|ack| ack.at).chain(change).min()
     }
 
     pub(super) fn feed_client(&mut self, now: Instant) {
@@ -135,20 +142,23 @@ impl SimShareMember {
         if self.next_change_at <= now {
             self.join_or_leave(now);
         }
-        let due: Vec<(Instant, AcquiredOffsetRange, AcknowledgeType)> =
-            self.planned_acks.extract_if(.., |(at, ..)| *at <= now).collect();
+
+        let due: Vec<PlannedShareAck> =
+            self.planned_acks.extract_if(.., |ack| ack.at <= now).collect();
         let Some(consumer) = &mut self.consumer else { return };
-        for (_, delivery, ack_type) in due {
-            consumer.acknowledge(&delivery, ack_type);
+        for ack in due {
+            consumer.acknowledge(&ack.range, ack.ack_type);
         }
         consumer.set_fetch_paused(!self.config.reads_ahead && !self.planned_acks.is_empty());
     }
 
     fn join_or_leave(&mut self, now: Instant) {
-        let membership_ms = self.config.membership_ms.map_or(NEVER_MS, |membership_ms| {
-            self.rng.next_between(membership_ms / 2, membership_ms * 2)
-        });
+        let membership_ms = match self.config.membership_ms {
+            Some(typical_ms) => self.rng.next_between(typical_ms / 2, typical_ms * 2),
+            None => NEVER_MS,
+        };
         self.next_change_at = now.plus_millis(membership_ms);
+
         let is_over = now >= self.config.until;
         match &mut self.consumer {
             None => self.start_client(),
@@ -190,6 +200,8 @@ impl SimShareMember {
         self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
     }
 
+    /// Keeps the results of acknowledgements and the new deliveries for the rules, and plans how it
+    /// acknowledges each delivery.
     pub(super) fn collect_results(
         &mut self,
         cx: &ClientContext,
@@ -201,11 +213,13 @@ impl SimShareMember {
         let settled = consumer.take_ack_results();
         let errors = consumer.take_unexpected_errors();
         let has_left = consumer.has_left();
+
         if let Some(error) = errors.into_iter().next() {
             self.violation.get_or_insert(format!("a member of a share group got {error}"));
         }
-        for CompletedShareAck { range, ack_type, outcome: fate, .. } in &settled {
-            let outcome = match fate {
+
+        for CompletedShareAck { range, ack_type, outcome, .. } in &settled {
+            let outcome = match outcome {
                 ShareAckOutcome::Stored => "stored",
                 ShareAckOutcome::Invalid => "rejected",
                 ShareAckOutcome::Unknown => "unknown",
@@ -219,6 +233,7 @@ impl SimShareMember {
             ));
         }
         self.ack_results.extend(settled);
+
         for range in &delivered {
             trace(format_args!(
                 "is given {} to {} of {} for the {}. time",
@@ -227,6 +242,7 @@ impl SimShareMember {
             self.plan_ack(now, range);
         }
         self.delivered.extend(delivered);
+
         if has_left {
             self.stop_client(now);
         }
@@ -234,38 +250,31 @@ impl SimShareMember {
 
     /// Plans its acknowledgement of new records.
     fn plan_ack(&mut self, now: Instant, delivery: &AcquiredOffsetRange) {
+        let mut plan =
+            |at, range, ack_type| self.planned_acks.push(PlannedShareAck { at, range, ack_type });
         if now >= self.config.until {
-            return self.planned_acks.push((
-                now.plus_millis(1),
-                delivery.clone(),
-                AcknowledgeType::Accept,
-            ));
+            plan(now.plus_millis(1), delivery.clone(), AcknowledgeType::Accept);
+            return;
         }
+
         let at = now.plus_millis(self.rng.next_between(1, self.config.work_ms));
         match self.rng.next_below(20) {
             // No acknowledgement: others get them after the lock.
             0 => {}
+            // The acknowledgement comes after the lock has expired.
             1 => {
-                let late = now.plus_millis(
-                    self.rng.next_between(self.config.lock_ms, 2 * self.config.lock_ms),
-                );
-                self.planned_acks.push((late, delivery.clone(), AcknowledgeType::Accept));
+                let late_ms = self.rng.next_between(self.config.lock_ms, 2 * self.config.lock_ms);
+                plan(now.plus_millis(late_ms), delivery.clone(), AcknowledgeType::Accept);
             }
-            2 => self.planned_acks.push((at, delivery.clone(), AcknowledgeType::Release)),
+            2 => plan(at, delivery.clone(), AcknowledgeType::Release),
             3 if delivery.first < delivery.last => {
                 let middle = delivery.first + (delivery.last - delivery.first) / 2;
-                self.planned_acks.push((
-                    at,
-                    AcquiredOffsetRange { last: middle, ..delivery.clone() },
-                    AcknowledgeType::Accept,
-                ));
-                self.planned_acks.push((
-                    at,
-                    AcquiredOffsetRange { first: middle + 1, ..delivery.clone() },
-                    AcknowledgeType::Release,
-                ));
+                let first_half = AcquiredOffsetRange { last: middle, ..delivery.clone() };
+                let second_half = AcquiredOffsetRange { first: middle + 1, ..delivery.clone() };
+                plan(at, first_half, AcknowledgeType::Accept);
+                plan(at, second_half, AcknowledgeType::Release);
             }
-            _ => self.planned_acks.push((at, delivery.clone(), AcknowledgeType::Accept)),
+            _ => plan(at, delivery.clone(), AcknowledgeType::Accept),
         }
     }
 }

@@ -82,13 +82,16 @@ impl SimTopicCreator {
             return;
         }
         let Some(outcome) = &self.admin.outcome else { return };
-        let is_there = |code: i16| {
+
+        let exists = |code: i16| {
             matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::TopicAlreadyExists)
         };
-        self.is_done = matches!(
-            outcome,
-            Ok(Response::CreateTopics(response)) if response.topics.iter().all(|topic| is_there(topic.error_code))
-        );
+        self.is_done = match outcome {
+            Ok(Response::CreateTopics(response)) => {
+                response.topics.iter().all(|topic| exists(topic.error_code))
+            }
+            _ => false,
+        };
         if !self.is_done {
             self.retry_at = Some(now.plus_millis(RETRY_BACKOFF_MS));
         }

@@ -112,14 +112,17 @@ impl BankTransferProducer {
         Some(format!("a transactional producer that does everything right got {error}"))
     }
 
+    /// Begins the next transfer between two different partitions, if it is due.
     pub(super) fn feed_client(&mut self, now: Instant, wall: WallTime) {
         if self.producer.has_transaction() || !self.is_producing(now) || now < self.next_at {
             return;
         }
+
         let partitions = u64::try_from(self.config.partitions).expect("a few partitions");
         let from = self.rng.next_below(partitions);
         let to = (from + self.rng.next_between(1, partitions - 1)) % partitions;
         let amount = i64::try_from(self.rng.next_between(1, AMOUNT_MAX)).expect("a small amount");
+
         let number = self.outcomes.len();
         let record = |partition: u64, amount: i64| ProducerRecord {
             topic: self.config.topic.clone(),
@@ -129,6 +132,7 @@ impl BankTransferProducer {
             ..ProducerRecord::default()
         };
         let records = vec![record(from, -amount), record(to, amount)];
+
         let commits = !self.rng.chance(1, ABORTS_ONE_IN);
         self.producer.begin(TransactionRecordsAndOffsets { records, offsets: None, commits });
         self.outcomes.push(None);
@@ -141,6 +145,7 @@ impl BankTransferProducer {
     ) {
         let Some(outcome) = self.producer.take_outcome() else { return };
         self.next_at = now.plus_millis(self.config.interval_ms);
+
         let number = self.outcomes.len() - 1;
         match &outcome {
             TransactionOutcome::Committed(offsets) => {

@@ -27,6 +27,7 @@ pub(super) fn to_command(fault: SimFault, counts: NodeCounts) -> Command {
     let who = |id| BrokerSelector::Ids(vec![id]);
     let all = || counts.ids().collect::<Vec<_>>();
     let link = LinkSelector::new;
+
     match fault {
         SimFault::Kill(id) => Command::Kill { who: who(id) },
         SimFault::PowerLoss(id) => Command::Powerloss { who: who(id), lose_unsynced: false },

@@ -31,7 +31,7 @@ const START_DELAY_MS_MAX: u64 = 900;
 /// recovery.
 const SHORT_RUN_MS_MAX: u64 = 400;
 
-/// Adds damage to a plan.
+/// Adds damage to a plan, with the stops and starts of the brokers around it.
 pub(crate) fn plan_faults(
     plan: &mut FaultPlan,
     mut rng: Prng,
@@ -42,6 +42,7 @@ pub(crate) fn plan_faults(
     if !rng.chance(1, 3) {
         return;
     }
+
     let mut on = || rng.chance(2, 3);
     let kinds = [
         (DiskDamageKind::Record, on()),
@@ -52,10 +53,15 @@ pub(crate) fn plan_faults(
     let kinds: Vec<DiskDamageKind> =
         kinds.into_iter().filter(|(_, on)| *on).map(|(damage, _)| damage).collect();
     let with_batches = *rng.choose(brokers).expect("a cluster has brokers");
+
     let mut at = from;
     loop {
         at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
-        let Some(damage) = rng.choose(&kinds).copied().filter(|_| at < until) else { return };
+        let Some(&damage) = rng.choose(&kinds) else { return };
+        if at >= until {
+            return;
+        }
+
         let position = u32::try_from(rng.next_between(0, u64::from(u32::MAX))).expect("32 bits");
         let kills_all = rng.chance(1, 2);
         let broker = match damage {
@@ -63,10 +69,13 @@ pub(crate) fn plan_faults(
             _ => *rng.choose(brokers).expect("a cluster has brokers"),
         };
         let loss = SimFault::Disk(broker, SimDiskFault::Damage(damage, position));
+
+        // Only a batch can be damaged while its broker runs.
         if damage == DiskDamageKind::Batch && rng.chance(1, 2) {
             plan.faults.push((at, loss));
             continue;
         }
+
         let back = at.plus_millis(rng.next_between(DOWN_MS_MIN, DOWN_MS_MAX)).min(until);
         if !kills_all && rng.chance(1, 4) {
             // After a controlled shutdown, if it is complete by then.
@@ -77,17 +86,22 @@ pub(crate) fn plan_faults(
             ]);
             continue;
         }
+
         let end = if kills_all { SimFault::KillAll } else { SimFault::Kill(broker) };
         plan.faults.extend([(at, end), (at, loss)]);
-        let down = brokers.iter().copied().filter(|other| kills_all || *other == broker);
-        let starts: Vec<(Instant, BrokerId)> = down
-            .map(|broker| {
-                (back.plus_millis(rng.next_between(0, START_DELAY_MS_MAX)).min(until), broker)
-            })
-            .collect();
-        plan.faults.extend(starts.iter().map(|(at, broker)| (*at, SimFault::Start(*broker))));
-        let started = starts.iter().find(|(_, started)| *started == broker).map(|(at, _)| *at);
-        if let Some(started) = started.filter(|_| rng.chance(1, 3)) {
+        let mut started = None;
+        for &down in brokers.iter().filter(|other| kills_all || **other == broker) {
+            let start_at = back.plus_millis(rng.next_between(0, START_DELAY_MS_MAX)).min(until);
+            plan.faults.push((start_at, SimFault::Start(down)));
+            if down == broker {
+                started = Some(start_at);
+            }
+        }
+
+        // A second kill interrupts the recovery of the damaged broker.
+        if let Some(started) = started
+            && rng.chance(1, 3)
+        {
             let end = started.plus_millis(rng.next_between(1, SHORT_RUN_MS_MAX));
             let again = end.plus_millis(rng.next_between(1, 100)).min(until);
             plan.faults.extend([
@@ -107,6 +121,7 @@ pub(crate) fn is_allowed(world: &World, broker: BrokerId, damage: DiskDamageKind
     if damage != DiskDamageKind::Batch && !world.nodes.get(&broker).is_some_and(is_down) {
         return false;
     }
+
     let died_healthy =
         |node: &SimBroker| is_down(node) && node.killed_in_sync_at == Some(world.now);
     let are_healthy = || {
@@ -134,6 +149,7 @@ pub(crate) fn inject(world: &mut World, broker: BrokerId, damage: DiskDamageKind
     if !node.disk.inject_damage(damage, position, is_down) {
         return;
     }
+
     node.has_lost_records |= is_down;
     if is_down && damage != DiskDamageKind::Quorum {
         node.power_losses += 1;
@@ -177,10 +193,10 @@ pub(crate) fn parse_line(line: &str) -> Option<SimFault> {
     let token = tokens.next()?;
     let (_, damage) = NAMES.iter().find(|(name, _)| *name == token)?;
     let position = tokens.next()?.parse().ok()?;
-    tokens
-        .next()
-        .is_none()
-        .then_some(SimFault::Disk(broker, SimDiskFault::Damage(*damage, position)))
+    if tokens.next().is_some() {
+        return None;
+    }
+    Some(SimFault::Disk(broker, SimDiskFault::Damage(*damage, position)))
 }
 
 #[cfg(test)]

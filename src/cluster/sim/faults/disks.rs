@@ -44,8 +44,8 @@ pub struct EnabledDiskFaults {
 impl EnabledDiskFaults {
     /// A seed's choice.
     pub fn random(rng: &mut Prng) -> EnabledDiskFaults {
-        let is_there = rng.chance(2, 3);
-        let mut on = || is_there && rng.chance(1, 2);
+        let is_enabled = rng.chance(2, 3);
+        let mut on = || is_enabled && rng.chance(1, 2);
         EnabledDiskFaults {
             slow: on(),
             full: on(),
@@ -73,10 +73,15 @@ pub(crate) fn plan_faults(
     ];
     let possible: Vec<SimDiskFault> =
         kinds.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault).collect();
+
     let mut at = from;
     loop {
         at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
-        let Some(fault) = rng.choose(&possible).copied().filter(|_| at < until) else { return };
+        let Some(&fault) = rng.choose(&possible) else { return };
+        if at >= until {
+            return;
+        }
+
         let broker = *rng.choose(brokers).expect("a cluster has brokers");
         let back = at.plus_millis(rng.next_between(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
         let heal = SimFault::Disk(broker, SimDiskFault::Heal);

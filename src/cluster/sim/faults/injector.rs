@@ -35,6 +35,23 @@ impl FaultInjector<'_> {
         self.schedule(recover_at, recovery);
     }
 
+    /// Kills a broker in `at_us` microseconds, and starts it in `start_ms` milliseconds.
+    pub(crate) fn kill_and_restart(&mut self, at_us: u64, broker: BrokerId, start_ms: u64) {
+        self.schedule_with_recovery(
+            at_us,
+            SimFault::Kill(broker),
+            start_ms,
+            SimFault::Start(broker),
+        );
+    }
+
+    /// Cuts one direction of a link in `at_us` microseconds, and heals only that direction in
+    /// `heal_ms` milliseconds.
+    pub(crate) fn cut_one_way(&mut self, at_us: u64, from: BrokerId, to: BrokerId, heal_ms: u64) {
+        let heal = SimFault::HealOneWay(from, to);
+        self.schedule_with_recovery(at_us, SimFault::CutOneWay(from, to), heal_ms, heal);
+    }
+
     pub(crate) fn schedule(&mut self, at: Instant, fault: SimFault) {
         self.world.schedule(at, ScheduledSimEvent::Fault(Arc::new(fault)));
         self.plan.faults.push((at, fault));

@@ -95,8 +95,8 @@ pub struct EnabledLinkFaults {
 impl EnabledLinkFaults {
     /// A seed's choice.
     pub fn random(rng: &mut Prng) -> EnabledLinkFaults {
-        let is_there = rng.chance(1, 2);
-        let mut on = || is_there && rng.chance(1, 2);
+        let is_enabled = rng.chance(1, 2);
+        let mut on = || is_enabled && rng.chance(1, 2);
         EnabledLinkFaults {
             late: on(),
             lossy: on(),
@@ -120,7 +120,7 @@ enum PlannableFaultKind {
     ProcessKill,
 }
 
-/// Adds these faults to a plan.
+/// Adds faults of the enabled classes to a plan, at random intervals. Each one ends by `until`.
 pub(crate) fn plan_faults(
     plan: &mut FaultPlan,
     mut rng: Prng,
@@ -133,7 +133,11 @@ pub(crate) fn plan_faults(
     loop {
         at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
         let possible = candidate_faults(swarm, &mut rng);
-        let Some(kind) = rng.choose(&possible).copied().filter(|_| at < until) else { return };
+        let Some(&kind) = rng.choose(&possible) else { return };
+        if at >= until {
+            return;
+        }
+
         let broker = *rng.choose(brokers).expect("a cluster has brokers");
         let other = *rng.choose(brokers).expect("a cluster has brokers");
         let back = at.plus_millis(rng.next_between(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
@@ -193,11 +197,13 @@ fn candidate_faults(swarm: EnabledLinkFaults, rng: &mut Prng) -> Vec<PlannableFa
         (swarm.narrow, narrow),
     ];
     let links = links.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault);
+
     let mut kinds: Vec<PlannableFaultKind> = links.clone().map(PlannableFaultKind::Link).collect();
     if swarm.clients {
         kinds.push(PlannableFaultKind::Clients(SimLinkFault::Stop));
         kinds.extend(links.map(PlannableFaultKind::Clients));
     }
+
     let others = [
         (swarm.drops, PlannableFaultKind::Drop),
         (swarm.clocks, PlannableFaultKind::Clock),

@@ -152,6 +152,7 @@ impl FaultPlan {
             if at >= until {
                 return plan;
             }
+
             let broker = *rng.choose(brokers).expect("a cluster has brokers");
             let other = *rng.choose(brokers).expect("a cluster has brokers");
             let back = at.plus_millis(rng.next_between(20, 4_000)).min(until);
@@ -173,12 +174,14 @@ impl FaultPlan {
         if !rng.chance(1, 4) {
             return;
         }
+
         let mut at = from;
         loop {
             at = at.plus_millis(rng.next_between(1_000, 8_000));
             if at >= until {
                 return;
             }
+
             let broker = *rng.choose(brokers).expect("a cluster has brokers");
             let back = at.plus_millis(rng.next_between(20, 4_000)).min(until);
             self.faults.extend([(at, SimFault::Wipe(broker)), (back, SimFault::Start(broker))]);
@@ -224,8 +227,9 @@ impl world::SimFaultInjector for SimFault {
     }
 }
 
-fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
-    let is_allowed = match fault {
+/// Whether Kafka's guarantees survive a fault now.
+fn is_allowed(world: &mut World, fault: &SimFault) -> bool {
+    match fault {
         SimFault::PowerLoss(broker) => {
             is_cluster_healthy(world)
                 || (!has_unsynced_data(world, *broker)
@@ -248,16 +252,24 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         | SimFault::Slow(..)
         | SimFault::HealOneWay(..)
         | SimFault::HealLinks => true,
-    };
+    }
+}
+
+/// Applies a fault, or refuses it if it could lose records and the plan does not permit that. Both
+/// results are traced and counted.
+fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
+    let is_allowed = is_allowed(world, fault);
     let line = commands::format_fault(*fault, world.node_counts());
     if !is_allowed && !world.may_lose_records {
         world.trace.add_line(world.now, format_args!("refused {line}"));
         *world.counts.entry("faults refused").or_default() += 1;
         return SimStepOutcome::default();
     }
+
     world.trace.add_line(world.now, format_args!("fault {line}"));
     let before = SimFaultStateSnapshot::capture(world);
     let outcome = apply_fault(world, fault);
+
     // Faults without an effect do not count; a dropped message takes effect only later.
     if matches!(fault, SimFault::DropNext { .. }) || before != SimFaultStateSnapshot::capture(world)
     {
@@ -310,6 +322,7 @@ impl SimFaultStateSnapshot {
     }
 }
 
+/// Makes a fault take effect. Only a stop or a start is a step of a broker, and has an outcome.
 fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
     match *fault {
         SimFault::Kill(broker) => world.kill_broker(broker),
@@ -347,17 +360,25 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         | SimFault::DropNext { .. }
         | SimFault::Skew(..) => {
             let edits = fault_edits(&commands::to_command(*fault, world.node_counts()));
-            edits.into_iter().flatten().for_each(|edit| world.edit_faults(edit));
+            for edit in edits.into_iter().flatten() {
+                world.edit_faults(edit);
+            }
         }
         SimFault::KillAll => {
             let has_all_voters = world.nodes.keys().all(|id| can_elect_without(world, *id));
             let died_healthy_at =
                 (has_all_voters && is_cluster_healthy(world)).then_some(world.now);
-            world.nodes.values_mut().for_each(|node| node.killed_in_sync_at = died_healthy_at);
+            for node in world.nodes.values_mut() {
+                node.killed_in_sync_at = died_healthy_at;
+            }
+
             let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
-            ids.into_iter().for_each(|id| world.kill_broker(id));
+            for id in ids {
+                world.kill_broker(id);
+            }
         }
     }
+
     world.observe_faults();
     if matches!(fault, SimFault::Cut(..) | SimFault::Isolate(_))
         && let Some(shape) = network_partitions::topology_label(world)
@@ -420,6 +441,7 @@ pub(crate) fn lacks_majority_for_recovery(world: &World, down: BrokerId) -> bool
     let running = || world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)));
     let images = running().map(|(_, broker)| broker.metadata_image());
     let Some(image) = images.max_by_key(|image| image.end_offset) else { return false };
+
     let is_recovering = |id: BrokerId| {
         running().any(|(other, broker)| other == id && broker.quorum().is_recovering())
     };
@@ -457,22 +479,17 @@ fn is_cluster_healthy(world: &World) -> bool {
 /// [`is_cluster_healthy`] for all brokers but `without`, which may be down or have lost records.
 pub(crate) fn is_healthy_except(world: &World, without: &[BrokerId]) -> bool {
     world.nodes.iter().filter(|(id, _)| !without.contains(id)).all(|(_, node)| {
-        node.power == SimProcessState::On
-            && node.disk.fault().is_none()
-            && node.broker.as_ref().is_some_and(|broker| {
-                // A broker in controlled shutdown counts as stopped.
-                let stays = !broker.is_shutting_down();
-                let mut partitions = broker
-                    .metadata_image()
-                    .topics
-                    .values()
-                    .flat_map(|topic| topic.partitions.values());
-                let is_in =
-                    |id: &BrokerId, isr: &[BrokerId]| isr.contains(id) || without.contains(id);
-                stays
-                    && broker.has_joined()
-                    && partitions.all(|state| state.replicas.iter().all(|id| is_in(id, &state.isr)))
-            })
+        let Some(broker) = &node.broker else { return false };
+        let works = node.power == SimProcessState::On && node.disk.fault().is_none();
+        // A broker in controlled shutdown counts as stopped.
+        if !works || broker.is_shutting_down() || !broker.has_joined() {
+            return false;
+        }
+
+        let topics = broker.metadata_image().topics.values();
+        topics.flat_map(|topic| topic.partitions.values()).all(|state| {
+            state.replicas.iter().all(|id| state.isr.contains(id) || without.contains(id))
+        })
     })
 }
 

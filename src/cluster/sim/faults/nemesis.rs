@@ -79,7 +79,7 @@ impl Nemesis {
             controllers: on(),
             scenarios: on(),
         };
-        let cooldown_until = Instant::ZERO;
+
         let vote_loss = vote_loss.chance(1, 8).then_some(vote_loss);
         Nemesis {
             rng,
@@ -88,19 +88,23 @@ impl Nemesis {
             votes: Vec::new(),
             voting_epoch: 0,
             scenario: None,
-            cooldown_until,
+            cooldown_until: Instant::ZERO,
             vote_loss,
         }
     }
 
-    /// After a step. New faults are added to the plan too.
+    /// Schedules the faults that the events of a step trigger, and adds them to the plan.
     pub(crate) fn on_step(
         &mut self,
         world: &mut World,
         plan: &mut FaultPlan,
         outcome: &SimStepOutcome,
     ) {
-        let Some(broker) = outcome.stepped.filter(|_| world.now < self.until) else { return };
+        let Some(broker) = outcome.stepped else { return };
+        if world.now >= self.until {
+            return;
+        }
+
         for event in &outcome.events {
             let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };
             if let Some(scenario) = &mut self.scenario
@@ -110,6 +114,7 @@ impl Nemesis {
                 self.cooldown_until = world.now.plus_millis(1_000);
                 continue;
             }
+
             match event.kind {
                 EventKind::Voted { epoch, candidate } if self.kinds.voters => {
                     if epoch > self.voting_epoch {
@@ -136,12 +141,7 @@ impl Nemesis {
                 {
                     let recover_ms = injector.rng.next_between(50, 3_000);
                     let at_us = injector.rng.next_between(0, 1_500);
-                    injector.schedule_with_recovery(
-                        at_us,
-                        SimFault::Kill(broker),
-                        recover_ms,
-                        SimFault::Start(broker),
-                    );
+                    injector.kill_and_restart(at_us, broker, recover_ms);
                 }
                 EventKind::Appended { partition, .. } => {
                     self.on_append(world, plan, broker, partition)
@@ -158,7 +158,7 @@ impl Nemesis {
         }
     }
 
-    /// A leader has appended records.
+    /// May begin one fault or scenario against a partition whose leader has just appended records.
     fn on_append(
         &mut self,
         world: &mut World,
@@ -177,12 +177,14 @@ impl Nemesis {
         let is_cooled_down = world.now >= self.cooldown_until;
         let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };
         let Some(state) = injector.partition_state(leader, partition) else { return };
+
         if catching_up && is_cooled_down && state.isr.len() < state.replicas.len() {
             if kill_leader_during_follower_catch_up(&mut injector, leader, partition, &state) {
                 self.cooldown_until = world.now.plus_millis(1_500);
             }
             return;
         }
+
         let followers: Vec<BrokerId> =
             state.replicas.iter().copied().filter(|id| *id != leader).collect();
         let Some(follower) = injector.rng.choose(&followers).copied() else { return };
@@ -198,12 +200,7 @@ impl Nemesis {
         } else if writers && injector.rng.chance(1, 400) {
             let at_us = injector.rng.next_between(60, 900);
             let recover_ms = injector.rng.next_between(20, 1_500);
-            injector.schedule_with_recovery(
-                at_us,
-                SimFault::Kill(follower),
-                recover_ms,
-                SimFault::Start(follower),
-            );
+            injector.kill_and_restart(at_us, follower, recover_ms);
         } else if one_way_leaders && is_cooled_down && injector.rng.chance(1, 60) {
             cut_leader_from_controller(&mut injector, leader);
             self.cooldown_until = world.now.plus_millis(4_000);
@@ -214,7 +211,7 @@ impl Nemesis {
         {
             self.scenario = FaultScenario::begin(&mut injector, leader, partition, &state);
             self.cooldown_until = world.now.plus_millis(6_000);
-        } else if self.scenario.as_ref().is_some_and(|_| is_cooled_down) {
+        } else if self.scenario.is_some() && is_cooled_down {
             // The next phase did not come in time.
             self.scenario = None;
         }
@@ -238,6 +235,7 @@ fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId,
     };
     let Some(rival) = candidates.into_iter().find(|rival| *rival != elected) else { return };
     votes.clear();
+
     let end_ms = injector.rng.next_between(200, 500);
     injector.schedule_with_recovery(0, SimFault::Cut(elected, rival), end_ms, SimFault::HealLinks);
     injector.schedule_with_recovery(
@@ -246,13 +244,10 @@ fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId,
         end_ms,
         SimFault::HealLinks,
     );
+
     let paused_ms = injector.rng.next_between(5, 9);
-    injector.schedule_with_recovery(
-        0,
-        SimFault::CutOneWay(rival, voter),
-        paused_ms + 1,
-        SimFault::HealOneWay(rival, voter),
-    );
+    injector.cut_one_way(0, rival, voter, paused_ms + 1);
+
     let end =
         if injector.rng.chance(1, 2) { SimFault::Kill(voter) } else { SimFault::PowerLoss(voter) };
     injector.schedule_with_recovery(4_000, end, paused_ms, SimFault::Start(voter));
@@ -268,17 +263,18 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
     else {
         return false;
     };
+
     let has_all = |id: &BrokerId| {
         world.nodes[id].disk.log(LogId::METADATA).is_some_and(|log| log.end_offset >= committed)
     };
     let (with_record, without_record): (Vec<BrokerId>, Vec<BrokerId>) =
         image.voters.keys().copied().filter(|id| *id != leader).partition(has_all);
     let is_majority = without_record.len() + 1 > image.voters.len() / 2;
-    let Some(damaged_voter) =
-        with_record.first().copied().filter(|_| is_majority && injector.rng.chance(1, 8))
-    else {
+    let Some(&damaged_voter) = with_record.first() else { return false };
+    if !is_majority || !injector.rng.chance(1, 8) {
         return false;
-    };
+    }
+
     let position =
         u32::try_from(injector.rng.next_between(0, u64::from(u32::MAX))).expect("32 bits");
     let soon_ms = injector.random_ms(20, 300);
@@ -286,16 +282,12 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
     let is_cut_off = injector.rng.chance(1, 2);
     if is_cut_off {
         let reconnect_ms = injector.random_ms(4_000, 8_000);
-        let deaf = without_record.iter().map(|id| (leader, *id)).chain([(damaged_voter, leader)]);
-        deaf.for_each(|(from, to)| {
-            injector.schedule_with_recovery(
-                0,
-                SimFault::CutOneWay(from, to),
-                reconnect_ms,
-                SimFault::HealOneWay(from, to),
-            );
-        });
+        for id in &without_record {
+            injector.cut_one_way(0, leader, *id, reconnect_ms);
+        }
+        injector.cut_one_way(0, damaged_voter, leader, reconnect_ms);
     }
+
     injector.schedule_with_recovery(0, SimFault::KillAll, soon_ms, SimFault::Start(damaged_voter));
     let damage =
         SimFault::Disk(damaged_voter, SimDiskFault::Damage(DiskDamageKind::Quorum, position));
@@ -305,6 +297,7 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
         if is_cut_off { soon_ms } else { late_ms },
         SimFault::Start(leader),
     );
+
     let others: Vec<BrokerId> = injector
         .world
         .nodes
@@ -320,6 +313,7 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
     true
 }
 
+/// In half of the cases, lets a broker that has just registered reach only the controller.
 fn isolate_new_broker(injector: &mut FaultInjector, broker: BrokerId) {
     let Some(controller) = injector.controller() else { return };
     let others: Vec<BrokerId> = injector
@@ -332,6 +326,7 @@ fn isolate_new_broker(injector: &mut FaultInjector, broker: BrokerId) {
     if !injector.rng.chance(1, 2) {
         return;
     }
+
     let recover_ms = injector.rng.next_between(100, 1_500);
     for other in others {
         injector.schedule_with_recovery(
@@ -343,10 +338,12 @@ fn isolate_new_broker(injector: &mut FaultInjector, broker: BrokerId) {
     }
 }
 
+/// In a third of the cases, cuts a new leader off from some of its followers, and soon kills it.
 fn maybe_kill_new_leader(injector: &mut FaultInjector, broker: BrokerId, partition: PartitionId) {
     if !injector.rng.chance(1, 3) {
         return;
     }
+
     let end_ms = injector.rng.next_between(20, 700);
     let Some(state) = injector.partition_state(broker, partition) else { return };
     for follower in state.replicas.into_iter().filter(|id| *id != broker) {
@@ -359,13 +356,9 @@ fn maybe_kill_new_leader(injector: &mut FaultInjector, broker: BrokerId, partiti
             );
         }
     }
+
     let recover_ms = end_ms + injector.rng.next_between(500, 3_000);
-    injector.schedule_with_recovery(
-        end_ms * 1_000,
-        SimFault::Kill(broker),
-        recover_ms,
-        SimFault::Start(broker),
-    );
+    injector.kill_and_restart(end_ms * 1_000, broker, recover_ms);
 }
 
 /// If a replica outside the ISR has almost caught up, cuts the leader off from its successor and
@@ -384,11 +377,13 @@ fn kill_leader_during_follower_catch_up(
     let successor = state.isr.iter().copied().find(|id| *id != leader && is_up(id));
     let lagging = state.replicas.iter().copied().find(|id| !state.isr.contains(id) && is_up(id));
     let (Some(successor), Some(lagging)) = (successor, lagging) else { return false };
+
     let behind = end(&lagging);
     let own_end = end(&leader);
     if behind >= own_end || behind < high_watermark(world, successor, partition) {
         return false;
     }
+
     let at_us = injector.rng.next_between(300, 4_000);
     let recover_ms = injector.rng.next_between(1_500, 4_000);
     injector.schedule_with_recovery(
@@ -397,12 +392,7 @@ fn kill_leader_during_follower_catch_up(
         recover_ms,
         SimFault::HealLinks,
     );
-    injector.schedule_with_recovery(
-        at_us,
-        SimFault::Kill(leader),
-        recover_ms,
-        SimFault::Start(leader),
-    );
+    injector.kill_and_restart(at_us, leader, recover_ms);
     true
 }
 
@@ -412,20 +402,11 @@ fn cut_leader_from_controller(injector: &mut FaultInjector, leader: BrokerId) {
     let Some(controller) = injector.controller().filter(|controller| *controller != leader) else {
         return;
     };
+
     let reconnect_ms = injector.rng.next_between(650, 1_000);
     let end_ms = reconnect_ms + injector.rng.next_between(500, 1_800);
-    injector.schedule_with_recovery(
-        0,
-        SimFault::CutOneWay(leader, controller),
-        reconnect_ms,
-        SimFault::HealOneWay(leader, controller),
-    );
-    injector.schedule_with_recovery(
-        0,
-        SimFault::CutOneWay(controller, leader),
-        end_ms,
-        SimFault::HealOneWay(controller, leader),
-    );
+    injector.cut_one_way(0, leader, controller, reconnect_ms);
+    injector.cut_one_way(0, controller, leader, end_ms);
 }
 
 fn high_watermark(world: &World, broker: BrokerId, partition: PartitionId) -> i64 {

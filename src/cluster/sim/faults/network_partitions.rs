@@ -31,6 +31,7 @@ pub(crate) fn plan_faults(
     if !rng.chance(1, 3) {
         return;
     }
+
     let mut at = from;
     loop {
         at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
@@ -38,6 +39,7 @@ pub(crate) fn plan_faults(
         if at >= until {
             return;
         }
+
         let cuts = random_links_to_cut(&mut rng, brokers);
         plan.faults.extend(cuts.into_iter().map(|(one, other)| (at, SimFault::Cut(one, other))));
         plan.faults.push((heal_at, SimFault::HealLinks));
@@ -48,31 +50,27 @@ pub(crate) fn plan_faults(
 fn random_links_to_cut(rng: &mut Prng, brokers: &[BrokerId]) -> Vec<(BrokerId, BrokerId)> {
     let mut order = brokers.to_vec();
     rng.shuffle(&mut order);
-    let pairs = |sides: &[(usize, usize)]| {
-        sides.iter().map(|(one, other)| (order[*one], order[*other])).collect()
-    };
-    let all =
-        || (0..order.len()).flat_map(|one| (one + 1..order.len()).map(move |other| (one, other)));
-    let half = order.len() / 2;
-    match rng.next_between(0, 2) {
-        0 => pairs(
-            &all().filter(|(one, other)| (*one < half) != (*other < half)).collect::<Vec<_>>(),
-        ),
+
+    let count = order.len();
+    let shape = rng.next_between(0, 2);
+    // It takes two positions in that order, the lower one first.
+    let is_cut = |one: usize, other: usize| match shape {
+        // Two sides.
+        0 => one < count / 2 && other >= count / 2,
+        // Two sides, and the last broker as their bridge.
         1 => {
-            // The last one is the bridge.
-            let bridge = order.len() - 1;
-            let side = bridge / 2;
-            let is_across = |(one, other): &(usize, usize)| {
-                *other != bridge && (*one < side) != (*other < side)
-            };
-            pairs(&all().filter(is_across).collect::<Vec<_>>())
+            let bridge = count - 1;
+            other != bridge && one < bridge / 2 && other >= bridge / 2
         }
-        _ => {
-            let is_apart =
-                |(one, other): &(usize, usize)| other - one > 1 && other - one < order.len() - 1;
-            pairs(&all().filter(is_apart).collect::<Vec<_>>())
-        }
-    }
+        // A ring.
+        _ => other - one > 1 && other - one < count - 1,
+    };
+
+    let pairs = (0..count).flat_map(|one| (one + 1..count).map(move |other| (one, other)));
+    pairs
+        .filter(|&(one, other)| is_cut(one, other))
+        .map(|(one, other)| (order[one], order[other]))
+        .collect()
 }
 
 /// The present shape of a cluster, by the cuts between its brokers; `None` if all are connected.
@@ -87,15 +85,22 @@ pub(crate) fn topology_label(world: &World) -> Option<&'static str> {
     if ids.iter().all(|id| neighbours(*id).count() == ids.len() - 1) {
         return None;
     }
+
+    // The side of the first broker has all that it reaches, also through others.
     let mut side = BTreeSet::from([ids[0]]);
     let mut next = vec![ids[0]];
     while let Some(id) = next.pop() {
-        next.extend(neighbours(id).filter(|other| side.insert(*other)).collect::<Vec<_>>());
+        for other in neighbours(id) {
+            if side.insert(other) {
+                next.push(other);
+            }
+        }
     }
     if side.len() < ids.len() {
         let is_one_alone = ids.iter().any(|id| neighbours(*id).count() == 0);
         return Some(if is_one_alone { "one broker apart" } else { "two sides apart" });
     }
+
     let is_bridge = |id: &BrokerId| neighbours(*id).count() == ids.len() - 1;
     match ids.iter().filter(|id| is_bridge(id)).count() {
         1 => Some("sides with a bridge"),

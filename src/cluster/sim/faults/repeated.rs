@@ -62,22 +62,21 @@ pub(crate) fn plan_faults(
     from: Instant,
     until: Instant,
 ) {
-    let kinds = [
-        (
-            repeated.reordering,
-            plan_reordering as fn(&mut FaultPlan, &mut Prng, &[BrokerId], Instant, Instant),
-        ),
+    type Planner = fn(&mut FaultPlan, &mut Prng, &[BrokerId], Instant, Instant);
+    let kinds: [(bool, Planner); 3] = [
+        (repeated.reordering, plan_reordering),
         (repeated.crash_loops, plan_crash_loop),
         (repeated.retry_storms, plan_cluster_outage),
     ];
-    for (_, kind) in kinds.into_iter().filter(|(on, _)| *on) {
+
+    for (_, plan_one) in kinds.into_iter().filter(|(on, _)| *on) {
         let mut at = from;
         loop {
             at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
             if at >= until {
                 break;
             }
-            kind(plan, &mut rng, brokers, at, until);
+            plan_one(plan, &mut rng, brokers, at, until);
         }
     }
 }
@@ -95,6 +94,7 @@ fn plan_reordering(
         u32::try_from(rng.next_between(REORDERED_MIN, REORDERED_MAX)).expect("less than a million");
     let recover_at =
         at.plus_millis(rng.next_between(REORDERING_MS_MIN, REORDERING_MS_MAX)).min(until);
+
     let is_clients = from == CLIENTS || to == CLIENTS;
     let recovery = if is_clients {
         SimFault::Link(from, to, SimLinkFault::Heal)
@@ -151,6 +151,7 @@ fn plan_cluster_outage(
         plan.faults.extend(brokers.iter().map(|broker| (recover_at, SimFault::Start(*broker))));
         return;
     }
+
     for broker in brokers {
         for (from, to) in [(CLIENTS, *broker), (*broker, CLIENTS)] {
             plan.faults.push((at, SimFault::Link(from, to, SimLinkFault::Stop)));

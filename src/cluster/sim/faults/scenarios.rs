@@ -36,6 +36,7 @@ pub(crate) enum StaleFollowerPhase {
     NewLeader,
     /// Waits for the old leader in the ISR.
     Isr,
+    /// Waits until the old leader leads again.
     OldLeader,
 }
 
@@ -53,9 +54,11 @@ impl FaultScenario {
         let mut others = state.replicas.iter().copied().filter(|id| *id != leader);
         let next = others.next()?;
         let last = others.next()?;
+
         if injector.rng.chance(1, 2) {
             return Some(begin_divergent_tails(injector, partition, leader, next));
         }
+
         // If possible, the follower that is cut off is not a voter.
         let is_voter =
             |id: &BrokerId| injector.world.nodes[id].config.initial_voters.contains_key(id);
@@ -71,62 +74,45 @@ impl FaultScenario {
         broker: BrokerId,
         event: &EventKind,
     ) -> bool {
-        match self {
-            FaultScenario::DivergentTails { partition, first } => match *event {
-                EventKind::BecameLeader { partition: now, .. }
-                    if now == *partition && broker != *first =>
-                {
-                    let end_ms = injector.random_ms(60, 700);
-                    for id in other_brokers(injector, broker) {
-                        injector.schedule_with_recovery(
-                            0,
-                            SimFault::CutOneWay(broker, id),
-                            end_ms + 300,
-                            SimFault::HealOneWay(broker, id),
-                        );
-                    }
-                    let recover_ms = end_ms + injector.random_ms(700, 1_800);
-                    injector.schedule_with_recovery(
-                        end_ms * 1_000,
-                        SimFault::Kill(broker),
-                        recover_ms,
-                        SimFault::Start(broker),
-                    );
-                    true
+        let is_new_leader_of = |wanted: PartitionId| match event {
+            EventKind::BecameLeader { partition, .. } => *partition == wanted,
+            _ => false,
+        };
+
+        match *self {
+            FaultScenario::DivergentTails { partition, first } => {
+                if is_new_leader_of(partition) && broker != first {
+                    cut_off_and_kill(injector, broker);
+                    return true;
                 }
-                _ => false,
-            },
-            FaultScenario::StaleFollower { partition, leader, follower, phase } => {
-                let partition = *partition;
-                let leader = *leader;
-                let follower = *follower;
-                match (*phase, event) {
-                    (
-                        StaleFollowerPhase::NewLeader,
-                        EventKind::BecameLeader { partition: now, .. },
-                    ) if *now == partition && broker != leader => {
-                        *phase = StaleFollowerPhase::Isr;
-                        false
+            }
+            FaultScenario::StaleFollower { partition, leader, follower, ref mut phase } => {
+                match *phase {
+                    StaleFollowerPhase::NewLeader => {
+                        if is_new_leader_of(partition) && broker != leader {
+                            *phase = StaleFollowerPhase::Isr;
+                        }
                     }
-                    (
-                        StaleFollowerPhase::Isr,
-                        EventKind::IsrChanged { partition: now, isr, .. },
-                    ) if *now == partition && isr.contains(&leader) && isr.len() > 1 => {
-                        *phase = StaleFollowerPhase::OldLeader;
-                        stop_current_leader(injector, partition, leader, broker);
-                        false
+                    StaleFollowerPhase::Isr => {
+                        if let EventKind::IsrChanged { partition: changed, isr, .. } = event
+                            && *changed == partition
+                            && isr.contains(&leader)
+                            && isr.len() > 1
+                        {
+                            *phase = StaleFollowerPhase::OldLeader;
+                            stop_current_leader(injector, partition, leader, broker);
+                        }
                     }
-                    (
-                        StaleFollowerPhase::OldLeader,
-                        EventKind::BecameLeader { partition: now, .. },
-                    ) if *now == partition && broker == leader => {
-                        reconnect_follower(injector, leader, follower);
-                        true
+                    StaleFollowerPhase::OldLeader => {
+                        if is_new_leader_of(partition) && broker == leader {
+                            reconnect_follower(injector, leader, follower);
+                            return true;
+                        }
                     }
-                    _ => false,
                 }
             }
         }
+        false
     }
 }
 
@@ -139,20 +125,22 @@ fn begin_divergent_tails(
     next: BrokerId,
 ) -> FaultScenario {
     let at_ms = injector.random_ms(60, 500);
-    injector.schedule_with_recovery(
-        0,
-        SimFault::CutOneWay(leader, next),
-        at_ms + 1,
-        SimFault::HealOneWay(leader, next),
-    );
+    injector.cut_one_way(0, leader, next, at_ms + 1);
+
     let recover_ms = at_ms + injector.random_ms(1_500, PHASE_MS);
-    injector.schedule_with_recovery(
-        at_ms * 1_000,
-        SimFault::Kill(leader),
-        recover_ms,
-        SimFault::Start(leader),
-    );
+    injector.kill_and_restart(at_ms * 1_000, leader, recover_ms);
     FaultScenario::DivergentTails { partition, first: leader }
+}
+
+/// Lets a new leader append records that reach no other broker, and then kills it.
+fn cut_off_and_kill(injector: &mut FaultInjector, leader: BrokerId) {
+    let end_ms = injector.random_ms(60, 700);
+    for id in other_brokers(injector, leader) {
+        injector.cut_one_way(0, leader, id, end_ms + 300);
+    }
+
+    let recover_ms = end_ms + injector.random_ms(700, 1_800);
+    injector.kill_and_restart(end_ms * 1_000, leader, recover_ms);
 }
 
 /// A follower gets the last records of its leader, another does not. The first is then cut off, and
@@ -165,33 +153,15 @@ fn begin_stale_follower(
     other: BrokerId,
 ) -> FaultScenario {
     let at_ms = injector.random_ms(60, 500);
-    injector.schedule_with_recovery(
-        0,
-        SimFault::CutOneWay(leader, other),
-        at_ms + 1,
-        SimFault::HealOneWay(leader, other),
-    );
+    injector.cut_one_way(0, leader, other, at_ms + 1);
+
     for id in other_brokers(injector, follower) {
-        injector.schedule_with_recovery(
-            at_ms * 1_000,
-            SimFault::CutOneWay(id, follower),
-            PHASE_MS,
-            SimFault::HealOneWay(id, follower),
-        );
-        injector.schedule_with_recovery(
-            at_ms * 1_000,
-            SimFault::CutOneWay(follower, id),
-            PHASE_MS,
-            SimFault::HealOneWay(follower, id),
-        );
+        injector.cut_one_way(at_ms * 1_000, id, follower, PHASE_MS);
+        injector.cut_one_way(at_ms * 1_000, follower, id, PHASE_MS);
     }
+
     let recover_ms = at_ms + injector.random_ms(50, 400);
-    injector.schedule_with_recovery(
-        at_ms * 1_000 + 500,
-        SimFault::Kill(leader),
-        recover_ms,
-        SimFault::Start(leader),
-    );
+    injector.kill_and_restart(at_ms * 1_000 + 500, leader, recover_ms);
     FaultScenario::StaleFollower {
         partition,
         leader,
@@ -209,6 +179,7 @@ fn stop_current_leader(
 ) {
     let Some(state) = injector.partition_state(source, partition) else { return };
     let Some(leader) = state.leader.filter(|leader| *leader != successor) else { return };
+
     let at_ms = injector.random_ms(20, 300);
     let is_controlled = injector.rng.chance(2, 3);
     let fault = if is_controlled { SimFault::Stop(leader) } else { SimFault::Kill(leader) };

@@ -91,10 +91,10 @@ impl InteractiveSim {
     /// Keeps an input that is about to be applied.
     pub(super) fn record_incident_input(&mut self, input: impl FnOnce() -> IncidentInput) {
         if self.conceals_cause() && self.incident_inputs.len() < INPUTS_MAX {
-            let moment = self.timeline.moment();
-            self.incident_inputs.extend(
-                Some(input()).filter(IncidentInput::has_effect).map(|input| (moment, input)),
-            );
+            let input = input();
+            if input.has_effect() {
+                self.incident_inputs.push((self.timeline.moment(), input));
+            }
         }
     }
 }

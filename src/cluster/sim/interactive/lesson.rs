@@ -114,7 +114,9 @@ impl InteractiveSim {
         if self.lesson.as_ref().and_then(|lesson| lesson.timer()).is_some_and(|left| left <= real) {
             self.record_incident_input(|| IncidentInput::Timer);
         }
-        if self.lesson.as_mut().is_some_and(|lesson| lesson.on_real_time(real, &mut self.timeline))
+
+        if let Some(lesson) = &mut self.lesson
+            && lesson.on_real_time(real, &mut self.timeline)
         {
             self.follow_lesson();
         }
@@ -146,8 +148,9 @@ impl InteractiveSim {
         let name = lesson.name.clone();
         let text = (!kafkarium_lessons::is_builtin(&lesson)).then(|| lesson.source.clone());
         match lesson.incident {
-            Some(_) => text.is_none().then_some(SimOrigin::Incident { name, seed: lesson.seed }),
-            None => lesson.plan.is_none().then_some(SimOrigin::Lesson { name, text, page }),
+            Some(_) if text.is_none() => Some(SimOrigin::Incident { name, seed: lesson.seed }),
+            None if lesson.plan.is_none() => Some(SimOrigin::Lesson { name, text, page }),
+            _ => None,
         }
     }
 
@@ -169,10 +172,12 @@ impl InteractiveSim {
         let Some(lesson) = self.lesson.as_mut().filter(|lesson| !lesson.is_suspended()) else {
             return false;
         };
+
         let nanoseconds = real.as_nanos() * u128::from(permille) / u128::from(NORMAL_SPEED);
         let passed = Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
         self.target_time = self.target_time.max(self.timeline.now()) + passed;
         lesson.advance_to(self.target_time, &mut self.timeline);
+
         if lesson.should_pause() {
             self.pause_at_current_time();
             self.last_view = None;
@@ -185,8 +190,12 @@ impl InteractiveSim {
     pub(super) fn admit_command_during_lesson(&mut self, command: &Command) -> Result<(), Reply> {
         let Some(lesson) = &mut self.lesson else { return Ok(()) };
         if lesson.conceals_cause() {
-            return lesson.refusal(command).map_or(Ok(()), |reason| Err(Reply::failed(reason)));
+            return match lesson.refusal(command) {
+                Some(reason) => Err(Reply::failed(reason)),
+                None => Ok(()),
+            };
         }
+
         let is_clock = matches!(
             command,
             Command::Pause | Command::Speed { .. } | Command::Break { .. } | Command::Url { .. }
@@ -195,6 +204,7 @@ impl InteractiveSim {
         if is_clock || command.is_query() || (resumes && !lesson.should_pause()) {
             return Ok(());
         }
+
         let is_time_travel = matches!(
             command,
             Command::Run { .. } | Command::Step { .. } | Command::Rewind { .. } | Command::Branch
@@ -202,6 +212,7 @@ impl InteractiveSim {
         if !is_time_travel && !lesson.allows_changes() {
             return Err(Reply::failed(LESSON_LOCKED_ERROR));
         }
+
         lesson.save_state_and_suspend(&self.timeline);
         if !is_time_travel {
             // Time runs, so that the reader sees the effect.

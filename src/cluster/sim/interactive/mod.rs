@@ -63,6 +63,8 @@ const VIEW_REFRESH_MS: u64 = 50;
 /// How many of the next messages are shown, or those of how many steps.
 const PREDICTED_MESSAGES: usize = 6;
 const PREDICTED_STEPS: usize = 320;
+/// The id of a reply that answers no submitted command. Those count from 1.
+const UNSOLICITED_REPLY: SubmittedCommandId = SubmittedCommandId(0);
 
 /// A simulation that a user drives: it advances virtual time with real time, executes commands and
 /// returns views.
@@ -73,8 +75,7 @@ pub struct InteractiveSim {
     speed_permille: u32,
     /// Up to when virtual time may advance now.
     target_time: Instant,
-    /// Step, time, clock and branch of the last view.
-    last_view: Option<(u64, Instant, ViewTimeMode, u32)>,
+    last_view: Option<ViewedMoment>,
     commands: Vec<CommandDoc>,
     last_id: u64,
     replies: Vec<ConsoleCommandReply>,
@@ -122,9 +123,11 @@ impl BreakpointWatcher {
 
     /// Whether a message with a breakpoint was sent since the last call.
     fn poll_hit(&mut self, world: &World) -> bool {
-        let Some(ring) = world.wire.as_ref().filter(|_| !self.breakpoints.is_empty()) else {
+        let Some(ring) = &world.wire else { return false };
+        if self.breakpoints.is_empty() {
             return false;
-        };
+        }
+
         let new = std::mem::replace(&mut self.next, ring.next_id())..ring.next_id();
         self.hit = new
             .filter_map(|id| ring.api_and_route(id))
@@ -133,9 +136,25 @@ impl BreakpointWatcher {
     }
 }
 
-/// The key of a forecast of messages: the moment (step, time, branch, commands given), whether
-/// routine counts, and the filter.
-type PredictionCacheKey = ((u64, Instant, u32, usize), bool, String);
+/// The moment of a view, which tells whether the next one would differ.
+#[derive(Clone, Copy)]
+struct ViewedMoment {
+    steps: u64,
+    at: Instant,
+    clock: ViewTimeMode,
+    branch: u32,
+}
+
+/// All that a forecast of messages depends on.
+#[derive(PartialEq)]
+struct PredictionCacheKey {
+    steps: u64,
+    at: Instant,
+    branch: u32,
+    command_count: usize,
+    includes_routine: bool,
+    filter: String,
+}
 
 impl InteractiveSim {
     /// A run to watch from its beginning, at real time.
@@ -203,6 +222,7 @@ impl InteractiveSim {
             }
             self.timeline = ahead;
         }
+
         let Some(step) = self.timeline.first_violation().map(|violation| violation.step) else {
             return false;
         };
@@ -215,11 +235,11 @@ impl InteractiveSim {
     /// The same, and reports which rule it is.
     pub fn seek_and_report_violation(&mut self) -> bool {
         let is_broken = self.go_to_violation();
-        if let Some(violation) = self.timeline.first_violation().filter(|_| is_broken) {
+        if is_broken && let Some(violation) = self.timeline.first_violation() {
             let reason = violation.violation.to_string();
             let hint = "`rewind 1s` goes to before it".to_owned();
             self.push_reply(
-                SubmittedCommandId(0),
+                UNSOLICITED_REPLY,
                 "rewind --violation",
                 ConsoleCommandOutcome::Failed { reason, hint },
             );
@@ -242,16 +262,19 @@ impl InteractiveSim {
     pub fn advance(&mut self, real: Duration) -> bool {
         self.report_stopped_loads();
         self.advance_lesson_timer(real);
+
         if self.long_run.is_some() {
             return self.advance_long_run();
         }
         if self.is_paused || self.advance_lesson(real) {
             return false;
         }
+
         let nanoseconds =
             real.as_nanos() * u128::from(self.speed_permille) / u128::from(NORMAL_SPEED);
         self.target_time = self.target_time
             + Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
+
         let mut events = 0;
         let due = self.target_time;
         let mut breakpoints = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
@@ -259,19 +282,17 @@ impl InteractiveSim {
             events += 1;
             breakpoints.poll_hit(world) || events >= ROUND_EVENTS_MAX
         });
+
         if let Some((api, route)) = breakpoints.hit {
             self.pause_at_current_time();
             let outcome = ConsoleCommandOutcome::Done {
                 summary: format!("Stopped at {api}: {route}"),
                 output: Vec::new(),
             };
-            self.replies.push(ConsoleCommandReply {
-                id: SubmittedCommandId(0),
-                line: format!("break {api}"),
-                outcome,
-            });
+            self.push_reply(UNSOLICITED_REPLY, &format!("break {api}"), outcome);
             return false;
         }
+
         if is_behind {
             // This machine is too slow for the speed: the remaining time is dropped.
             self.target_time = self.timeline.now();
@@ -293,16 +314,19 @@ impl InteractiveSim {
         Some(Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX)))
     }
 
-    /// Executes a command.
+    /// Executes a command, unless a lesson forbids it. Commands about time are handled here,
+    /// queries run on a copy, and all others go to the timeline.
     pub fn execute(&mut self, command: Command) -> Reply {
         let command = command.redacted();
         if let Err(error) = self.admit_command_during_lesson(&command) {
             return error;
         }
+
         (self.before_command)(self, &command);
         if !(command.needs_running_clock() && self.is_paused) {
             self.record_incident_input(|| IncidentInput::Command(Box::new(command.clone())));
         }
+
         match command {
             Command::Url { page } => {
                 match self.run_link().and_then(|link| link.to_checked_string()) {
@@ -321,7 +345,8 @@ impl InteractiveSim {
             }
             Command::Step { count, back, .. } => self.step(count, back),
             Command::Break { api, off } => self.set_or_clear_breakpoint(api, off),
-            Command::Rewind { by, to, violation, end } => self.rewind(by, to, violation, end),
+            Command::Rewind { violation: true, .. } => self.rewind_to_violation(),
+            Command::Rewind { by, to, violation: false, end } => self.rewind(by, to, end),
             Command::Branch => self.start_branch(),
             Command::Speed { speed } if SPEED_RANGE.contains(&speed.permille) => {
                 self.speed_permille = speed.permille;
@@ -349,6 +374,7 @@ impl InteractiveSim {
         if !is_paused && self.timeline.phase() == SimPhase::Done {
             return Reply::failed("the run is over: go back in it, or give a command in its past");
         }
+
         self.is_paused = is_paused;
         self.target_time = self.timeline.now();
         Reply::success(if is_paused { "Time is paused." } else { "Time runs." })
@@ -372,6 +398,7 @@ impl InteractiveSim {
                 self.pause_at_current_time()
             ));
         }
+
         self.timeline.run_to_time(end);
         Reply::success(format!("{}.", self.pause_at_current_time()))
     }
@@ -394,12 +421,13 @@ impl InteractiveSim {
         Reply::timed_out(format!("{predicate} is still false: {seen} ({now})"))
     }
 
+    /// Goes so many events forward or back, and pauses. Fails if it cannot move at all.
     fn step(&mut self, count: u64, back: bool) -> Reply {
         let before = self.timeline.step_count();
         if back {
             let step = before.saturating_sub(count);
-            if let Some(limit) =
-                self.timeline.rewind_limit().filter(|limit| Some(step) < limit.step)
+            if let Some(limit) = self.timeline.rewind_limit()
+                && Some(step) < limit.step
             {
                 return Reply::failed(describe_rewind_limit(limit));
             }
@@ -411,6 +439,7 @@ impl InteractiveSim {
                 }
             }
         }
+
         let now = self.pause_at_current_time();
         if self.timeline.step_count() == before {
             return Reply::failed(if back {
@@ -438,6 +467,7 @@ impl InteractiveSim {
                         ring.matches_filter(ring.arrival_count_and_last_id().1, filter)
                     })
             });
+
             if !is_reached {
                 let now = self.pause_at_current_time();
                 return Reply::failed(format!("no such message has arrived ({now})"));
@@ -463,34 +493,30 @@ impl InteractiveSim {
         }
     }
 
-    fn rewind(
-        &mut self,
-        by: Option<Duration>,
-        to: Option<Duration>,
-        violation: bool,
-        end: bool,
-    ) -> Reply {
-        if violation {
-            if self.timeline.phase() == SimPhase::Interactive
-                && self.timeline.first_violation().is_none()
-            {
-                return Reply::failed(
-                    "every rule holds so far, and this world has no end to run to",
-                );
-            }
-            if let Some(broken) = self.timeline.first_violation()
-                && let Some(limit) =
-                    self.timeline.rewind_limit().filter(|limit| Some(broken.step) < limit.step)
-            {
-                return Reply::failed(format!("{broken}; {}", describe_rewind_limit(limit)));
-            }
-            if !self.go_to_violation() {
-                return Reply::failed("every rule holds to the end of the run");
-            }
-            let broken =
-                self.timeline.first_violation().expect("it was found").violation.to_string();
-            return Reply::success(format!("{broken}. {}.", self.pause_at_current_time()));
+    /// Goes to the first broken rule, which can also lie ahead in the run of a seed.
+    fn rewind_to_violation(&mut self) -> Reply {
+        if self.timeline.phase() == SimPhase::Interactive
+            && self.timeline.first_violation().is_none()
+        {
+            return Reply::failed("every rule holds so far, and this world has no end to run to");
         }
+        if let Some(broken) = self.timeline.first_violation()
+            && let Some(limit) = self.timeline.rewind_limit()
+            && Some(broken.step) < limit.step
+        {
+            return Reply::failed(format!("{broken}; {}", describe_rewind_limit(limit)));
+        }
+
+        if !self.go_to_violation() {
+            return Reply::failed("every rule holds to the end of the run");
+        }
+        let broken = self.timeline.first_violation().expect("it was found").violation.to_string();
+        Reply::success(format!("{broken}. {}.", self.pause_at_current_time()))
+    }
+
+    /// Goes back `by` a duration, `to` a time since the start, or to the `end` of what has
+    /// happened, and pauses there.
+    fn rewind(&mut self, by: Option<Duration>, to: Option<Duration>, end: bool) -> Reply {
         let now = self.timeline.now();
         let moment = match (by, to) {
             (Some(by), _) => {
@@ -499,18 +525,21 @@ impl InteractiveSim {
             (None, Some(to)) => Instant::ZERO + to,
             (None, None) => self.timeline.latest_time(),
         };
-        if let Err(refusal) = SIMULATED_TIME
-            .check_duration(moment.duration_since(moment.min(self.timeline.latest_time())))
-        {
+
+        let beyond_latest = moment.duration_since(moment.min(self.timeline.latest_time()));
+        if let Err(refusal) = SIMULATED_TIME.check_duration(beyond_latest) {
             return Reply::failed(refusal);
         }
         if end && !self.timeline.is_in_the_past() {
             return Reply::failed("this is the latest moment already");
         }
-        if let Some(limit) = self.timeline.rewind_limit().filter(|limit| !end && moment < limit.at)
+        if !end
+            && let Some(limit) = self.timeline.rewind_limit()
+            && moment < limit.at
         {
             return Reply::failed(describe_rewind_limit(limit));
         }
+
         if end {
             self.timeline.go_to_latest();
         } else {
@@ -545,7 +574,7 @@ impl InteractiveSim {
             let reason = format!("a load has stopped: {}", SIMULATED_BYTES.refusal());
             let hint = "delete a topic, or lower its retention".to_owned();
             self.push_reply(
-                SubmittedCommandId(0),
+                UNSOLICITED_REPLY,
                 "produce",
                 ConsoleCommandOutcome::Failed { reason, hint },
             );
@@ -555,8 +584,10 @@ impl InteractiveSim {
     fn pause_if_finished(&mut self) {
         if self.timeline.phase() != SimPhase::Done {
             self.has_reported_end = false;
-        } else if !std::mem::replace(&mut self.has_reported_end, true) {
+        } else if !self.has_reported_end {
+            self.has_reported_end = true;
             self.is_paused = true;
+
             let summary = match self.timeline.first_violation() {
                 None => "The run is over: every rule held.".to_owned(),
                 Some(violation) => {
@@ -564,11 +595,7 @@ impl InteractiveSim {
                 }
             };
             let outcome = ConsoleCommandOutcome::Done { summary, output: Vec::new() };
-            self.replies.push(ConsoleCommandReply {
-                id: SubmittedCommandId(0),
-                line: "end of the run".to_owned(),
-                outcome,
-            });
+            self.push_reply(UNSOLICITED_REPLY, "end of the run", outcome);
         }
     }
 
@@ -588,13 +615,15 @@ impl InteractiveSim {
     /// The next messages, computed once for each moment and filter.
     fn predict_messages(&mut self, request: &NetworkMessagesRequest) -> Vec<NetworkMessageRow> {
         let timeline = &self.timeline;
-        let moment = (
-            timeline.step_count(),
-            timeline.now(),
-            timeline.branch_count(),
-            timeline.commands().len(),
-        );
-        let key = (moment, request.routine, request.filter.clone());
+        let key = PredictionCacheKey {
+            steps: timeline.step_count(),
+            at: timeline.now(),
+            branch: timeline.branch_count(),
+            command_count: timeline.commands().len(),
+            includes_routine: request.routine,
+            filter: request.filter.clone(),
+        };
+
         match &self.prediction {
             Some((known, messages)) if *known == key => messages.clone(),
             _ => {
@@ -666,36 +695,37 @@ fn describe_rewind_limit(limit: SimMoment) -> String {
 }
 
 impl ConsoleBackend for InteractiveSim {
+    /// The observer's view, with what only the simulator knows: messages, values of records, the
+    /// state of the run, and the lesson.
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         let clock = self.clock_mode();
-        self.last_view = Some((
-            self.timeline.step_count(),
-            self.timeline.now(),
+        self.last_view = Some(ViewedMoment {
+            steps: self.timeline.step_count(),
+            at: self.timeline.now(),
             clock,
-            self.timeline.branch_count(),
-        ));
+            branch: self.timeline.branch_count(),
+        });
         let mut view = self.timeline.refresh_observer(clock, request).view(request);
+
         if let Some(request) = &request.wire {
-            view.wire = self
-                .timeline
-                .world()
-                .wire
-                .as_ref()
-                .map(|ring| ring.messages_view(request, self.is_paused));
-            if let Some(wire) = view.wire.as_mut().filter(|_| self.is_paused) {
-                wire.following = self.predict_messages(request);
-            }
-            if let Some(wire) = view.wire.as_mut() {
+            let ring = self.timeline.world().wire.as_ref();
+            view.wire = ring.map(|ring| ring.messages_view(request, self.is_paused));
+            if let Some(wire) = &mut view.wire {
+                if self.is_paused {
+                    wire.following = self.predict_messages(request);
+                }
                 wire.at_us = self.timeline.now().0 / 1_000;
                 wire.breaks = self.breakpoints.iter().copied().collect();
             }
         }
+
         if let (Some(link), Some(ring)) = (&mut view.link, &self.timeline.world().wire) {
             link.traffic = Some(ring.link_traffic(link.ends, self.timeline.now()));
         }
         if let Some(topic) = &mut view.scene {
             scene_values::add_scene_values(topic, self.timeline.world());
         }
+
         view.host.world = Some(SimulationInfo {
             seed: self.seed,
             branch: self.timeline.branch_count() + 1,
@@ -704,6 +734,7 @@ impl ConsoleBackend for InteractiveSim {
         });
         view.host.http.clone_from(&self.http_url);
         view.lesson = self.lesson_view();
+
         if self.conceals_cause() {
             view.conceal_causes(request.explain.as_ref());
         }
@@ -727,7 +758,7 @@ impl ConsoleBackend for InteractiveSim {
     }
 
     fn poll_change(&mut self) -> ViewChangeLevel {
-        let Some((steps, at, clock, branch)) = self.last_view else {
+        let Some(ViewedMoment { steps, at, clock, branch }) = self.last_view else {
             return ViewChangeLevel::State;
         };
         let is_same_mode =
@@ -735,6 +766,7 @@ impl ConsoleBackend for InteractiveSim {
         if !is_same_mode || branch != self.timeline.branch_count() || self.timeline.now() < at {
             return ViewChangeLevel::State;
         }
+
         if self.is_paused {
             return if steps == self.timeline.step_count() {
                 ViewChangeLevel::Nothing
@@ -771,9 +803,10 @@ impl ConsoleBackend for InteractiveSim {
         let command = parse_line(line).ok()?;
         let reveals_faults =
             matches!(command, Command::Start { .. } | Command::Restart { .. } | Command::Heal);
-        self.observer()
-            .predict_effect(&command)
-            .filter(|_| !(reveals_faults && self.conceals_cause()))
+        if reveals_faults && self.conceals_cause() {
+            return None;
+        }
+        self.observer().predict_effect(&command)
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {

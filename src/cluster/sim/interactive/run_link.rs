@@ -157,6 +157,7 @@ impl RunLink {
         text.parse::<RunLink>().map(|_| text)
     }
 
+    /// Refuses a link whose run would take too much time or memory.
     fn check_limits(&self) -> Result<(), RunLinkError> {
         let moments = self
             .commands
@@ -167,29 +168,35 @@ impl RunLink {
         if end > Instant::ZERO + TIME_MAX {
             return Err(RunLinkError::TooLate);
         }
+
         let of_inputs = self.inputs.iter().filter_map(|(moment, input)| match input {
             IncidentInput::Command(command) => Some((moment, &**command)),
             IncidentInput::Action(_) | IncidentInput::Timer => None,
         });
         let commands =
             self.commands.iter().map(|(moment, command)| (moment, command)).chain(of_inputs);
-        let produced = commands.map(|(moment, command)| {
+        let mut produced_bytes: u128 = 0;
+        for (moment, command) in commands {
             let Command::Produce(ProduceOrStopCommand::Records(produce)) = command else {
-                return 0;
+                continue;
             };
             let options = &produce.records;
+
             let time = end.duration_since(moment.at) + Duration::from_secs(60);
             let at_rate =
                 options.rate.map_or(1, |rate| time.as_nanos() / rate.interval().as_nanos().max(1));
-            let size = u128::from(options.size.map_or(0, |size| size.0))
-                + command.to_string().len() as u128;
-            options.count.map_or(at_rate, u128::from).saturating_mul(size + RECORD_OVERHEAD_BYTES)
-        });
-        if produced.fold(0, u128::saturating_add) > PRODUCED_BYTES_MAX {
-            Err(RunLinkError::TooManyRecords)
-        } else {
-            Ok(())
+            let count = options.count.map_or(at_rate, u128::from);
+            // The text of the command has the keys, values and headers that it names.
+            let record_bytes = u128::from(options.size.map_or(0, |size| size.0))
+                + command.to_string().len() as u128
+                + RECORD_OVERHEAD_BYTES;
+            produced_bytes = produced_bytes.saturating_add(count.saturating_mul(record_bytes));
         }
+
+        if produced_bytes > PRODUCED_BYTES_MAX {
+            return Err(RunLinkError::TooManyRecords);
+        }
+        Ok(())
     }
 
     /// A sentence for a link of another version.
@@ -204,9 +211,13 @@ impl RunLink {
 impl fmt::Display for RunLink {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = form_urlencoded::Serializer::new(String::new());
-        let mut add =
-            |field: &str, value: &dyn fmt::Display| _ = text.append_pair(field, &value.to_string());
-        self.version.iter().for_each(|version| add("v", version));
+        let mut add = |field: &str, value: &dyn fmt::Display| {
+            text.append_pair(field, &value.to_string());
+        };
+        if let Some(version) = &self.version {
+            add("v", version);
+        }
+
         match &self.origin {
             SimOrigin::Cluster { seed, brokers, dedicated_controllers, racks, log_dirs } => {
                 add("seed", seed);
@@ -224,7 +235,9 @@ impl fmt::Display for RunLink {
             SimOrigin::RandomFaults { seed } => add("faults", seed),
             SimOrigin::Lesson { name, text, page } => {
                 add("lesson", name);
-                text.iter().for_each(|text| add("text", text));
+                if let Some(text) = text {
+                    add("text", text);
+                }
                 add("page", page);
             }
             SimOrigin::Incident { name, seed } => {
@@ -232,14 +245,20 @@ impl fmt::Display for RunLink {
                 add("seed", seed);
             }
         }
+
         for (moment, command) in &self.commands {
             add("do", &format_args!("{} {command}", format_moment(*moment)));
         }
         for (moment, input) in &self.inputs {
             add("input", &format_args!("{} {input}", format_moment(*moment)));
         }
-        self.until.iter().for_each(|moment| add("at", &format_moment(*moment)));
-        self.screen.iter().for_each(|screen| add("screen", screen));
+
+        if let Some(moment) = self.until {
+            add("at", &format_moment(moment));
+        }
+        if let Some(screen) = &self.screen {
+            add("screen", screen);
+        }
         f.write_str(&text.finish())
     }
 }
@@ -253,9 +272,11 @@ impl FromStr for RunLink {
         if text.len() > BYTES_MAX {
             return Err(RunLinkError::TooLong(text.len()));
         }
+
         let mut fields = LinkFields(form_urlencoded::parse(text.as_bytes()).into_owned().collect());
         let version = fields.take("v", parse_version)?;
         let mut link = RunLink { version, ..RunLink::new(fields.take_origin()?) };
+
         if !link.origin.is_lesson() {
             while let Some(command) = fields.take("do", parse_timed_command)? {
                 link.commands.push(command);
@@ -268,6 +289,7 @@ impl FromStr for RunLink {
             }
         }
         link.screen = fields.take("screen", |name| Ok(name.to_owned()))?;
+
         link.check_limits()?;
         match fields.0.into_iter().next() {
             // A later version may have more fields.
@@ -313,6 +335,8 @@ impl LinkFields {
         })
     }
 
+    /// Removes the fields that name the start of the run. The first of `text`, `lesson`, `faults`
+    /// and `incident` that is present decides its kind; without them it is a plain cluster.
     fn take_origin(&mut self) -> Result<SimOrigin, RunLinkError> {
         if let Some(text) = self.take("text", |text| Ok(text.to_owned()))? {
             let name = self
@@ -332,13 +356,16 @@ impl LinkFields {
                 page: self.take_number("page", PAGES)?.unwrap_or(1),
             });
         }
+
         if let Some(seed) = self.take_number("faults", 0..=u64::MAX)? {
             return Ok(SimOrigin::RandomFaults { seed });
         }
+
         let seed = self.take_number("seed", 0..=u64::MAX)?;
         if let Some(name) = self.take("incident", |name| parse_lesson_name(name, true))? {
             return Ok(SimOrigin::Incident { name, seed: seed.unwrap_or(1) });
         }
+
         Ok(SimOrigin::Cluster {
             seed: seed.ok_or(RunLinkError::NoRun)?,
             brokers: self.take_number("brokers", BROKERS)?.unwrap_or(3),
@@ -361,6 +388,7 @@ fn check_lesson(name: &str, text: &str) -> Result<(), RunLinkError> {
     if text.lines().any(|line| redact_line(line) != line) {
         return Err(RunLinkError::InvalidLesson("it has a password".to_owned()));
     }
+
     let mut commands = Vec::new();
     let mut now = SimMoment { at: Instant::ZERO, step: None };
     for line in lesson.command_lines() {
@@ -380,6 +408,7 @@ fn check_lesson(name: &str, text: &str) -> Result<(), RunLinkError> {
         }
         now.at = now.at + time;
     }
+
     RunLink { commands, until: Some(now), ..RunLink::demo(lesson.seed) }.check_limits()
 }
 
@@ -387,7 +416,10 @@ fn check_lesson(name: &str, text: &str) -> Result<(), RunLinkError> {
 fn parse_version(text: &str) -> Result<String, String> {
     let is_version = text.len() <= 32
         && text.chars().all(|one| one.is_ascii_alphanumeric() || ".-+".contains(one));
-    is_version.then(|| text.to_owned()).ok_or_else(|| format!("write a version, such as {VERSION}"))
+    if !is_version {
+        return Err(format!("write a version, such as {VERSION}"));
+    }
+    Ok(text.to_owned())
 }
 
 fn parse_lesson_name(name: &str, is_incident: bool) -> Result<String, String> {
@@ -439,12 +471,15 @@ fn format_moment(moment: SimMoment) -> String {
 }
 
 fn parse_moment(text: &str) -> Result<SimMoment, String> {
-    let (time, step) = text.split_once('_').map_or((text, None), |(time, step)| (time, Some(step)));
+    let (time, step) = match text.split_once('_') {
+        Some((time, step)) => (time, Some(step)),
+        None => (text, None),
+    };
     let (seconds, fraction) = time.split_once('.').unwrap_or((time, ""));
-    let nanoseconds =
-        format!("{seconds}{fraction:0<9}").parse().ok().filter(|_| fraction.len() <= 9);
+
+    let nanoseconds = format!("{seconds}{fraction:0<9}").parse();
     match (nanoseconds, step.map(str::parse).transpose()) {
-        (Some(nanoseconds), Ok(step)) if !seconds.is_empty() => {
+        (Ok(nanoseconds), Ok(step)) if !seconds.is_empty() && fraction.len() <= 9 => {
             Ok(SimMoment { at: Instant(nanoseconds), step })
         }
         _ => Err("write a time in seconds, such as 5.25".to_owned()),

@@ -25,6 +25,7 @@ pub(super) fn add_scene_values(topic: &mut SceneTopicView, world: &World) {
     for (partition, _) in &topic.partitions {
         let id = PartitionId::new(topic.id, partition.name.partition);
         let Some(first) = first_offset_with_value(partition) else { continue };
+
         for replica in &partition.replicas {
             let log = world.nodes.get(&replica.broker).and_then(|node| node.disk.partition_log(id));
             let batches = log.iter().flat_map(|log| log.batches_from(first.max(replica.log_start)));

@@ -106,6 +106,7 @@ pub(crate) fn configure_cluster(world: &mut World, mut rng: Prng) {
             cluster.transaction_topic_segment_bytes = txn_bytes;
         });
     }
+
     world.configure_brokers(|cluster| {
         cluster.transaction_topic_num_partitions = TRANSACTION_PARTITIONS;
         cluster.offsets_topic_num_partitions = GROUP_PARTITIONS;
@@ -131,6 +132,7 @@ pub(crate) fn add_transfer_clients(
         return;
     }
     add_topic_creator(world, &[new_topic(ACCOUNTS_TOPIC, ACCOUNT_PARTITIONS, REPLICAS)]);
+
     let shares_name = rng.chance(1, 4);
     for number in 0..rng.next_between(1, 2) {
         let timeout_ms = rng.next_between(TRANSACTION_TIMEOUT_MS_MIN, TRANSACTION_TIMEOUT_MS_MAX);
@@ -147,9 +149,11 @@ pub(crate) fn add_transfer_clients(
             BankTransferProducer::new(world.next_client_id(), transfers, rng.fork("transfers"));
         add_client(world, SimClientRole::TransferProducer(Box::new(transferring)));
     }
+
     if rng.chance(1, 2) {
         world.late_ends_one_in = rng.next_between(LATE_ENDS_MIN, LATE_ENDS_MAX);
     }
+
     let topics = vec![ACCOUNTS_TOPIC.to_owned()];
     let begins_at = world.now;
     add_consumer(
@@ -167,6 +171,7 @@ pub(crate) fn add_compaction_clients(world: &mut World, mut rng: Prng, until: In
     if !rng.chance(1, 3) {
         return;
     }
+
     let configs = vec![
         ("cleanup.policy", "compact".to_owned()),
         ("segment.ms", rng.next_between(SEGMENT_MS_MIN, SEGMENT_MS_MAX).to_string()),
@@ -174,6 +179,7 @@ pub(crate) fn add_compaction_clients(world: &mut World, mut rng: Prng, until: In
     ];
     let topic = NewTopic { configs, ..new_topic(COMPACTED_TOPIC, 1, REPLICAS) };
     add_topic_creator(world, &[topic]);
+
     for _ in 0..rng.next_between(1, 2) {
         let load = SimProducerConfig {
             until,
@@ -195,32 +201,36 @@ pub(crate) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant
             RandomOffsetCommitter::new("topic-0", PARTITIONS, span, rng.fork("staging"));
         add_client(world, SimClientRole::OffsetCommitter(Box::new(committer)));
     }
+
     if !rng.chance(2, 5) {
         return;
     }
+
     let processes = rng.chance(1, 2);
     let protocols =
         [RebalanceProtocol::Eager, RebalanceProtocol::Cooperative, RebalanceProtocol::Consumer];
-    let sharing = *rng.choose(&protocols).expect("a choice");
-    let is_mixed = sharing != RebalanceProtocol::Cooperative && rng.chance(1, 5);
+    let protocol = *rng.choose(&protocols).expect("a choice");
+    let is_mixed = protocol != RebalanceProtocol::Cooperative && rng.chance(1, 5);
     let has_churn = rng.chance(2, 3);
     let stalls_one_in = if rng.chance(1, 2) { rng.next_between(10, 60) } else { 0 };
+
     if processes {
         add_topic_creator(world, &[new_topic(OUTPUT_TOPIC, OUTPUT_PARTITIONS, REPLICAS)]);
     }
     for number in 0..rng.next_between(2, 4) {
         let is_other = is_mixed && rng.chance(1, 2);
-        let other = if sharing == RebalanceProtocol::Eager {
+        let other = if protocol == RebalanceProtocol::Eager {
             RebalanceProtocol::Consumer
         } else {
             RebalanceProtocol::Eager
         };
         let timeout_ms =
             u32::try_from(rng.next_between(SESSION_MS_MIN, SESSION_MS_MAX)).expect("a few seconds");
+
         let config = SimMemberConfig {
             group: READERS_GROUP.to_owned(),
             topics: vec!["topic-0".to_owned()],
-            rebalance_protocol: if is_other { other } else { sharing },
+            rebalance_protocol: if is_other { other } else { protocol },
             is_mixed,
             instance: rng.chance(1, 4).then(|| format!("instance-{number}")),
             session_timeout_ms: timeout_ms,
@@ -239,6 +249,7 @@ pub(crate) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant
         let membership = SimGroupMember::new(world.next_client_id(), config, rng.fork("member"));
         add_client(world, SimClientRole::GroupMember(Box::new(membership)));
     }
+
     if processes {
         let topics = vec![OUTPUT_TOPIC.to_owned()];
         let begins_at = world.now;
@@ -257,6 +268,7 @@ pub(crate) fn add_share_clients(world: &mut World, mut rng: Prng, until: Instant
     if world.seed() % SHARES_ONE_IN != SHARES_REMAINDER && !is_forced {
         return;
     }
+
     let has_churn = rng.chance(2, 3);
     for _ in 0..rng.next_between(2, 4) {
         let config = SimShareMemberConfig {
@@ -280,6 +292,7 @@ pub(crate) fn add_operator(world: &mut World, mut rng: Prng, until: Instant) {
     if !rng.chance(1, 3) {
         return;
     }
+
     let written = world.clients.values().filter_map(|client| Some(client.as_producer()?.config()));
     let written: BTreeSet<(String, i32)> =
         written.map(|load| (load.topic.clone(), load.partitions)).collect();
@@ -291,15 +304,18 @@ pub(crate) fn add_operator(world: &mut World, mut rng: Prng, until: Instant) {
     } else {
         Vec::new()
     };
+
     let mut maybe_create = |name: &str, configs: Vec<(&'static str, String)>| {
-        let is_chosen = rng.chance(1, 2);
-        let topic = NewTopic { configs, ..new_topic(name, PARTITIONS, REPLICAS) };
-        is_chosen.then(|| add_topic_creator(world, &[topic]));
-        is_chosen.then(|| (name.to_owned(), PARTITIONS))
+        if !rng.chance(1, 2) {
+            return None;
+        }
+        add_topic_creator(world, &[NewTopic { configs, ..new_topic(name, PARTITIONS, REPLICAS) }]);
+        Some((name.to_owned(), PARTITIONS))
     };
     let trimmed = maybe_create(TRIMMED_TOPIC, Vec::new());
     let expiring = maybe_create(EXPIRING_TOPIC, vec![("segment.ms", SEGMENT_MS_MIN.to_string())]);
     let recreated = rng.chance(1, 2).then(|| (RECREATED_TOPIC.to_owned(), PARTITIONS));
+
     for (name, _) in trimmed.iter().chain(&expiring).chain(&recreated) {
         let load = SimProducerConfig {
             until,
@@ -313,6 +329,7 @@ pub(crate) fn add_operator(world: &mut World, mut rng: Prng, until: Instant) {
             rng.fork("producer"),
         );
     }
+
     let config = SimAdminConfig {
         brokers: world.broker_ids(),
         replication_factor: usize::try_from(REPLICAS).expect("a few replicas"),
@@ -336,7 +353,15 @@ pub(crate) fn add_rack_consumers(world: &mut World, mut rng: Prng, until: Instan
         .clients
         .values()
         .any(|client| matches!(client.role, SimClientRole::TransferProducer(_)));
-    for rack in RACKS.split(',').filter(|_| rng.chance(2, 3)).collect::<Vec<_>>() {
+
+    let mut chosen_racks = Vec::new();
+    for rack in RACKS.split(',') {
+        if rng.chance(2, 3) {
+            chosen_racks.push(rack);
+        }
+    }
+
+    for rack in chosen_racks {
         let read_committed = transfers && rng.chance(1, 2);
         let topics = vec![if read_committed { ACCOUNTS_TOPIC } else { "topic-0" }.to_owned()];
         let begins_at = world.now.plus_millis(rng.next_between(0, 10_000));
@@ -372,6 +397,7 @@ pub(crate) fn plan_client_pauses(world: &mut World, mut rng: Prng, until: Instan
     if !rng.chance(1, 3) {
         return;
     }
+
     let clients: Vec<SimClientId> = world.clients.keys().copied().collect();
     let mut at = world.now;
     loop {
@@ -379,6 +405,7 @@ pub(crate) fn plan_client_pauses(world: &mut World, mut rng: Prng, until: Instan
         if at >= until {
             return;
         }
+
         let client = *rng.choose(&clients).expect("a seed has clients");
         let pause_ms = if rng.chance(1, 3) {
             rng.next_between(2_000, 15_000)
@@ -401,6 +428,7 @@ pub(crate) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Ins
     let topics: Vec<NewTopic> =
         names.iter().map(|name| new_topic(name, PARTITIONS, REPLICAS)).collect();
     add_topic_creator(world, &topics);
+
     for number in 0..producers {
         let interval_ms = if choices.chance(1, 4) {
             choices.next_between(300, 2_000)
@@ -410,6 +438,7 @@ pub(crate) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Ins
         let topic = if number == 0 { &names[0] } else { choices.choose(&names).expect("a topic") };
         let mut load =
             SimProducerConfig { until, ..SimProducerConfig::new(topic, PARTITIONS, interval_ms) };
+
         if number > 0 {
             // The first producer starts at once, with `acks=all`.
             if choices.chance(1, 2) {
@@ -419,6 +448,7 @@ pub(crate) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Ins
                 .choose(&[Acks::All, Acks::All, Acks::All, Acks::Leader, Acks::None])
                 .expect("a choice");
         }
+
         if choices.chance(1, 4) {
             load.delivery_timeout_ms =
                 choices.next_between(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
@@ -429,6 +459,7 @@ pub(crate) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Ins
         let rng = choices.fork("producer");
         add_producer(world, load, rng);
     }
+
     add_consumer(
         world,
         SimConsumerConfig {
@@ -436,6 +467,7 @@ pub(crate) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Ins
             ..untracked_consumer_config(names.clone(), world.now, until)
         },
     );
+
     if choices.chance(1, 3) {
         let begins_at = world.now.plus_millis(choices.next_between(1_000, 15_000));
         let start = *choices

@@ -55,6 +55,7 @@ impl LogDirMovePlanner {
         if options.seed % DIRS_ONE_IN != DIRS_REMAINDER && !is_forced {
             return None;
         }
+
         let mut rng = Prng::new(options.seed).fork("log dirs");
         let dirs = rng.next_between(DIRS_MIN, DIRS_MAX);
         world.set_log_dir_count(u8::try_from(dirs).expect("a few directories"));
@@ -69,12 +70,14 @@ impl LogDirMovePlanner {
         let LogDirMovePlanner { dirs, mut rng } = self;
         let brokers: Vec<BrokerId> = world.broker_ids();
         let pause_ms = rng.next_between(PAUSE_MS_MIN, PAUSE_MS_MAX);
+
         let mut at = world.now;
         loop {
             at = at.plus_millis(rng.next_between(1, pause_ms));
             if at >= until {
                 return;
             }
+
             let broker = *rng.choose(&brokers).expect("a cluster has brokers");
             let index = usize::try_from(rng.next_below(1 << 16)).expect("a small number");
             let dir =
@@ -95,6 +98,7 @@ impl SimFaultInjector for SimLogDirMove {
             .partitions()
             .filter(|(_, _, state)| state.replicas.contains(&self.broker))
             .collect();
+
         if let Some((partition, topic, _)) = own.get(self.index % own.len().max(1)) {
             let name = TopicName(StrBytes::from_string(topic.name.clone()));
             let topic = AlterReplicaLogDirTopic::default()

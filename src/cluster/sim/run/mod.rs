@@ -110,13 +110,13 @@ impl SimOptions {
         // plan repeats its seed's run.
         let brokers = *choices.choose(&[3, 3, 3, 4, 5]).expect("a choice");
         let controllers = Prng::new(self.seed).fork("roles").choose(&[0, 0, 0, 0, 1, 3]).copied();
-        NodeCounts {
-            brokers: self.brokers.unwrap_or(brokers),
-            dedicated_controllers: self
-                .dedicated_controllers
-                .or(controllers.filter(|_| self.brokers.is_none()))
-                .unwrap_or(0),
-        }
+
+        let dedicated_controllers = match self.dedicated_controllers {
+            Some(count) => count,
+            None if self.brokers.is_some() => 0,
+            None => controllers.unwrap_or(0),
+        };
+        NodeCounts { brokers: self.brokers.unwrap_or(brokers), dedicated_controllers }
     }
 
     /// How long the faults last, in virtual milliseconds.
@@ -233,12 +233,14 @@ fn randomize_size_limits(world: &mut World, choices: &mut Prng, seed: u64) {
         // A follower that lags gets its records in many small responses.
         world.configure_brokers(|cluster| cluster.replica_fetch_max_bytes = SMALL_FETCH_BYTES);
     }
+
     // Forked from the seed, not from `choices`, so that the seed's other choices stay the same.
     let mut snapshots = Prng::new(seed).fork("snapshots");
     if snapshots.chance(1, 3) {
         let bytes = snapshots.next_between(SNAPSHOT_BYTES_MIN, SNAPSHOT_BYTES_MAX);
         world.configure_brokers(|cluster| cluster.metadata_snapshot_bytes = bytes);
     }
+
     let mut portions = Prng::new(seed).fork("portions");
     if portions.chance(1, 2) {
         let portion =
@@ -270,9 +272,14 @@ impl SimRun {
 
     /// A run at its beginning, with its seed's plan and a nemesis, or with another plan and no
     /// other faults.
+    ///
+    /// Each subject draws from a generator with its own name, so that a new one leaves the others
+    /// unchanged. Those names, and the order of the steps here, determine the run of every seed.
     pub fn new(options: SimOptions, plan: Option<FaultPlan>) -> SimRun {
         let stream = |name| Prng::new(options.seed).fork(name);
         let mut choices = stream("choices");
+
+        // The cluster is configured before any broker starts.
         let mut world = new_world(options, options.draw_node_counts(&mut choices), Timing::Lab);
         randomize_size_limits(&mut world, &mut choices, options.seed);
         clients::configure_cluster(&mut world, stream("coordinators"));
@@ -283,31 +290,35 @@ impl SimRun {
             world.set_racks(&clients::RACKS.parse().expect("racks"));
         }
         let moves = LogDirMovePlanner::set_up_for_seed(&mut world, options);
+
         let mut run = SimRun::start(world);
-        run.end_of_faults = run.world.now.plus_millis(options.fault_phase_ms());
+        let until = run.world.now.plus_millis(options.fault_phase_ms());
+        run.end_of_faults = until;
         run.phase = SimPhase::Safety;
-        clients::add_base_clients(&mut run.world, &mut choices, run.end_of_faults);
-        add_optional_clients(&mut run.world, options, run.end_of_faults);
+
+        clients::add_base_clients(&mut run.world, &mut choices, until);
+        add_optional_clients(&mut run.world, options, until);
         let mut repeated_rng = stream("relapses");
         let repeated = RepeatedFaults::random(&mut repeated_rng);
         if repeated.retry_storms {
-            clients::add_retry_storm_clients(
-                &mut run.world,
-                repeated_rng.fork("crowd"),
-                run.end_of_faults,
-            );
+            clients::add_retry_storm_clients(&mut run.world, repeated_rng.fork("crowd"), until);
         }
-        moves.into_iter().for_each(|moves| moves.schedule_moves(&mut run.world, run.end_of_faults));
+
+        if let Some(moves) = moves {
+            moves.schedule_moves(&mut run.world, until);
+        }
         if has_racks {
-            clients::add_rack_consumers(&mut run.world, racks, run.end_of_faults);
+            clients::add_rack_consumers(&mut run.world, racks, until);
         }
-        let operations = stream("operations");
-        clients::add_operator(&mut run.world, operations, run.end_of_faults);
+        clients::add_operator(&mut run.world, stream("operations"), until);
+
         let breaks_shares = |mutant: Mutant| {
             mutant.info().checkers.iter().any(|rule| share_groups::RULES.contains(rule))
         };
         let has_shares = options.has_shares || options.mutant.is_some_and(breaks_shares);
-        clients::add_share_clients(&mut run.world, stream("shares"), run.end_of_faults, has_shares);
+        clients::add_share_clients(&mut run.world, stream("shares"), until, has_shares);
+
+        // These are drawn with a given plan too, so that a written plan repeats its seed's run.
         let mut disks = stream("disks");
         let mut links = stream("links");
         let swarm = Swarm {
@@ -315,13 +326,12 @@ impl SimRun {
             links: EnabledLinkFaults::random(&mut links),
             ..Swarm::random(&mut choices)
         };
-        run.world
-            .nodes
-            .values_mut()
-            .for_each(|node| node.disk.has_torn_writes = swarm.disks.torn_writes);
+        for node in run.world.nodes.values_mut() {
+            node.disk.has_torn_writes = swarm.disks.torn_writes;
+        }
         let first_fault = run.world.now.plus_millis(choices.next_between(0, 2_000));
-        let ids: Vec<BrokerId> = run.world.nodes.keys().copied().collect();
-        let rng = run.world.rng().fork("plan");
+        let plan_rng = run.world.rng().fork("plan");
+
         run.fetch_probe =
             Some(ReadConsistencyProbe::new(choices.fork("reader"), choices.next_between(10, 100)));
         // Another planted bug may break this rule first, which would hide it from its own.
@@ -331,41 +341,23 @@ impl SimRun {
         {
             run.user_actions = Some(UserActionChecker::new(stream("user actions")));
         }
-        if plan.is_none() {
-            let forgetting = stream("forgetting");
+
+        if let Some(plan) = plan {
+            run.plan = plan;
+        } else {
             run.nemesis =
-                Some(Nemesis::random(choices.fork("nemesis"), forgetting, run.end_of_faults));
+                Some(Nemesis::random(choices.fork("nemesis"), stream("forgetting"), until));
+
+            let ids: Vec<BrokerId> = run.world.nodes.keys().copied().collect();
+            let mut plan = FaultPlan::random(plan_rng, &ids, swarm, first_fault, until);
+            disks::plan_faults(&mut plan, disks, &ids, swarm.disks, first_fault, until);
+            links::plan_faults(&mut plan, links, &ids, swarm.links, first_fault, until);
+            network_partitions::plan_faults(&mut plan, stream("shapes"), &ids, first_fault, until);
+            repeated::plan_faults(&mut plan, repeated_rng, &ids, repeated, first_fault, until);
+            corruption::plan_faults(&mut plan, stream("damages"), &ids, first_fault, until);
+            plan.plan_wipes(stream("wipes"), &ids, first_fault, until);
+            run.plan = plan;
         }
-        run.plan = plan.unwrap_or_else(|| {
-            let mut plan = FaultPlan::random(rng, &ids, swarm, first_fault, run.end_of_faults);
-            disks::plan_faults(&mut plan, disks, &ids, swarm.disks, first_fault, run.end_of_faults);
-            links::plan_faults(&mut plan, links, &ids, swarm.links, first_fault, run.end_of_faults);
-            let shapes = stream("shapes");
-            network_partitions::plan_faults(
-                &mut plan,
-                shapes,
-                &ids,
-                first_fault,
-                run.end_of_faults,
-            );
-            repeated::plan_faults(
-                &mut plan,
-                repeated_rng,
-                &ids,
-                repeated,
-                first_fault,
-                run.end_of_faults,
-            );
-            corruption::plan_faults(
-                &mut plan,
-                stream("damages"),
-                &ids,
-                first_fault,
-                run.end_of_faults,
-            );
-            plan.plan_wipes(stream("wipes"), &ids, first_fault, run.end_of_faults);
-            plan
-        });
         run.plan.schedule(&mut run.world);
         run
     }
@@ -439,22 +431,11 @@ impl SimRun {
         if let Some(violation) = self.pending_violation.take() {
             return Err(violation);
         }
+
         let is_over = |end: Instant| self.world.next_event_at().is_none_or(|at| at > end);
         match self.phase {
             SimPhase::Done => Ok(None),
-            SimPhase::Safety if is_over(self.end_of_faults) => {
-                self.world.advance_to(self.end_of_faults);
-                links::heal_all(&mut self.world);
-                self.world.late_ends_one_in = 0;
-                let down = self.pick_broker_to_keep_down();
-                let deadline = self.world.now.plus_millis(LIVENESS_MS);
-                if let Some(down) = down {
-                    self.start_brokers_except(Some(down));
-                    return self.check_progress_while_down(down, deadline);
-                }
-                self.start_brokers_except(None);
-                self.check_recovery(deadline)
-            }
+            SimPhase::Safety if is_over(self.end_of_faults) => self.end_faults(),
             SimPhase::OneBrokerDown { down, deadline, next_check } if is_over(next_check) => {
                 self.world.advance_to(next_check);
                 self.check_progress_while_down(down, deadline)
@@ -466,26 +447,47 @@ impl SimRun {
             SimPhase::Safety
             | SimPhase::OneBrokerDown { .. }
             | SimPhase::Liveness { .. }
-            | SimPhase::Interactive => {
-                self.clean_up_if_due();
-                let Some(outcome) = self.world.step() else { return Ok(None) };
-                if let Some(nemesis) = &mut self.nemesis {
-                    nemesis.on_step(&mut self.world, &mut self.plan, &outcome);
-                }
-                self.checkers.check(&self.world, &outcome)?;
-                // After a permitted loss of records it is unknown what a reader has to get.
-                let has_lost = self.checkers.committed_history().was_reset();
-                if let Some(reader) = self.fetch_probe.as_mut().filter(|_| !has_lost) {
-                    reader.poll(&mut self.world, self.checkers.committed_history())?;
-                }
-                if let Some(checker) =
-                    self.user_actions.as_mut().filter(|_| !self.checkers.is_interactive)
-                {
-                    checker.poll(&mut self.world)?;
-                }
-                Ok(Some(outcome))
-            }
+            | SimPhase::Interactive => self.process_next_event(),
         }
+    }
+
+    /// Heals everything, in some seeds except one broker, and begins to check the recovery.
+    fn end_faults(&mut self) -> Result<Option<SimStepOutcome>, InvariantViolation> {
+        self.world.advance_to(self.end_of_faults);
+        links::heal_all(&mut self.world);
+        self.world.late_ends_one_in = 0;
+
+        let down = self.pick_broker_to_keep_down();
+        let deadline = self.world.now.plus_millis(LIVENESS_MS);
+        self.start_brokers_except(down);
+        match down {
+            Some(down) => self.check_progress_while_down(down, deadline),
+            None => self.check_recovery(deadline),
+        }
+    }
+
+    /// Runs one event, and passes its outcome to the nemesis and the rules.
+    fn process_next_event(&mut self) -> Result<Option<SimStepOutcome>, InvariantViolation> {
+        self.clean_up_if_due();
+        let Some(outcome) = self.world.step() else { return Ok(None) };
+        if let Some(nemesis) = &mut self.nemesis {
+            nemesis.on_step(&mut self.world, &mut self.plan, &outcome);
+        }
+        self.checkers.check(&self.world, &outcome)?;
+
+        // After a permitted loss of records it is unknown what a reader has to get.
+        let history = self.checkers.committed_history();
+        if !history.was_reset()
+            && let Some(reader) = &mut self.fetch_probe
+        {
+            reader.poll(&mut self.world, history)?;
+        }
+        if !self.checkers.is_interactive
+            && let Some(checker) = &mut self.user_actions
+        {
+            checker.poll(&mut self.world)?;
+        }
+        Ok(Some(outcome))
     }
 
     /// Bounds the memory of a run without an end.
@@ -510,6 +512,7 @@ impl SimRun {
             violation,
             last_lines: world.trace.last_lines().map(str::to_owned).collect(),
         });
+
         SimRunReport {
             seed: world.seed(),
             hash: world.trace.hash(),
@@ -554,11 +557,14 @@ impl SimRun {
         if !rng.chance(1, 2) || !faults::can_recover_without(&mut self.world, down) {
             return None;
         }
+
         self.world.kill_broker(down);
         *self.world.counts.entry("cores without one").or_default() += 1;
         Some(down)
     }
 
+    /// Starts the last broker once the others make progress without it, or plans the next check. At
+    /// the deadline the rule is broken, unless the quorum needs that broker to recover.
     fn check_progress_while_down(
         &mut self,
         down: BrokerId,
@@ -566,7 +572,13 @@ impl SimRun {
     ) -> Result<Option<SimStepOutcome>, InvariantViolation> {
         let is_excused =
             self.world.now >= deadline && faults::lacks_majority_for_recovery(&self.world, down);
-        match liveness::find_blocker_with_broker_down(&self.world, down).filter(|_| !is_excused) {
+        let blocker = if is_excused {
+            None
+        } else {
+            liveness::find_blocker_with_broker_down(&self.world, down)
+        };
+
+        match blocker {
             None => {
                 self.start_brokers_except(None);
                 return self.check_recovery(self.world.now.plus_millis(LIVENESS_MS));
@@ -585,6 +597,8 @@ impl SimRun {
         Ok(Some(SimStepOutcome::default()))
     }
 
+    /// Ends the run with the final checks if the cluster has recovered, or plans the next check. At
+    /// the deadline the rule is broken.
     fn check_recovery(
         &mut self,
         deadline: Instant,

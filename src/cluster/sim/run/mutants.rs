@@ -39,12 +39,11 @@ pub fn find_detecting_seed(
     let mutant = template.mutant.expect("a mutant is planted");
     let mut result =
         MutantSearchResult { mutant, found: None, seeds: 0, other_violations: BTreeMap::new() };
+
     for seed in seeds {
         result.seeds += 1;
-        match run::run_seed(SimOptions { seed, ..template })
-            .failure
-            .map(|failure| failure.violation.rule)
-        {
+        let report = run::run_seed(SimOptions { seed, ..template });
+        match report.failure.map(|failure| failure.violation.rule) {
             Some(rule) if mutant.info().checkers.contains(&rule) => {
                 result.found = Some((seed, rule));
                 return result;
@@ -67,6 +66,7 @@ pub fn render_table(results: &[MutantSearchResult]) -> String {
             Some((seed, checker)) => (seed.to_string(), checker),
             None => (NOT_FOUND.to_owned(), ""),
         };
+
         let name = info.name;
         let breaks = info.breaks;
         let source = info.source;

@@ -58,6 +58,7 @@ impl SimObserver {
         world.observed_events = Some(Vec::new());
         world.enable_ack_audit();
         world.wire = Some(MessageCaptureRing::default());
+
         let cluster =
             world.nodes.values().next().expect("a cluster has brokers").config.cluster.clone();
         let setup = ObservedClusterInfo {
@@ -77,6 +78,7 @@ impl SimObserver {
             cluster,
             brokers: world.brokers().map(|(id, node)| (*id, node.config.port)).collect(),
         };
+
         let mut feed = SimObserver {
             observer: Observer::new(setup),
             processes: BTreeMap::new(),
@@ -87,7 +89,8 @@ impl SimObserver {
         feed
     }
 
-    /// Processes new events.
+    /// Passes on the faults, process changes and events since the last call, and the brokers'
+    /// snapshots if those are due.
     pub(crate) fn process_new_events(&mut self, world: &mut World) {
         let events = world.observed_events.as_mut().map(std::mem::take).unwrap_or_default();
         let is_due = world.now >= self.next_snapshot;
@@ -95,11 +98,13 @@ impl SimObserver {
         if events.is_empty() && !is_due && !has_new_faults && !self.has_process_changed(world) {
             return;
         }
+
         self.update_time(world);
         if has_new_faults {
             self.update_faults(world);
         }
         self.report_process_changes(world, &events);
+
         // Retention alone shows nothing. The observer would keep the cause of each such event, in
         // every checkpoint.
         if !events
@@ -108,6 +113,7 @@ impl SimObserver {
         {
             events.iter().for_each(|event| self.observer.apply_event(event));
         }
+
         if is_due {
             self.next_snapshot = world.now.plus_millis(SNAPSHOT_INTERVAL_MS);
             self.refresh_snapshots(world);
@@ -148,6 +154,7 @@ impl SimObserver {
             })
     }
 
+    /// Reports the nodes that were removed or added, and how each process has changed.
     fn report_process_changes(&mut self, world: &World, events: &[BrokerEvent]) {
         let removed: Vec<BrokerId> =
             self.processes.keys().filter(|id| !world.nodes.contains_key(id)).copied().collect();
@@ -155,6 +162,7 @@ impl SimObserver {
             self.processes.remove(&id);
             self.observer.remove_broker(id);
         }
+
         for (id, node) in &world.nodes {
             if !self.processes.contains_key(id) {
                 if node.config.is_dedicated_controller {
@@ -169,6 +177,7 @@ impl SimObserver {
                 };
                 self.processes.insert(*id, observed);
             }
+
             let stops = |event: &BrokerEvent| {
                 event.id.broker == *id && event.kind == observe::EventKind::ShutdownBegan
             };
@@ -197,6 +206,7 @@ impl SimObserver {
             return;
         }
         let before = std::mem::replace(observed, SimBrokerProcessState::of(node));
+
         let has_ended = before.power != SimProcessState::Off
             && (node.power == SimProcessState::Off || node.incarnation != before.incarnation);
         if has_ended {
@@ -211,6 +221,7 @@ impl SimObserver {
             self.observer.set_broker_state(id, exit, None);
             self.observer.apply_stored_logs(id, &StoredLog::read_all(&node.disk));
         }
+
         if node.config.directory != before.directory {
             self.observer.record_disk_replacement(id);
         }
@@ -218,6 +229,7 @@ impl SimObserver {
             self.observer.set_broker_state(id, BrokerState::Starting, None);
             self.observer.set_broker_state(id, BrokerState::Running, None);
         }
+
         match (before.power, node.power) {
             (_, SimProcessState::Suspended) => {
                 self.observer.set_broker_state(id, BrokerState::Suspended, None);
@@ -225,7 +237,7 @@ impl SimObserver {
                 self.observer.apply_stored_logs(id, &StoredLog::read_all(&node.disk));
             }
             (SimProcessState::Suspended, SimProcessState::On) => {
-                _ = self.observer.set_broker_state(id, BrokerState::Running, None)
+                self.observer.set_broker_state(id, BrokerState::Running, None);
             }
             _ => {}
         }
@@ -248,9 +260,11 @@ impl SimObserver {
                 }
             }
         }
+
         for image in world.nodes.values().filter_map(|node| node.last_image.as_ref()) {
             self.observer.apply_last_metadata(image);
         }
+
         self.observer.set_client_traffic(world.client_traffic());
         self.observer.set_client_errors(world.client_errors().clone());
         self.update_faults(world);

@@ -63,7 +63,7 @@ impl FaultPlanFile {
         self.options.brokers.expect("a plan has a number of brokers")
     }
 
-    /// As text.
+    /// The text of a plan file: the options, and then a line for each fault.
     pub fn to_text(&self) -> String {
         let SimOptions {
             seed,
@@ -79,6 +79,7 @@ impl FaultPlanFile {
             brokers: self.broker_count(),
             dedicated_controllers: self.options.dedicated_controllers.unwrap_or(0),
         };
+
         let header = [
             Some(format!("seed {seed}")),
             Some(format!("brokers {}", self.broker_count())),
@@ -92,6 +93,7 @@ impl FaultPlanFile {
             mutant.map(|mutant| format!("mutant {}", mutant.name())),
             may_lose_records.then(|| "may-lose-records".to_owned()),
         ];
+
         let mut text = "# What goes wrong in a simulated world: `kafkarium sim --plan FILE` runs \
                         it.\n"
             .to_owned();
@@ -105,7 +107,7 @@ impl FaultPlanFile {
         text
     }
 
-    /// From text.
+    /// Parses the text of a plan file.
     ///
     /// # Errors
     /// The line that cannot be read, and why.
@@ -114,23 +116,25 @@ impl FaultPlanFile {
         let mut plan = FaultPlan::default();
         let mut has_seed = false;
         let mut commands = Vec::new();
+
         for (number, line) in (1..).zip(text.lines()) {
             let line = line.trim();
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
+
             let (first, rest) = line.split_once(' ').unwrap_or((line, ""));
             has_seed |= first == "seed";
-            let read = if first.starts_with(|first: char| first.is_ascii_digit()) {
-                parse_fault_line(first, rest).map(|(at, line, fault)| {
-                    plan.faults.push((at, fault));
-                    commands.push((number, line));
-                })
+            let with_number = |reason: String| format!("line {number}: {reason}");
+            if first.starts_with(|first: char| first.is_ascii_digit()) {
+                let (at, line, fault) = parse_fault_line(first, rest).map_err(with_number)?;
+                plan.faults.push((at, fault));
+                commands.push((number, line));
             } else {
-                parse_and_set_option(&mut options, first, rest)
-            };
-            read.map_err(|reason| format!("line {number}: {reason}"))?;
+                parse_and_set_option(&mut options, first, rest).map_err(with_number)?;
+            }
         }
+
         let brokers = options.brokers.ok_or("how many brokers is missing: `brokers 3`")?;
         let counts = NodeCounts {
             brokers,
@@ -142,12 +146,15 @@ impl FaultPlanFile {
         {
             return Err(format!("there is no broker {id}"));
         }
+
+        // A command can say more than a fault can hold. It is refused, and not silently changed.
         for ((number, line), (_, fault)) in commands.into_iter().zip(&plan.faults) {
             let nearest = format_fault(*fault, counts);
             if line != nearest {
                 return Err(format!("line {number}: `{line}` cannot be planned; `{nearest}` can"));
             }
         }
+
         if has_seed {
             Ok(FaultPlanFile { options, plan })
         } else {
@@ -175,10 +182,13 @@ impl FaultPlanFile {
                 format!("The simulator's run of seed {seed}, with its clients and its faults."),
             ),
         };
+
         let plan = self.to_text();
         let mut text = format!(
             "---\ntitle: {title}\nteaches: {teaches}\n---\n{description}\n\n```plan\n{plan}```\n"
         );
+
+        // Only the first step chooses the screen.
         let mut first = "focus cluster\n";
         let mut add_step = |description: &str, milliseconds: u64| {
             let first = std::mem::take(&mut first);
@@ -186,6 +196,7 @@ impl FaultPlanFile {
             write!(text, "\n{description}\n\n```kafkarium\n{first}run {time}\n```\n")
                 .expect("a string takes everything");
         };
+
         if let Some(rule) = rule {
             let before_ms = report.virtual_ms.saturating_sub(PAUSE_BEFORE_MS).max(1);
             add_step("Up to here every rule holds:", before_ms);
@@ -210,6 +221,7 @@ fn parse_and_set_option(options: &mut SimOptions, name: &str, value: &str) -> Re
             format!("`{value}` is not a number of {name} from {} to {}", range.start(), range.end())
         })
     };
+
     match (name, value) {
         ("seed", _) => {
             options.seed = value.parse().map_err(|_| format!("`{value}` is not a seed"))?
@@ -285,6 +297,7 @@ fn brokers_in_fault(fault: SimFault) -> Vec<BrokerId> {
     }
 }
 
+/// The fault that is nearest to a `link` command, if there is one.
 fn link_command_to_fault(command: &LinkFaultCommand) -> Option<SimFault> {
     let link = command.link_selector();
     let ends = match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
@@ -293,6 +306,7 @@ fn link_command_to_fault(command: &LinkFaultCommand) -> Option<SimFault> {
     };
     let is_clients = ends.is_some_and(|(from, to)| from == CLIENTS || to == CLIENTS);
     let plain = |fault: SimLinkFault| ends.map(|(from, to)| SimFault::Link(from, to, fault));
+
     match command {
         LinkFaultCommand::Heal { .. } => Some(match ends {
             Some((from, to)) if is_clients => SimFault::Link(from, to, SimLinkFault::Heal),

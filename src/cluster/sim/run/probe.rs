@@ -17,6 +17,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 const LOOKBACK_RECORDS: u64 = 20;
 /// After so many milliseconds without a response a request is forgotten.
 const REQUEST_TIMEOUT_MS: u64 = 5_000;
+const FETCH_MAX_BYTES: i32 = 1 << 20;
 
 /// Fetches the ends of logs from random replicas, and checks that only committed records are
 /// returned.
@@ -65,6 +66,7 @@ impl ReadConsistencyProbe {
             }
         }
         self.in_flight = waiting;
+
         if world.now >= self.next_at {
             self.next_at = world.now.plus_millis(self.rng.next_between(1, self.interval_ms * 2));
             self.send_fetch(world, history);
@@ -72,6 +74,7 @@ impl ReadConsistencyProbe {
         Ok(())
     }
 
+    /// Fetches the last few records of a random partition from a random replica that runs.
     fn send_fetch(&mut self, world: &mut World, history: &CommittedBatchHistory) {
         let known: Vec<PartitionId> = history.partitions().map(|(id, _)| *id).collect();
         let Some(partition) = self.rng.choose(&known).copied() else { return };
@@ -84,26 +87,29 @@ impl ReadConsistencyProbe {
             .map(|(id, _)| *id)
             .collect();
         let Some(broker) = self.rng.choose(&holders).copied() else { return };
+
         let log = world.nodes[&broker].disk.partition_log(partition).expect("a holder has a log");
         let back =
             i64::try_from(self.rng.next_between(0, LOOKBACK_RECORDS)).expect("a few records");
         let offset = (log.end_offset - back).max(log.start_offset);
+
         let fetch_partition = FetchPartition::default()
             .with_partition(partition.partition)
             .with_current_leader_epoch(-1)
             .with_fetch_offset(offset)
             .with_last_fetched_epoch(-1)
-            .with_partition_max_bytes(1 << 20);
+            .with_partition_max_bytes(FETCH_MAX_BYTES);
         let topic = FetchTopic::default()
             .with_topic(TopicName(StrBytes::from_string(log.topic.clone())))
             .with_partitions(vec![fetch_partition]);
         let request = FetchRequest::default()
             .with_max_wait_ms(0)
             .with_min_bytes(0)
-            .with_max_bytes(1 << 20)
+            .with_max_bytes(FETCH_MAX_BYTES)
             .with_session_id(0)
             .with_session_epoch(-1)
             .with_topics(vec![topic]);
+
         let id = world.send_admin_request(broker, Request::Fetch(request));
         self.in_flight.push(ReadConsistencyProbeFetch { id, at: world.now, broker, partition });
     }

@@ -23,12 +23,14 @@ pub fn shrink(
     let mut smallest = plan.clone();
     let mut tries = 0;
     let mut size = smallest.faults.len().div_ceil(2);
+
     while size > 0 {
         let mut from = 0;
         while from < smallest.faults.len() {
             if tries == tries_max {
                 return (smallest, tries);
             }
+
             let mut smaller = smallest.clone();
             let until = (from + size).min(smaller.faults.len());
             smaller.faults.drain(from..until);

@@ -77,6 +77,7 @@ impl World {
         let (Some(image), Some(state)) = (self.newest_image().cloned(), &mut self.ack_audit) else {
             return;
         };
+
         let mut pass = AckAuditPass::default();
         while state.is_due {
             let responses = state.audit.next_requests(&mut pass, &image).into_iter().filter_map(

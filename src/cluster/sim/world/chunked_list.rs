@@ -110,8 +110,10 @@ impl<T: Clone> ChunkedList<T> {
             return;
         }
         if keep == 0 {
-            return self.clear();
+            self.clear();
+            return;
         }
+
         let end = keep + self.skipped;
         self.chunks.truncate(end.div_ceil(CHUNK_LEN));
         if let Some(last) = self.chunks.last_mut() {
@@ -122,8 +124,10 @@ impl<T: Clone> ChunkedList<T> {
     /// Removes the first so many items.
     pub(crate) fn remove_prefix(&mut self, count: usize) {
         if count >= self.len() {
-            return self.clear();
+            self.clear();
+            return;
         }
+
         self.skipped += count;
         self.chunks.drain(..self.skipped / CHUNK_LEN);
         self.skipped %= CHUNK_LEN;

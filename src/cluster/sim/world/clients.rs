@@ -38,7 +38,7 @@ const STORM_WINDOW: Duration = Duration::from_millis(20);
 const STORM_GAP: Duration = Duration::from_millis(500);
 
 /// The client of requests from outside the simulation ([`World::send_admin_request`]).
-const ADMIN_CLIENT: SimClientId = SimClientId(u32::MAX);
+pub(super) const ADMIN_CLIENT: SimClientId = SimClientId(u32::MAX);
 /// The connection of requests from outside.
 pub(super) const ADMIN_CONNECTION: ConnectionId = ConnectionId(0);
 /// How long a request from outside is in flight, in nanoseconds.
@@ -136,7 +136,10 @@ impl World {
     /// them. Records that a client has given up, or that need no response, can arrive after its
     /// end.
     pub(crate) fn has_recent_writes(&self) -> bool {
-        let writes = |event: &ScheduledSimEvent| matches!(event, ScheduledSimEvent::Request(sent) if matches!(sent.request, Request::Produce(_)));
+        let writes = |event: &ScheduledSimEvent| match event {
+            ScheduledSimEvent::Request(sent) => matches!(sent.request, Request::Produce(_)),
+            _ => false,
+        };
         let stopped = self.stalled_messages.iter().map(|(_, _, event)| event);
         self.now < self.last_write_at.plus_millis(READ_AFTER_MS)
             || self.queue.values().chain(stopped).any(writes)
@@ -144,15 +147,12 @@ impl World {
 
     /// Makes members leave their groups for good. Returns whether there were any.
     pub(crate) fn stop_group_members(&mut self) -> bool {
-        let retired: Vec<SimClientId> = self
-            .clients
-            .values_mut()
-            .filter(|client| client.is_staying_in_group())
-            .map(|client| {
-                client.leave_permanently();
-                client.id()
-            })
-            .collect();
+        let mut retired = Vec::new();
+        for client in self.clients.values_mut().filter(|client| client.is_staying_in_group()) {
+            client.leave_permanently();
+            retired.push(client.id());
+        }
+
         for client in &retired {
             self.schedule(self.now, ScheduledSimEvent::ClientPoll { client: *client });
         }
@@ -170,13 +170,52 @@ impl World {
         !client.is_paused
     }
 
-    /// A request arrives at its broker.
+    /// A request arrives at its broker. It waits if its connection is muted, is refused if the
+    /// process has ended since the connection was opened, and is lost if a fault drops it.
     pub(super) fn deliver_request(&mut self, sent: InFlightSimRequest) -> SimStepOutcome {
         if let Some(until) = self.muted_until(sent.connection) {
             self.schedule(until, ScheduledSimEvent::Request(Box::new(sent)));
             return SimStepOutcome::default();
         }
+
         let key = sent.message_key();
+        let InFlightSimRequest { client, connection, broker, attempt, .. } = sent;
+        let has_listener = self.nodes.get(&broker).is_some_and(|node| {
+            !node.config.is_dedicated_controller
+                && node.incarnation == sent.incarnation
+                && node.power != SimProcessState::Off
+        });
+        if !has_listener {
+            let at = Instant(self.now.0 + CONNECTION_REFUSED_NS);
+            self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
+            self.schedule(
+                at,
+                ScheduledSimEvent::Response { client, connection, attempt, response: None },
+            );
+            return SimStepOutcome::default();
+        }
+
+        let label = sent.request.api().name();
+        if self.faults.take_drop(broker, false, label) {
+            self.trace.add_line(self.now, format_args!("{broker} never gets {label}"));
+            self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
+            return SimStepOutcome::default();
+        }
+
+        self.with_capture_ring(|ring, now| ring.record_delivered(key, now));
+        let pool = self.clients.get(&client).map(|client| &client.connections);
+        if pool.is_some_and(|pool| pool.has_newer_connection(broker, connection)) {
+            *self.counts.entry("clients' requests overtaken").or_default() += 1;
+        }
+        if matches!(sent.request, Request::Produce(_)) {
+            self.last_write_at = self.now;
+        }
+        self.execute_request(sent)
+    }
+
+    /// Passes a request to its broker, with an injected error if one applies, and remembers where
+    /// the response has to go.
+    fn execute_request(&mut self, sent: InFlightSimRequest) -> SimStepOutcome {
         let InFlightSimRequest {
             client,
             connection,
@@ -186,31 +225,8 @@ impl World {
             version,
             request,
         } = sent;
-        if self.nodes.get(&broker).filter(|node| !node.config.is_dedicated_controller).is_none_or(
-            |node| node.incarnation != incarnation || node.power == SimProcessState::Off,
-        ) {
-            let at = Instant(self.now.0 + CONNECTION_REFUSED_NS);
-            self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
-            self.schedule(
-                at,
-                ScheduledSimEvent::Response { client, connection, attempt, response: None },
-            );
-            return SimStepOutcome::default();
-        }
         let label = request.api().name();
-        if self.faults.take_drop(broker, false, label) {
-            self.trace.add_line(self.now, format_args!("{broker} never gets {label}"));
-            self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
-            return SimStepOutcome::default();
-        }
-        self.with_capture_ring(|ring, now| ring.record_delivered(key, now));
-        let dialer = self.clients.get(&client).map(|client| &client.connections);
-        if dialer.is_some_and(|dialer| dialer.has_newer_connection(broker, connection)) {
-            *self.counts.entry("clients' requests overtaken").or_default() += 1;
-        }
-        if matches!(request, Request::Produce(_)) {
-            self.last_write_at = self.now;
-        }
+
         self.last_token += 1;
         let token = RequestToken(self.last_token);
         let correlation_id = i32::try_from(self.last_token % 1_000_000).expect("six digits");
@@ -226,6 +242,7 @@ impl World {
         if client != ADMIN_CLIENT {
             self.count_request(broker, (connection, token), &header, &request);
         }
+
         let acks = if matches!(&request, Request::Produce(produce) if produce.acks == 1) {
             Acks::Leader
         } else {
@@ -242,38 +259,45 @@ impl World {
                 acks,
             },
         );
-        let error = self.nodes[&broker].broker.as_ref().and_then(|running| {
+
+        let mut error = None;
+        if let Some(running) = &self.nodes[&broker].broker {
             let applies = |chosen: &ChosenError| {
                 InjectedError::from(chosen).applies_to(running, version, &request)
             };
-            self.faults
-                .take_error((broker, &header), applies, self.now, &mut self.rng)
-                .as_ref()
-                .map(InjectedError::from)
-        });
+            let chosen =
+                self.faults.take_error((broker, &header), applies, self.now, &mut self.rng);
+            error = chosen.as_ref().map(InjectedError::from);
+        }
+
         let input = Input::from_request((token, connection), header, request, error);
         let outcome = self.step_broker(broker, incarnation, input, label);
         self.record_request_time(broker, connection);
         outcome
     }
 
-    /// A broker responds to a request.
+    /// Sends a broker's response to its client, unless a fault drops it. Faults of links do not
+    /// apply to requests from outside.
     pub(super) fn send_response(&mut self, token: RequestToken, response: Response) {
         let Some(pending) = self.pending_requests.remove(&token) else { return };
         let SimUnansweredRequest { client, connection, attempt, broker, header, acks } = pending;
         self.count_response(broker, (connection, token), Some(&response));
         let key =
             self.record_response_sent((client, connection, attempt), broker, &header, &response);
+
         if self.faults.take_drop(broker, true, header.api.name()) {
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
-            return self.trace.add_line(
+            self.trace.add_line(
                 self.now,
                 format_args!("{broker} answers {} to nobody", header.api.name()),
             );
+            return;
         }
+
         self.audit_response(broker, &response, acks);
         let response =
             if self.uses_codec { response_round_trip(&header, &response) } else { response };
+
         let mut at = self.random_arrival_time();
         if let Some(client) = self.clients.get(&client) {
             if client.drops_responses {
@@ -284,6 +308,7 @@ impl World {
             }
             at = at + client.delay;
         }
+
         let bytes = || {
             frame_len(
                 codec::encode_response(&header, &response).map(|frame| frame.to_bytes().len()),
@@ -299,6 +324,7 @@ impl World {
         self.with_capture_ring(|ring, _| {
             if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) }
         });
+
         let event = ScheduledSimEvent::Response {
             client,
             connection,
@@ -321,6 +347,7 @@ impl World {
             .filter(|(_, pending)| pending.broker == id)
             .map(|(token, _)| *token)
             .collect();
+
         for token in dropped {
             let pending = self.pending_requests.remove(&token).expect("just seen");
             if pending.client == ADMIN_CLIENT {
@@ -376,6 +403,7 @@ impl World {
             reset
                 .extend(open.map(|(route, connection)| (route.broker, client.id(), connection.id)));
         }
+
         for (broker, client, connection) in &reset {
             self.reset_connection(*broker, *client, *connection);
         }
@@ -458,6 +486,7 @@ impl World {
         if self.links.faults(link).is_blocked() {
             return;
         }
+
         self.traffic.errors.record_delivered(link);
         let released: Vec<_> =
             self.stalled_messages.extract_if(.., |(_, stopped, _)| *stopped == link).collect();
@@ -485,6 +514,7 @@ impl World {
             self.admin_responses.insert(attempt, (self.now, response.map(|response| *response)));
             return;
         }
+
         let Some(mut client) = self.clients.remove(&id) else { return };
         // Messages on a connection that the client has closed are ignored.
         if let Some(route) = client.connections.key_of(connection) {
@@ -527,12 +557,15 @@ impl World {
         self.clients.insert(id, client);
     }
 
+    /// Runs a client once: fails its requests that have timed out, gives it work, polls it, sends
+    /// its new requests, and plans its next poll. The caller has taken it out of `clients`.
     fn poll_client(&mut self, client: &mut SimClient) {
         let now = self.now;
         let id = client.id();
         while let Some(route) = client.connections.timed_out_connection(now) {
             self.fail_connection(client, route, "no answer in time");
         }
+
         let is_quiet = self.clients.values().all(|other| other.has_stopped_writing(now));
         let is_source_quiet = self
             .clients
@@ -544,6 +577,7 @@ impl World {
             &mut self.ledger
         };
         let mut cx = ClientContext { now, wall: wall_time(now), is_quiet, is_source_quiet, ledger };
+
         let sent_bytes = super::memory_limit::load_bytes(client);
         client.feed_client(&cx);
         let output = client
@@ -554,11 +588,13 @@ impl World {
         client.collect_results(&mut cx, &mut |line| {
             trace.add_line(now, format_args!("client {} {line}", id.0))
         });
+
         self.stop_load_if_full(client, sent_bytes);
         if let Some(pause) = client.take_stall_duration() {
             client.is_paused = true;
             self.schedule(now + pause, ScheduledSimEvent::ClientResume { client: id });
         }
+
         client.connections.add_addresses(output.addresses);
         let mut has_failed = false;
         for call in output.requests {
@@ -570,12 +606,13 @@ impl World {
         {
             self.close_client_connections(client);
         }
+
         let requested_wake =
             output.wake_at_ms.map(|at_ms| Instant::from_millis(at_ms.max(now.as_millis() + 1)));
-        let again = has_failed.then(|| now.plus_millis(1));
+        let retry = has_failed.then(|| now.plus_millis(1));
         let wakes = [
             requested_wake,
-            again,
+            retry,
             client.connections.next_deadline(),
             client.next_wake().filter(|at| *at > now),
         ];
@@ -603,15 +640,10 @@ impl World {
             .connection_key_for_request(call.to, client.is_producer_request_id(call.id))
             .filter(|route| self.nodes.contains_key(&route.broker));
         let Some(route) = route else {
-            client.on_result(
-                now,
-                call.id,
-                ClientRequestResult::Failed(ClientRequestError::connection_failed(
-                    "the address is not known",
-                )),
-            );
+            fail_call(client, now, call.id, "the address is not known");
             return false;
         };
+
         if client.connections.connection(route).is_none() {
             if self.faults.is_cert_expired(route.broker) {
                 let name = client.client_id().unwrap_or("a client");
@@ -623,41 +655,38 @@ impl World {
                 );
                 let reason = format!("broker {}: its certificate has expired", route.broker);
                 client.connections.on_connect_failed();
-                client.on_result(
-                    now,
-                    call.id,
-                    ClientRequestResult::Failed(ClientRequestError::connection_failed(reason)),
-                );
+                fail_call(client, now, call.id, &reason);
                 return false;
             }
-            self.connections += 1;
-            let connection = SimConnection::new(
-                ConnectionId(self.connections),
-                self.nodes[&route.broker].incarnation,
-            );
-            let id = connection.id;
-            client.connections.insert(route, connection);
-            if let Some(held_ms) = self.throttle_new_connection(route.broker) {
-                let client = client.id();
-                let attempt = API_VERSIONS_CALL_ID;
-                let closed =
-                    ScheduledSimEvent::Response { client, connection: id, attempt, response: None };
-                self.schedule(now.plus_millis(held_ms), closed);
-            } else {
-                let request = Request::ApiVersions(ApiVersionsRequest::default());
-                self.send_request(
-                    client,
-                    route,
-                    API_VERSIONS_CALL_ID,
-                    API_VERSIONS_VERSION,
-                    request,
-                );
-            }
+            self.open_connection(client, route);
         }
+
         if client.connections.enqueue_request(now, route, &call) {
             return self.send_negotiated_request(client, route, call);
         }
         true
+    }
+
+    /// Opens a connection, and sends ApiVersions on it. Above the connection quota, the broker
+    /// closes it after a delay instead.
+    fn open_connection(&mut self, client: &mut SimClient, route: SimConnectionKey) {
+        self.connections += 1;
+        let id = ConnectionId(self.connections);
+        let incarnation = self.nodes[&route.broker].incarnation;
+        client.connections.insert(route, SimConnection::new(id, incarnation));
+
+        if let Some(held_ms) = self.throttle_new_connection(route.broker) {
+            let closed = ScheduledSimEvent::Response {
+                client: client.id(),
+                connection: id,
+                attempt: API_VERSIONS_CALL_ID,
+                response: None,
+            };
+            self.schedule(self.now.plus_millis(held_ms), closed);
+        } else {
+            let request = Request::ApiVersions(ApiVersionsRequest::default());
+            self.send_request(client, route, API_VERSIONS_CALL_ID, API_VERSIONS_VERSION, request);
+        }
     }
 
     /// Sends a call in the version that both sides support; false if there is none.
@@ -674,21 +703,16 @@ impl World {
             .and_then(|connection| connection.usable_version(api));
         let Some(version) = version else {
             client.connections.cancel_request(route, call.id);
-            let now = self.now;
-            client.on_result(
-                now,
-                call.id,
-                ClientRequestResult::Failed(ClientRequestError::connection_failed(format!(
-                    "{} is not served",
-                    api.name()
-                ))),
-            );
+            fail_call(client, self.now, call.id, &format!("{} is not served", api.name()));
             return false;
         };
+
         self.send_request(client, route, call.id, version, call.request);
         true
     }
 
+    /// Plans the arrival of a request, after the delays of its link and after the earlier requests
+    /// on its connection.
     fn send_request(
         &mut self,
         client: &mut SimClient,
@@ -708,11 +732,13 @@ impl World {
         let bytes = || {
             frame_len(codec::encode_request(&header, &request).map(|frame| frame.to_bytes().len()))
         };
+
         let is_end = matches!(request, Request::EndTxn(_)) && self.late_ends_one_in > 0;
         let is_late = is_end && self.rng.chance(1, self.late_ends_one_in);
         let late_ms = if is_late { self.rng.next_between(LATE_MS_MIN, LATE_MS_MAX) } else { 0 };
         let base_arrival = self.random_arrival_time().plus_millis(late_ms) + client.delay;
         let base_arrival = self.arrival_time_with_faults(link, base_arrival, bytes);
+
         let id = client.id();
         let connection =
             client.connections.connection(route).expect("a connection that was opened");
@@ -727,7 +753,8 @@ impl World {
             version,
             request,
         };
-        let arrives = Some(at).filter(|_| !self.links.faults(link).is_blocked());
+
+        let arrives = if self.links.faults(link).is_blocked() { None } else { Some(at) };
         self.record_request_sent(client.client_id(), &sent, arrives);
         self.send_over_link(link, at, ScheduledSimEvent::Request(Box::new(sent)));
     }
@@ -741,12 +768,9 @@ impl World {
             self.record_client_failure(client.id());
         }
         for call in calls {
-            client.on_result(
-                now,
-                call,
-                ClientRequestResult::Failed(ClientRequestError::connection_failed(reason)),
-            );
+            fail_call(client, now, call, reason);
         }
+
         // The broker notices it after all earlier messages.
         let at = connection.schedule_arrival(Instant(now.0 + CONNECTION_REFUSED_NS) + client.delay);
         let incarnation = connection.incarnation;
@@ -790,6 +814,7 @@ impl World {
         let incarnation = self.nodes.get(&broker).map_or(0, |node| node.incarnation);
         let connection = ADMIN_CONNECTION;
         let attempt = self.last_admin_request;
+
         let sent = InFlightSimRequest {
             client: ADMIN_CLIENT,
             connection,
@@ -809,6 +834,12 @@ impl World {
     pub fn take_admin_response(&mut self, request_id: u64) -> Option<Option<Response>> {
         self.admin_responses.remove(&request_id).map(|(_, response)| response)
     }
+}
+
+/// Ends a client's call with the error of a failed connection.
+fn fail_call(client: &mut SimClient, now: Instant, call: u64, reason: &str) {
+    let error = ClientRequestError::connection_failed(reason);
+    client.on_result(now, call, ClientRequestResult::Failed(error));
 }
 
 /// How many bytes a frame has; 0 if it cannot be encoded.

@@ -17,31 +17,35 @@ const MILLION: i128 = 1_000_000;
 pub(crate) struct DriftingClock {
     /// It runs faster by so many parts in a million.
     drift_ppm: i64,
-    /// Since when, by the simulation's clock and by its own.
-    since: (Instant, Instant),
+    /// Since when, by the simulation's clock.
+    since: Instant,
+    /// The same moment by its own.
+    local_since: Instant,
 }
 
 impl DriftingClock {
     /// From now on it runs faster by so many parts in a million; slower if negative.
     pub(crate) fn set_drift(&mut self, now: Instant, drift_ppm: i64) {
-        self.since = (now, self.local_time(now));
+        self.local_since = self.local_time(now);
+        self.since = now;
         self.drift_ppm = drift_ppm;
     }
 
     /// Its time at a moment of the simulation.
     pub(crate) fn local_time(&self, now: Instant) -> Instant {
-        let passed = i128::from(now.0) - i128::from(self.since.0.0);
+        let passed = i128::from(now.0) - i128::from(self.since.0);
         let local_elapsed = passed + passed * i128::from(self.drift_ppm) / MILLION;
-        saturating_instant(i128::from(self.since.1.0) + local_elapsed)
+        saturating_instant(i128::from(self.local_since.0) + local_elapsed)
     }
 
     /// The first moment of the simulation at which it shows at least this.
     pub(crate) fn to_sim_time(self, local: Instant) -> Instant {
-        let local_elapsed = i128::from(local.0) - i128::from(self.since.1.0);
+        let local_elapsed = i128::from(local.0) - i128::from(self.local_since.0);
         let pace = MILLION + i128::from(self.drift_ppm);
         let passed = (local_elapsed * MILLION).div_euclid(pace);
+
         // Rounding is off by two at most.
-        let mut at = saturating_instant(i128::from(self.since.0.0) + passed - 2);
+        let mut at = saturating_instant(i128::from(self.since.0) + passed - 2);
         while self.local_time(at) < local {
             at = Instant(at.0 + 1);
         }
@@ -58,6 +62,7 @@ impl World {
                 *time_ms = node.clock.to_sim_time(Instant::from_millis(*time_ms)).as_millis();
             }
         };
+
         let BrokerSnapshot { broker, io, replicas, .. } = snapshot;
         for (sender, received) in &mut io.received {
             convert(*sender, &mut received.newest.sent_at_ms);
@@ -67,16 +72,17 @@ impl World {
                 convert(*broker, arrived_at_ms);
             }
         }
+
         let sends = io.sent.values_mut().map(|stamp| &mut stamp.sent_at_ms);
         let writes = io
             .last_write_ms
             .iter_mut()
             .flat_map(|(start_ms, end_ms)| [start_ms, end_ms])
             .chain(&mut io.oldest_pending_write_ms);
-        sends
-            .chain(writes)
-            .chain(&mut io.last_data_request_ms)
-            .for_each(|time_ms| convert(*broker, time_ms));
+        for time_ms in sends.chain(writes).chain(&mut io.last_data_request_ms) {
+            convert(*broker, time_ms);
+        }
+
         for since in replicas.iter_mut().filter_map(|replica| replica.stalled_since.as_mut()) {
             *since = self.nodes[broker].clock.to_sim_time(*since);
         }

@@ -19,6 +19,7 @@ impl World {
     pub(crate) fn expire_waiting_messages(&mut self) {
         let now = self.now;
         let is_old = |since: Instant| since.plus_millis(WAIT_MAX_MS) < now;
+
         let mut expired = Vec::new();
         for node in self.nodes.values_mut() {
             let old =
@@ -27,11 +28,13 @@ impl World {
         }
         let old = self.stalled_messages.extract_if(.., |(since, _, _)| is_old(*since));
         expired.extend(old.map(|(_, _, event)| event));
+
         for event in expired {
             if let ScheduledSimEvent::Disconnected { connection, .. } = event {
                 self.traffic.on_connection_closed(connection);
             }
         }
+
         self.admin_responses.retain(|_, (since, _)| !is_old(*since));
         self.quotas.remove_ended_mutes(now);
     }

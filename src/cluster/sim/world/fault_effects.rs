@@ -17,22 +17,24 @@ impl World {
     /// Makes a target behave as [`World::faults`] describes it.
     pub(crate) fn apply_faults(&mut self, target: &FaultTarget) {
         match *target {
-            FaultTarget::Link(link) => {
+            FaultTarget::Link(link @ (from, to)) => {
                 let released = self.links.set_faults(link, self.faults.link_faults(link));
                 if !released.is_empty() {
                     *self.counts.entry("bursts of held messages").or_default() += 1;
                 }
                 for message in released {
-                    self.schedule_delivery(link.0, link.1, self.now, message);
+                    self.schedule_delivery(from, to, self.now, message);
                 }
+
                 for message in self.links.take_retransmissions(link, self.now) {
-                    self.send_peer_message(link.0, link.1, message);
+                    self.send_peer_message(from, to, message);
                 }
                 self.send_stalled_messages(link);
             }
             FaultTarget::Disk(id) => {
                 let Some(node) = self.nodes.get_mut(&id) else { return };
                 node.write_delay = self.faults.disk_faults(id).delay;
+
                 // A simulated disk fails in one way at a time: the newest.
                 node.disk.set_fault(self.faults.injected().rev().find_map(|fault| match *fault {
                     Fault::Disk(broker, DiskFault::Full) if broker == id => {
@@ -67,6 +69,7 @@ impl World {
                 _ => None,
             });
         let Some((id, consumer)) = found else { return };
+
         let faults = self.faults.consumer_faults(name);
         let rate = faults.rate.or(consumer.initial_rate);
         consumer.set_rate(rate, self.now);

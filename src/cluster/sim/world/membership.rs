@@ -48,8 +48,10 @@ impl NodeCounts {
             0 => &directories[..brokers.min(COMBINED_VOTERS_MAX)],
             _ => &directories[brokers..],
         };
+
         let cluster = ClusterConfig::for_timing(timing, "simulated", brokers);
-        let build = |&(id, directory): &(BrokerId, DirectoryId)| {
+        let mut nodes = BTreeMap::new();
+        for &(id, directory) in &directories {
             let mut config = build_broker_config(
                 id,
                 directory,
@@ -58,9 +60,9 @@ impl NodeCounts {
                 cluster.clone(),
             );
             config.is_dedicated_controller = id.0 > self.brokers;
-            (id, SimBroker::new(config, rng.fork("broker")))
-        };
-        directories.iter().map(build).collect()
+            nodes.insert(id, SimBroker::new(config, rng.fork("broker")));
+        }
+        nodes
     }
 }
 
@@ -104,6 +106,7 @@ impl World {
             .map(BrokerId)
             .find(|id| !self.nodes.contains_key(id))
             .expect("an unused id");
+
         let mut rng = self.rng.fork("new broker");
         let pattern = self.nodes.values().next_back().expect("a cluster has voters").config.clone();
         let rack = Racks::least_used(self.brokers().map(|(_, node)| node.config.rack.as_ref()));

@@ -373,6 +373,7 @@ impl World {
         Some(self.process_event(event))
     }
 
+    /// Passes an event to its broker or client. It is deferred while that process is suspended.
     fn process_event(&mut self, event: ScheduledSimEvent) -> SimStepOutcome {
         if let Some(broker) = event.target_broker()
             && self.nodes.get(&broker).is_some_and(|node| node.power == SimProcessState::Suspended)
@@ -384,6 +385,7 @@ impl World {
         if !self.admit_or_defer_client_event(&event) {
             return SimStepOutcome::default();
         }
+
         match event {
             ScheduledSimEvent::Wake { broker, incarnation } => {
                 self.wake_broker(broker, incarnation)
@@ -401,21 +403,7 @@ impl World {
                 self.step_broker(at, incarnation, Input::LinkDown { peer }, "link down")
             }
             ScheduledSimEvent::Persisted { broker, incarnation, seq, sync } => {
-                let node = self.nodes.get_mut(&broker).expect("a broker");
-                if node.incarnation != incarnation || node.broker.is_none() {
-                    // The crash has already decided whether this write survives, and steps are
-                    // counted from 1 again.
-                    return SimStepOutcome::default();
-                }
-                let had_capacity = node.disk.has_write_capacity();
-                match node.disk.complete_step_writes(seq, sync) {
-                    Ok(()) => {}
-                    Err(fault) => return self.on_storage_failed(broker, fault.to_string()),
-                }
-                if !had_capacity && node.disk.has_write_capacity() {
-                    self.schedule(self.now, ScheduledSimEvent::HasCapacity { broker, incarnation });
-                }
-                self.step_broker(broker, incarnation, Input::Persisted { seq }, "persisted")
+                self.complete_write(broker, incarnation, seq, sync)
             }
             ScheduledSimEvent::Flush { broker, incarnation } => {
                 let node = self.nodes.get_mut(&broker).expect("a broker");
@@ -459,6 +447,33 @@ impl World {
         }
     }
 
+    /// The disk has finished the writes of a step. The broker learns of that, or ends if the disk
+    /// has refused them.
+    fn complete_write(
+        &mut self,
+        broker: BrokerId,
+        incarnation: u32,
+        seq: u64,
+        sync: bool,
+    ) -> SimStepOutcome {
+        let node = self.nodes.get_mut(&broker).expect("a broker");
+        if node.incarnation != incarnation || node.broker.is_none() {
+            // The crash has already decided whether this write survives, and steps are counted from
+            // 1 again.
+            return SimStepOutcome::default();
+        }
+
+        let had_capacity = node.disk.has_write_capacity();
+        if let Err(fault) = node.disk.complete_step_writes(seq, sync) {
+            return self.on_storage_failed(broker, fault.to_string());
+        }
+
+        if !had_capacity && node.disk.has_write_capacity() {
+            self.schedule(self.now, ScheduledSimEvent::HasCapacity { broker, incarnation });
+        }
+        self.step_broker(broker, incarnation, Input::Persisted { seq }, "persisted")
+    }
+
     /// A broker's timer.
     fn wake_broker(&mut self, broker: BrokerId, incarnation: u32) -> SimStepOutcome {
         let node = self.nodes.get_mut(&broker).expect("a broker");
@@ -485,6 +500,7 @@ impl World {
         if node.incarnation != incarnation || node.power != SimProcessState::On {
             return SimStepOutcome::default();
         }
+
         let wall = node.wall_time(now);
         let Some(broker) = node.broker.as_mut() else { return SimStepOutcome::default() };
         let mut out = Vec::new();
@@ -499,10 +515,13 @@ impl World {
             &mut out,
         );
         broker.step(cx, input);
+
         self.trace.add_line(now, format_args!("{id} {label}"));
         self.execute_effects(id, incarnation, out)
     }
 
+    /// Executes the effects of a broker's step in order, and plans its next wake. Returns its
+    /// events for the rules.
     fn execute_effects(
         &mut self,
         id: BrokerId,
@@ -513,22 +532,7 @@ impl World {
         let mut has_failed = false;
         for effect in effects {
             match effect {
-                Effect::Persist { seq, sync } => {
-                    let delay_us = if sync {
-                        self.rng.next_between(300, 3_000)
-                    } else {
-                        self.rng.next_between(10, 200)
-                    };
-                    let node = self.nodes.get_mut(&id).expect("a broker");
-                    node.disk.end_step(seq);
-                    let done = Instant(self.now.0 + delay_us * 1_000) + node.write_delay;
-                    let at = done.max(Instant(node.disk_busy_until.0 + 1));
-                    node.disk_busy_until = at;
-                    self.schedule(
-                        at,
-                        ScheduledSimEvent::Persisted { broker: id, incarnation, seq, sync },
-                    );
-                }
+                Effect::Persist { seq, sync } => self.schedule_write(id, incarnation, seq, sync),
                 Effect::Send { to, message } => self.send_peer_message(id, to, message),
                 Effect::Respond { token, response } => self.send_response(token, response),
                 Effect::NoResponse { token } => {
@@ -541,17 +545,8 @@ impl World {
                     self.mute_connection(connection, milliseconds)
                 }
                 Effect::Emit(event) => {
-                    *self.counts.entry(event_counter_name(&event.kind)).or_default() += 1;
-                    self.trace.add_event(self.now, id, &event.kind);
-                    self.audit_event(id, &event.kind);
+                    self.record_event(id, &event);
                     has_failed |= matches!(event.kind, EventKind::StorageFailed { .. });
-                    if let Some(observed) = &mut self.observed_events {
-                        // The clock of a broker can drift, so the event gets the simulator's time.
-                        self.committed_events
-                            .accept(BrokerEvent { at: self.now, ..event.clone() }, |event| {
-                                observed.push(event)
-                            });
-                    }
                     outcome.events.push(event);
                 }
                 Effect::ShutdownComplete => {
@@ -564,15 +559,44 @@ impl World {
                 }
             }
         }
+
         if has_failed {
             outcome.last_metadata =
                 outcome.last_metadata.or_else(|| self.broker_metadata_image(id));
             // Its only log directory is offline: the process ends, as Kafka's does.
             self.end_process(id, BrokerExit::Crashed);
         }
+
         self.run_ack_audit_if_due();
         self.schedule_wake(id);
         outcome
+    }
+
+    /// Plans when the disk finishes the writes of a step: after a random delay, and never before
+    /// those of an earlier step.
+    fn schedule_write(&mut self, id: BrokerId, incarnation: u32, seq: u64, sync: bool) {
+        let delay_us =
+            if sync { self.rng.next_between(300, 3_000) } else { self.rng.next_between(10, 200) };
+        let node = self.nodes.get_mut(&id).expect("a broker");
+        node.disk.end_step(seq);
+
+        let done = Instant(self.now.0 + delay_us * 1_000) + node.write_delay;
+        let at = done.max(Instant(node.disk_busy_until.0 + 1));
+        node.disk_busy_until = at;
+        self.schedule(at, ScheduledSimEvent::Persisted { broker: id, incarnation, seq, sync });
+    }
+
+    /// Passes a broker's event to the counts, the trace, the audit and the observer.
+    fn record_event(&mut self, id: BrokerId, event: &BrokerEvent) {
+        *self.counts.entry(event_counter_name(&event.kind)).or_default() += 1;
+        self.trace.add_event(self.now, id, &event.kind);
+        self.audit_event(id, &event.kind);
+
+        if let Some(observed) = &mut self.observed_events {
+            // The clock of a broker can drift, so the event gets the simulator's time.
+            let event = BrokerEvent { at: self.now, ..event.clone() };
+            self.committed_events.accept(event, |event| observed.push(event));
+        }
     }
 
     fn broker_metadata_image(&self, id: BrokerId) -> Option<Arc<MetadataImage>> {
@@ -590,15 +614,18 @@ impl World {
         }
     }
 
+    /// Sends a message between brokers through the injected faults of its link, which can delay,
+    /// hold or lose it.
     fn send_peer_message(&mut self, from: BrokerId, to: BrokerId, message: PeerMessage) {
         let key = self.record_peer_message_sent(from, to, &message);
         if !self.overtaken.is_empty() {
             self.record_overtaking_message((from, to), &message);
         }
         if self.faults.take_peer_drop(from, &message) {
-            return self
-                .with_capture_ring(|ring, now| ring.record_dropped(key, now, "lost on the link"));
+            self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "lost on the link"));
+            return;
         }
+
         match self.links.decide_delivery((from, to), message, self.now, &mut self.rng) {
             LinkDeliveryDecision::Now(message) => {
                 self.schedule_delivery(from, to, self.now, message)
@@ -627,27 +654,26 @@ impl World {
         let incarnation = target.incarnation;
         let key = wire_capture::peer_message_key(from, to, &message);
         let Some(arrival) = self.network.reserve_arrival(from, to, self.now, &mut self.rng) else {
-            return self
-                .with_capture_ring(|ring, now| ring.record_dropped(key, now, "link is cut"));
+            self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "link is cut"));
+            return;
         };
+
         let arrival = arrival.max(not_before);
         self.with_capture_ring(|ring, _| ring.set_arrival_time(key, arrival));
+
         if power == SimProcessState::Off {
             // The broker is down: the connection is refused.
             let incarnation = self.nodes[&from].incarnation;
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
-            return self.schedule(
-                arrival,
-                ScheduledSimEvent::LinkDown { at: from, incarnation, peer: to },
-            );
+            self.schedule(arrival, ScheduledSimEvent::LinkDown { at: from, incarnation, peer: to });
+        } else {
+            let message = Box::new(message);
+            self.schedule(arrival, ScheduledSimEvent::Deliver { from, to, incarnation, message });
         }
-        self.schedule(
-            arrival,
-            ScheduledSimEvent::Deliver { from, to, incarnation, message: Box::new(message) },
-        );
     }
 
-    /// Starts a broker's process.
+    /// Starts a broker's process from its disk, unless it has one. The broker stays down if its
+    /// disk cannot be read.
     pub(crate) fn start_broker(&mut self, id: BrokerId) -> SimStepOutcome {
         let now = self.now;
         let incarnation_id = self.rng.uuid();
@@ -655,6 +681,7 @@ impl World {
         if node.power != SimProcessState::Off {
             return SimStepOutcome::default();
         }
+
         node.incarnation += 1;
         node.power = SimProcessState::On;
         node.short_runs = if now.duration_since(node.started_at) < SHORT_UPTIME {
@@ -666,12 +693,14 @@ impl World {
         if node.short_runs == CRASH_LOOP_STARTS {
             *self.counts.entry("crash loops").or_default() += 1;
         }
+
         node.seqs = WriteAndEventSequences { persist: 0, event: node.seqs.event };
         node.planned_wake = None;
         node.config.incarnation = incarnation_id;
         if node.disk.recover_torn_write() {
             *self.counts.entry("torn tails").or_default() += 1;
         }
+
         let incarnation = node.incarnation;
         let mut out = Vec::new();
         let wall = node.wall_time(now);
@@ -693,6 +722,7 @@ impl World {
                 return SimStepOutcome::default();
             }
         }
+
         node.disk.mark_opened();
         self.observe_faults();
         self.trace.add_line(now, format_args!("{id} starts"));
@@ -720,6 +750,7 @@ impl World {
         if node.power != SimProcessState::On {
             return SimStepOutcome::default();
         }
+
         node.seqs.event += 1;
         let event = CausalEventId { broker: id, seq: node.seqs.event };
         let kind = EventKind::StorageFailed { reason };
@@ -828,6 +859,8 @@ impl World {
         self.step_broker(id, incarnation, Input::ControlledShutdown, "controlled shutdown")
     }
 
+    /// Ends a process, if there is one. `disk` decides which writes survive. The caller resets the
+    /// connections, if this kind of exit does so.
     fn crash_broker(
         &mut self,
         id: BrokerId,
@@ -838,11 +871,13 @@ impl World {
         if node.power == SimProcessState::Off {
             return;
         }
+
         node.power = SimProcessState::Off;
         node.last_exit = exit;
         node.last_image = node.broker.take().map(|broker| Arc::clone(broker.metadata_image()));
         node.deferred.clear();
         node.planned_wake = None;
+
         let outcome = disk(node, &mut self.rng);
         self.count_lossy_crash(outcome);
         self.drop_requests(id);

@@ -143,6 +143,7 @@ impl SimBroker {
         let Some(mut broker) = copy.broker.take().map(Broker::clone_with_authorizer) else {
             return Vec::new();
         };
+
         let mut out = Vec::new();
         for (number, (version, request)) in (0..).zip(requests) {
             let local = copy.clock.local_time(now);
@@ -158,6 +159,7 @@ impl SimBroker {
                 &mut copy.seqs,
                 &mut out,
             );
+
             let api = request.api();
             let header = RequestHeader {
                 api,
@@ -171,6 +173,7 @@ impl SimBroker {
             let connection = ConnectionId(u64::MAX);
             broker.step(cx, Input::Request { token, connection, header, request });
         }
+
         let response_of = |effect| match effect {
             Effect::Respond { token, response } if token.0 > u64::MAX / 2 => Some(response),
             _ => None,

@@ -47,10 +47,16 @@ impl World {
             .iter_mut()
             .filter(|earlier| earlier.link == link && earlier.arrives_at > now)
         {
-            overtaken += u64::from(!std::mem::replace(&mut earlier.is_overtaken, true));
+            if !earlier.is_overtaken {
+                earlier.is_overtaken = true;
+                overtaken += 1;
+            }
             let is_request = matches!(message.body, PeerMessageBody::Request(_));
-            duplicates += u64::from(is_request && earlier.message.body == message.body);
+            if is_request && earlier.message.body == message.body {
+                duplicates += 1;
+            }
         }
+
         for (label, count) in
             [("messages overtaken", overtaken), ("requests asked twice", duplicates)]
         {

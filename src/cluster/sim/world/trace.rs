@@ -48,12 +48,14 @@ impl SimTrace {
         let mut line = oldest.unwrap_or_default();
         line.clear();
         write!(line, "{now} {text}").expect("a string takes what is written");
+
         for bytes in line.as_bytes().chunks(size_of::<u64>()) {
             let mut word = [0; size_of::<u64>()];
             word[..bytes.len()].copy_from_slice(bytes);
             self.hash =
                 (self.hash.rotate_left(5) ^ u64::from_le_bytes(word)).wrapping_mul(HASH_MULTIPLIER);
         }
+
         if self.is_printed && !self.is_pipe_closed {
             self.is_pipe_closed = writeln!(escape::sanitized_stdout(), "{line}").is_err();
         }

@@ -8,7 +8,7 @@
 //!
 //! Not here: the ring buffer (`observer::messages`).
 
-use super::clients::{InFlightSimRequest, to_correlation_id};
+use super::clients::{ADMIN_CLIENT, InFlightSimRequest, to_correlation_id};
 use super::{ScheduledSimEvent, World};
 use crate::clients::SimClientId;
 use kafkarium_base::time::Instant;
@@ -84,6 +84,7 @@ impl World {
             found.ok_or_else(|| format!("no message {id} is known: the Wire screen shows them"))?;
         let (api, route) =
             self.wire.as_ref().and_then(|ring| ring.api_and_route(*id)).expect("it was found");
+
         match state {
             NetworkMessageState::Delivered(_) => {
                 return Err(format!("{api} {route} has arrived already"));
@@ -98,6 +99,7 @@ impl World {
             }
             NetworkMessageState::InFlight(_) => {}
         }
+
         let planned = self
             .queue
             .iter()
@@ -105,6 +107,7 @@ impl World {
             .map(|(planned, _)| *planned);
         let planned = planned
             .ok_or_else(|| format!("{api} {route} waits for its receiver, which is suspended"))?;
+
         let stream = SimMessageRoute::from_key(key);
         Ok(match command {
             InFlightMessageCommand::Deliver { .. } => {
@@ -141,6 +144,7 @@ impl World {
             .filter(|(planned, _)| is_selected(**planned))
             .filter_map(|(planned, event)| Some((*planned, in_stream(event)?)))
             .collect();
+
         for (planned, key) in selected {
             let event = self.queue.remove(&planned).expect("just seen");
             self.schedule(to, event);
@@ -207,9 +211,12 @@ impl World {
             .nodes
             .get(&to)
             .is_some_and(|node| node.incarnation == incarnation && node.broker.is_some());
-        self.with_capture_ring(|ring, now| match is_running {
-            true => ring.record_delivered(key, now),
-            false => ring.record_dropped(key, now, "connection reset"),
+        self.with_capture_ring(|ring, now| {
+            if is_running {
+                ring.record_delivered(key, now)
+            } else {
+                ring.record_dropped(key, now, "connection reset")
+            }
         });
     }
 
@@ -217,7 +224,7 @@ impl World {
         let name = name.or_else(|| self.clients.get(&client).and_then(|client| client.client_id()));
         CapturedMessageEndpoint::Client(match name {
             Some(name) => name.into(),
-            None if client.0 == u32::MAX => "admin".into(),
+            None if client == ADMIN_CLIENT => "admin".into(),
             None => format!("client {}", client.0).into(),
         })
     }
@@ -232,6 +239,7 @@ impl World {
         if self.wire.is_none() {
             return;
         }
+
         let (client, broker, key, header, request) = sent.fields_for_capture();
         let from = self.client_endpoint(client, name);
         let header = RequestHeader { client_id: name.map(str::to_owned), ..header };

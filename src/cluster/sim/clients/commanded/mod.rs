@@ -41,8 +41,8 @@ impl SimWorkloadClient {
     pub fn client_id(&self) -> &str {
         match self {
             SimWorkloadClient::Load(load) => &load.client_id,
-            SimWorkloadClient::LedgerReader(following) => &following.client_id,
-            SimWorkloadClient::GroupMember(steady) => &steady.name,
+            SimWorkloadClient::LedgerReader(reader) => &reader.client_id,
+            SimWorkloadClient::GroupMember(member) => &member.name,
             SimWorkloadClient::Writer(_)
             | SimWorkloadClient::Reader(_)
             | SimWorkloadClient::Reassignment(_) => "kafkarium",
@@ -73,11 +73,11 @@ impl SimWorkloadClient {
         }
         Some(match self {
             SimWorkloadClient::Load(load) => &mut **load,
-            SimWorkloadClient::LedgerReader(following) => &mut **following,
-            SimWorkloadClient::GroupMember(steady) => &mut **steady,
+            SimWorkloadClient::LedgerReader(reader) => &mut **reader,
+            SimWorkloadClient::GroupMember(member) => &mut **member,
             SimWorkloadClient::Writer(writer) => &mut **writer,
             SimWorkloadClient::Reader(reader) => &mut **reader,
-            SimWorkloadClient::Reassignment(machine) => &mut **machine,
+            SimWorkloadClient::Reassignment(runner) => &mut **runner,
         })
     }
 
@@ -108,11 +108,11 @@ impl SimWorkloadClient {
     ) {
         match self {
             SimWorkloadClient::Load(load) => load.report_deliveries(cx.now, cx.ledger, trace),
-            SimWorkloadClient::LedgerReader(following) => {
-                following.report_records(cx.now.as_millis(), cx.ledger, trace)
+            SimWorkloadClient::LedgerReader(reader) => {
+                reader.report_records(cx.now.as_millis(), cx.ledger, trace)
             }
-            SimWorkloadClient::GroupMember(steady) => {
-                steady.process_due_records(cx.now, cx.ledger, trace)
+            SimWorkloadClient::GroupMember(member) => {
+                member.process_due_records(cx.now, cx.ledger, trace)
             }
             SimWorkloadClient::Writer(writer) => drop(writer.collect_reports(cx.now)),
             SimWorkloadClient::Reader(reader) => reader.deliver_records(cx.now),
@@ -125,10 +125,10 @@ impl SimWorkloadClient {
         match self {
             SimWorkloadClient::Load(load) => Some(load.next_poll_at()),
             SimWorkloadClient::LedgerReader(_) | SimWorkloadClient::Writer(_) => None,
-            SimWorkloadClient::GroupMember(steady) => steady.next_poll_at(),
+            SimWorkloadClient::GroupMember(member) => member.next_poll_at(),
             SimWorkloadClient::Reader(reader) => Some(reader.next_poll_at()),
-            SimWorkloadClient::Reassignment(machine) => {
-                machine.next_poll_ms().map(Instant::from_millis)
+            SimWorkloadClient::Reassignment(runner) => {
+                runner.next_poll_ms().map(Instant::from_millis)
             }
         }
     }
@@ -138,10 +138,10 @@ impl SimWorkloadClient {
         match self {
             SimWorkloadClient::Load(load) => load.is_done(now),
             SimWorkloadClient::LedgerReader(_) => false,
-            SimWorkloadClient::GroupMember(steady) => steady.is_done(),
+            SimWorkloadClient::GroupMember(member) => member.is_done(),
             SimWorkloadClient::Writer(writer) => writer.outcome().is_some(),
             SimWorkloadClient::Reader(reader) => reader.is_done(),
-            SimWorkloadClient::Reassignment(machine) => machine.is_done(),
+            SimWorkloadClient::Reassignment(runner) => runner.is_done(),
         }
     }
 }

@@ -94,6 +94,7 @@ impl SimTimeline {
         let Some(checkpoint) = self.checkpoints.get(reached.saturating_sub(1)) else {
             return false;
         };
+
         let SimCheckpoint { steps, next_command, run, observer, undo } = &**checkpoint;
         self.steps = *steps;
         self.next_command = *next_command;
@@ -118,6 +119,7 @@ impl SimTimeline {
         if self.is_in_command || !self.checkpoints.last().is_none_or(is_due) {
             return;
         }
+
         self.checkpoints.push(Arc::new(SimCheckpoint {
             steps: self.steps,
             next_command: self.next_command,
@@ -146,6 +148,7 @@ impl SimTimeline {
         if self.checkpoints.len() <= CHECKPOINTS_MAX {
             return;
         }
+
         let now_ms = self.now().as_millis();
         let at_ms = |index: usize| self.checkpoints[index].now().as_millis();
         // The first one determines how far the run can go back. The last one is used most.

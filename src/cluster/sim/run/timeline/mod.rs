@@ -44,6 +44,8 @@ use std::time::Duration;
 
 /// The steps between two calls of [`SimTimeline::on_progress`].
 const PROGRESS_STEPS: u64 = 32;
+/// A forecast counts its messages after every so many steps, because that builds a view.
+const PREDICTION_CHECK_STEPS: usize = 32;
 
 /// A rule that was broken, and when.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -173,12 +175,17 @@ impl SimTimeline {
                 .unwrap_or_default();
             shown.into_iter().filter(|message| message.id >= first).collect::<Vec<_>>()
         };
+
         for step in 1..=max_steps {
             // What fails an assertion is never sent.
             if !matches!(catch_expected(|| run.step()), Ok(Ok(Some(_)))) {
                 break;
             }
-            let shown = if step % 32 == 0 { new_messages(&run) } else { Vec::new() };
+            let shown = if step.is_multiple_of(PREDICTION_CHECK_STEPS) {
+                new_messages(&run)
+            } else {
+                Vec::new()
+            };
             if shown.len() >= messages {
                 return shown.into_iter().take(messages).collect();
             }
@@ -340,6 +347,7 @@ impl SimTimeline {
                 command: entry.opposite.as_ref().unwrap_or(&entry.command).clone(),
             })
         });
+
         ClusterCommandHistory {
             brokers: u8::try_from(self.initial_counts.brokers).unwrap_or(u8::MAX),
             dedicated_controllers: self.initial_counts.dedicated_controllers,
@@ -433,7 +441,10 @@ impl SimTimeline {
 
     /// When the next event happens.
     pub(crate) fn next_event_at(&self) -> Option<Instant> {
-        (self.phase() != SimPhase::Done).then(|| self.run.world.next_event_at())?
+        if self.phase() == SimPhase::Done {
+            return None;
+        }
+        self.run.world.next_event_at()
     }
 
     /// Goes to a moment in the past, or forward again. A command that took virtual time is never
@@ -441,11 +452,15 @@ impl SimTimeline {
     /// leads to that limit.
     pub fn go_to_time(&mut self, at: Instant) {
         if at >= self.now() {
-            return self.run_to_time(at);
+            self.run_to_time(at);
+            return;
         }
         if !self.restore_newest_checkpoint(|checkpoint| checkpoint.now() <= at) {
             return;
         }
+
+        // The command that spans the moment and the later ones are set aside, so that they are not
+        // repeated on the way.
         let later = self.split_off_commands(|entry| {
             entry.at <= at && entry.outcome.is_some_and(|(end, _)| at < end)
         });
@@ -457,11 +472,13 @@ impl SimTimeline {
     /// to.
     pub(crate) fn go_to_step(&mut self, step: u64) {
         if step >= self.steps {
-            return self.advance_to_step(step);
+            self.advance_to_step(step);
+            return;
         }
         if !self.restore_newest_checkpoint(|checkpoint| checkpoint.steps <= step) {
             return;
         }
+
         let later = self.split_off_commands(|entry| entry.step <= step && step < entry.end_step);
         self.advance_to_step(later.first().map_or(step, |entry| entry.step));
         self.commands.extend(later);
@@ -478,9 +495,12 @@ impl SimTimeline {
 
     /// Continues to a step, or beyond it if a command takes more steps.
     fn advance_to_step(&mut self, step: u64) {
-        while self.steps < step
-            && (self.replay_commands(None).is_some() || self.advance().is_some())
-        {}
+        while self.steps < step {
+            let has_replayed = self.replay_commands(None).is_some();
+            if !has_replayed && self.advance().is_none() {
+                break;
+            }
+        }
     }
 
     /// A copy of the run on which a query changes neither time nor history. The copy has the
@@ -497,21 +517,25 @@ impl SimTimeline {
     pub fn execute(&mut self, command: Command) -> Reply {
         let is_read_only = matches!(
             command,
-            Command::Status(_) | Command::Pipelines { .. } | Command::Expect { .. }
+            Command::Status(_)
+                | Command::Pipelines { .. }
+                | Command::Expect { .. }
+                | Command::Broker(BrokerCommand::List | BrokerCommand::Metrics)
+                | Command::Console(ConsoleCommand::Xray { .. })
         );
-        if is_read_only
-            || matches!(command, Command::Broker(BrokerCommand::List | BrokerCommand::Metrics))
-            || matches!(command, Command::Console(ConsoleCommand::Xray { .. }))
-        {
+        if is_read_only {
             return execute::execute(self, &command).reply;
         }
-        let command = match resolve_selector(command.clone(), |selector| {
-            execute::resolve_brokers(self.world(), selector)
-        }) {
+
+        // The history keeps the ids of the brokers. Those that depend on an election are resolved
+        // when the command runs.
+        let resolved = resolve_selector(command.clone(), |selector| self.resolve_brokers(selector));
+        let command = match resolved {
             Ok(command) => command,
             Err(_) if execute::awaits_election(self.world(), &command) => command,
             Err(reason) => return Reply::failed(reason),
         };
+
         self.checkpoint_if_due();
         self.start_branch();
         self.commands.push(ExecutedSimCommand {
@@ -531,6 +555,7 @@ impl SimTimeline {
         let discards = self.is_in_the_past()
             || self.next_command < self.commands.len()
             || has_failed_assertion;
+
         self.commands.truncate(self.next_command);
         self.discard_later_checkpoints();
         let steps = self.steps;
@@ -544,14 +569,17 @@ impl SimTimeline {
         discards
     }
 
-    /// Processes the next event, also for commands that wait.
+    /// Processes the next event without replaying commands, so a command that waits can call it. A
+    /// broken rule is recorded, and the run continues. Returns `None` at the end of the run, and at
+    /// a failed assertion of the engine.
     pub fn advance(&mut self) -> Option<SimStepOutcome> {
-        if let Some((_, violation)) =
-            self.failed_assertion.clone().filter(|_| self.is_at_failed_assertion())
+        if self.is_at_failed_assertion()
+            && let Some((_, violation)) = &self.failed_assertion
         {
-            self.record_violation(self.steps + 1, violation);
+            self.record_violation(self.steps + 1, violation.clone());
             return None;
         }
+
         self.checkpoint_if_due();
         let outcome = match catch_expected(|| self.run.step()) {
             Ok(outcome) => outcome,
@@ -563,6 +591,7 @@ impl SimTimeline {
                 return None;
             }
         };
+
         if !matches!(outcome, Ok(None)) {
             self.steps += 1;
         }
@@ -570,10 +599,14 @@ impl SimTimeline {
             (self.on_progress)(self.now());
         }
         self.update_latest_position();
-        let outcome = outcome.unwrap_or_else(|violation| {
-            self.record_violation(self.steps, violation);
-            Some(SimStepOutcome::default())
-        });
+
+        let outcome = match outcome {
+            Ok(outcome) => outcome,
+            Err(violation) => {
+                self.record_violation(self.steps, violation);
+                Some(SimStepOutcome::default())
+            }
+        };
         self.update_observer();
         self.keep_intermediate_state();
         outcome
@@ -595,6 +628,7 @@ impl SimTimeline {
         self.advance_to_step(step);
         self.replay_commands(None);
         self.run.world.advance_to(at.max(self.now()));
+
         let violation = run::panic_violation(panic);
         let reason = violation.to_string();
         self.record_violation(self.steps, violation);
@@ -606,7 +640,8 @@ impl SimTimeline {
         &mut self.run
     }
 
-    /// Executes the commands that were given at this point, up to a moment.
+    /// Executes the commands that were given at this point, up to a moment, and notes their
+    /// outcomes in the history. Returns the reply of the last one; `None` if no command was due.
     fn replay_commands(&mut self, until: Option<Instant>) -> Option<Reply> {
         let mut reply = None;
         while let Some(ExecutedSimCommand { step, at, command, .. }) =
@@ -614,15 +649,17 @@ impl SimTimeline {
             && step <= self.steps
             && until.is_none_or(|until| at <= until)
         {
+            let entry = self.next_command;
             self.next_command += 1;
+
             // Time had passed between the last step and the command.
             self.run.world.advance_to(at.max(self.now()));
             let now = self.now();
             let line = command.to_string();
             self.run.world.trace.add_line(now, format_args!("command {line}"));
+
             self.is_in_command = true;
             self.run.checkers.is_interactive = true;
-            let entry = self.next_command - 1;
             let pinned = execute::resolve_command_brokers(self, &command);
             let (command, ExecutedCommand { reply: done, opposite }) = match pinned {
                 Ok(pinned) => match catch_expected(|| execute::execute(self, &pinned)) {
@@ -633,6 +670,7 @@ impl SimTimeline {
                     (command, ExecutedCommand { reply: Reply::failed(reason), opposite: None })
                 }
             };
+
             let outcome = Some((self.now(), done.is_success()));
             if let Some(entry) = self.commands.get_mut(entry) {
                 entry.outcome = outcome;

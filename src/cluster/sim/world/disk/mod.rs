@@ -104,6 +104,7 @@ impl SimDiskImage {
         }
     }
 
+    /// Applies a write. It panics on one that no correct broker makes.
     fn apply(&mut self, op: &StorageOp) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
@@ -282,8 +283,11 @@ impl SimDisk {
         let written: BTreeSet<Option<LogDirNumber>> = of_step.map(|(_, op)| op.dir()).collect();
         // Notes about losses are in every directory.
         if self.dirs == 1 || self.unsynced.iter().any(|(_, op)| op.dir().is_none()) {
-            return self.sync_up_to(seq);
+            self.sync_up_to(seq);
+            return;
         }
+
+        // The writes to other directories are set aside, and stay unsynced.
         self.persist_up_to(seq);
         let (due, left) = std::mem::take(&mut self.unsynced)
             .into_iter()
@@ -385,7 +389,11 @@ impl SimDisk {
         let lost = removed.len();
         let mut changed: BTreeSet<LogId> =
             removed.iter().filter_map(|(_, op)| op.log_id()).collect();
-        self.torn = removed.pop_front().map(|(_, op)| op).filter(|_| self.has_torn_writes);
+        self.torn = match removed.pop_front() {
+            Some((_, op)) if self.has_torn_writes => Some(op),
+            _ => None,
+        };
+
         if self.has_mutant(Mutant::ReplayPastTornRecord) {
             self.drop_torn_batch(surviving_min);
         }
@@ -393,12 +401,14 @@ impl SimDisk {
             // A planted bug may have removed writes.
             changed.extend(self.live.logs.keys());
         }
+
         self.rebuild_live_image(&changed);
         if self.dirs > 1 {
             let current = current_logs(self);
             self.live.partitions =
                 current.into_iter().map(|info| (info.partition, info.log)).collect();
         }
+
         // The broker counts its steps from 1 again. What survived the crash counts as persisted.
         for (step, _) in &mut self.unsynced {
             *step = 0;
@@ -418,17 +428,19 @@ impl SimDisk {
         rng: &mut Prng,
     ) -> VecDeque<(u64, StorageOp)> {
         let at_risk = (self.unsynced.len() - surviving_min) as u64;
-        let random = (1..self.dirs).map(|_| {
-            surviving_min + usize::try_from(rng.next_between(0, at_risk)).expect("at most a length")
-        });
-        let ends: Vec<usize> =
-            std::iter::once(surviving_min + extra).chain(random.collect::<Vec<_>>()).collect();
+        let mut ends = vec![surviving_min + extra];
+        for _ in 1..self.dirs {
+            let extra = usize::try_from(rng.next_between(0, at_risk)).expect("at most a length");
+            ends.push(surviving_min + extra);
+        }
+
         let end_of = |op: &StorageOp| match op.dir() {
             Some(dir) => ends.get(dir.index()).copied(),
             // A note is there while any directory has it.
             None if matches!(op, StorageOp::PutMeta { .. }) => ends.iter().copied().max(),
             None => ends.iter().copied().min(),
         };
+
         let all = std::mem::take(&mut self.unsynced).into_iter().enumerate();
         let (surviving, removed): (Vec<_>, Vec<_>) =
             all.partition(|(at, (_, op))| end_of(op).is_some_and(|end| *at < end));
@@ -478,6 +490,7 @@ impl SimDisk {
             Some(_) => return None,
             None => self.last_synced.take()?,
         };
+
         let op = StorageOp::Truncate { log: last.log, end_offset: last.base_offset };
         if self.unsynced.pop_back().is_none() {
             self.synced.apply(&op);
@@ -504,7 +517,10 @@ impl SimDisk {
 
     /// Removes the first batch that was not safe, but not what follows it.
     fn drop_torn_batch(&mut self, from: usize) {
-        let is_batch = |(_, op): &(u64, StorageOp)| matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA);
+        let is_batch = |(_, op): &(u64, StorageOp)| match op {
+            StorageOp::Append { log, .. } => *log != LogId::METADATA,
+            _ => false,
+        };
         if let Some(at) = self.unsynced.iter().skip(from).position(is_batch) {
             self.unsynced.remove(from + at);
         }
@@ -597,6 +613,7 @@ impl LogReader for SimDisk {
         let Some(data) = self.log(log) else {
             return Err(LogReadError::disk_failure(log, "no such log".to_owned()));
         };
+
         let mut found: Vec<Batch> = Vec::new();
         let mut size = 0;
         for batch in data.batches_from(from) {
@@ -655,20 +672,23 @@ impl LogReader for SimDisk {
 
 impl LogStore for SimDisk {
     fn write(&mut self, op: StorageOp) {
-        if let StorageOp::Append { log, batch } = &op {
-            self.corrupt.remove(&(*log, batch.header.base_offset));
+        // A damaged batch is gone once it is overwritten or removed.
+        match &op {
+            StorageOp::Append { log, batch } => {
+                self.corrupt.remove(&(*log, batch.header.base_offset));
+            }
+            StorageOp::Rewrite { log, first_offset, end_offset, .. } => {
+                let rewritten = *first_offset..*end_offset;
+                self.corrupt.retain(|(of, offset)| of != log || !rewritten.contains(offset));
+                self.compacted.extend(self.live.logs.get(log).map(|log| log.partition));
+            }
+            StorageOp::Truncate { log, end_offset } => {
+                self.corrupt.retain(|(of, offset)| of != log || offset < end_offset);
+            }
+            StorageOp::Reset { log, .. } => self.corrupt.retain(|(of, _)| of != log),
+            _ => {}
         }
-        if let StorageOp::Rewrite { log, first_offset, end_offset, .. } = &op {
-            self.corrupt
-                .retain(|(of, offset)| of != log || !(*first_offset..*end_offset).contains(offset));
-            self.compacted.extend(self.live.logs.get(log).map(|log| log.partition));
-        }
-        if let StorageOp::Truncate { log, end_offset: cut }
-        | StorageOp::Reset { log, offset: cut } = &op
-        {
-            let is_reset = matches!(op, StorageOp::Reset { .. });
-            self.corrupt.retain(|(of, offset)| of != log || (!is_reset && offset < cut));
-        }
+
         self.remember_previous_votes(&op);
         self.deleted_bytes += self.bytes_deleted_by(&op);
         self.live.apply(&op);

@@ -45,13 +45,15 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         if is_load_running(self.0.world(), DEMO) {
             return false;
         }
+
         let now = self.0.now();
-        let are_there = count_partitions_to_read(self.0.world(), &scope.topics, 0) > 0;
+        let has_topics = count_partitions_to_read(self.0.world(), &scope.topics, 0) > 0;
         let world = &mut self.0.run_mut().world;
         let creator = SimTopicCreator::from_request(demo::create_sim_topics_request());
         add_client(world, SimClientRole::TopicCreator(Box::new(creator)));
+
         for number in 1..=demo::CONSUMER_COUNT {
-            let inner = demo::new_consumer(&scope, demo::SESSION_TIMEOUT_MS, !are_there);
+            let inner = demo::new_consumer(&scope, demo::SESSION_TIMEOUT_MS, !has_topics);
             let consumer =
                 RateLimitedConsumer::new(&demo::consumer_name(number), scope.group, inner, now);
             add_client(
@@ -59,20 +61,19 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
                 SimClientRole::Command(SimWorkloadClient::GroupMember(Box::new(consumer))),
             );
         }
+
         start_load_with_reader(self.0, DEMO, LoadRecordSource::Demo(scope));
         true
     }
 
     fn start_load(&mut self, produce: &ProduceRecordsCommandArgs) -> bool {
-        let is_free = !is_load_running(self.0.world(), produce.workload_name());
-        if is_free {
-            start_load_with_reader(
-                self.0,
-                produce.workload_name(),
-                LoadRecordSource::Command(Box::new(produce.clone())),
-            );
+        if is_load_running(self.0.world(), produce.workload_name()) {
+            return false;
         }
-        is_free
+
+        let source = LoadRecordSource::Command(Box::new(produce.clone()));
+        start_load_with_reader(self.0, produce.workload_name(), source);
+        true
     }
 
     /// Without a name, the producers of a seed's run end too.
@@ -85,23 +86,29 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
             .filter(|(_, load)| is_selected(load))
             .map(|(id, load)| (id, load.name.clone()))
             .collect();
+
         let world = &mut self.0.run_mut().world;
         for (id, _) in &selected {
             end_load(world, *id, now);
         }
         let mut names: Vec<String> = selected.into_iter().map(|(_, name)| name).collect();
+
         if names.iter().any(|name| name == DEMO) {
             let readers: Vec<String> =
                 (1..=demo::CONSUMER_COUNT).map(demo::consumer_name).collect();
             make_consumers_leave(world, |consumer| readers.contains(&consumer.name), now);
         }
+
         if name.is_none() {
-            let own = world.clients.values_mut().filter(|client| {
-                client.as_workload().is_none() && !client.has_stopped_writing(now)
-            });
-            let own: Vec<_> = own.map(|client| client.stop_new_work(now)).collect();
-            if !own.is_empty() {
-                names.push(format!("{} producers of the seed", own.len()));
+            let mut stopped = 0;
+            for client in world.clients.values_mut() {
+                if client.as_workload().is_none() && !client.has_stopped_writing(now) {
+                    client.stop_new_work(now);
+                    stopped += 1;
+                }
+            }
+            if stopped > 0 {
+                names.push(format!("{stopped} producers of the seed"));
             }
         }
         names
@@ -143,6 +150,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         if group_members(self.0.world()).any(|(_, consumer)| consumer.name == *name) {
             return false;
         }
+
         let now = self.0.now();
         let world = &mut self.0.run_mut().world;
         let inner = AnyConsumer::for_background(&join.consume, || world.rng().uuid().to_string());
@@ -178,6 +186,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
             .find(|(_, consumer)| consumer.name == *name)
             .map(|(id, _)| id);
         let Some(id) = found else { return false };
+
         let world = &mut self.0.run_mut().world;
         match action {
             ConsumerControlAction::RemoveRateLimit => {
@@ -242,14 +251,20 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
             .filter(|(_, load)| load.writes_only_to(topic))
             .map(|(id, _)| id)
             .collect();
-        let reads_it = |command_client: &SimWorkloadClient| matches!(command_client, SimWorkloadClient::LedgerReader(following) if following.topics == [topic]);
         let readers: Vec<SimClientId> = workload_clients(world)
-            .filter(|(_, command_client)| reads_it(command_client))
-            .map(|(id, _)| id)
+            .filter_map(|(id, client)| match client {
+                SimWorkloadClient::LedgerReader(reader) if reader.topics == [topic] => Some(id),
+                _ => None,
+            })
             .collect();
+
         let world = &mut self.0.run_mut().world;
-        loads.into_iter().for_each(|id| end_load(world, id, now));
-        readers.into_iter().for_each(|id| _ = world.remove_client(id));
+        for id in loads {
+            end_load(world, id, now);
+        }
+        for id in readers {
+            world.remove_client(id);
+        }
         world.command_ledger.on_topic_deleted(topic);
     }
 }
@@ -306,10 +321,12 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
     let count = count_partitions_to_read(timeline.world(), &topics, partitions.len());
     // Skips older records of existing topics, but reads new topics from their first record.
     let start = if count > 0 { StartOffset::Latest } else { StartOffset::Earliest };
+
     let world = &mut timeline.run_mut().world;
     let client_id = format!("kafkarium-{name}-reader");
-    let following = LedgerConsumer::new(topics, partitions, start, client_id);
-    add_client(world, SimClientRole::Command(SimWorkloadClient::LedgerReader(Box::new(following))));
+    let reader = LedgerConsumer::new(topics, partitions, start, client_id);
+    add_client(world, SimClientRole::Command(SimWorkloadClient::LedgerReader(Box::new(reader))));
+
     let count = match &source {
         // It creates its topics first.
         LoadRecordSource::Demo(scope) => {
@@ -319,6 +336,7 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
         }
         LoadRecordSource::Command(_) => count,
     };
+
     let id = WorkloadId(u64::from(world.next_client_id().0));
     world.command_ledger.start_workload(id, source.acks());
     // A wake-up costs little here, and lessons show single records.
@@ -363,9 +381,13 @@ fn make_consumers_leave(
     is_selected: impl Fn(&RateLimitedConsumer) -> bool,
     now: Instant,
 ) {
-    let selected = workload_clients(world)
-        .filter(|(_, command_client)| matches!(command_client, SimWorkloadClient::GroupMember(consumer) if is_selected(consumer)));
-    let selected: Vec<SimClientId> = selected.map(|(id, _)| id).collect();
+    let selected: Vec<SimClientId> = workload_clients(world)
+        .filter_map(|(id, client)| match client {
+            SimWorkloadClient::GroupMember(consumer) if is_selected(consumer) => Some(id),
+            _ => None,
+        })
+        .collect();
+
     for id in selected {
         // A paused member cannot leave.
         world.resume_client(id);

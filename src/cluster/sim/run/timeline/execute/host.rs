@@ -53,6 +53,7 @@ fn corrupt_disk(node: &mut SimBroker, partition: Option<PartitionId>, offset: Op
     if partition.is_none() && node.power == SimProcessState::Off && node.damage_tail().is_some() {
         return true;
     }
+
     let disk = &mut node.disk;
     let data =
         disk.log_summaries().into_iter().filter(|log| log.partition != PartitionId::METADATA);
@@ -67,13 +68,15 @@ fn broker_state(timeline: &SimTimeline, id: BrokerId) -> BrokerState {
 }
 
 impl ClusterCommandHost for SimTimeline {
+    /// Executes the commands that only a simulated cluster has. Returns `None` for all others.
     fn execute_host_command(&mut self, command: &Command) -> Option<Reply> {
         Some(match command {
-            Command::Message(command) => self
-                .run_mut()
-                .world
-                .apply_message_command(command)
-                .map_or_else(Reply::failed, Reply::success),
+            Command::Message(command) => {
+                match self.run_mut().world.apply_message_command(command) {
+                    Ok(text) => Reply::success(text),
+                    Err(reason) => Reply::failed(reason),
+                }
+            }
             Command::Plant { bug } => {
                 self.run_mut().world.plant_mutant(bug.0);
                 Reply::success(match bug.0 {
@@ -172,14 +175,8 @@ impl ClusterCommandHost for SimTimeline {
     }
 
     fn quorum_request_timeout_ms(&self) -> u64 {
-        self.world()
-            .nodes
-            .values()
-            .next()
-            .expect("a cluster has nodes")
-            .config
-            .cluster
-            .quorum_request_timeout_ms
+        let node = self.world().nodes.values().next().expect("a cluster has nodes");
+        node.config.cluster.quorum_request_timeout_ms
     }
 
     fn list_nodes(&mut self) -> Vec<BrokerListCommandRow> {
@@ -190,6 +187,7 @@ impl ClusterCommandHost for SimTimeline {
             u32::try_from(states.filter(|(_, _, state)| is_counted(state)).count())
                 .unwrap_or(u32::MAX)
         };
+
         let listed = |(id, node): (&BrokerId, &SimBroker)| BrokerListCommandRow {
             id: *id,
             port: node.config.port,
@@ -211,9 +209,9 @@ impl ClusterCommandHost for SimTimeline {
                 run.world.resume_broker(id);
                 let outcome = run.world.stop_broker(id);
                 run.check_invariants(&outcome);
-                if !advance_until(self, COMMAND_TIMEOUT_MS, |world| {
-                    world.nodes[&id].power == SimProcessState::Off
-                }) {
+
+                let has_ended = |world: &World| world.nodes[&id].power == SimProcessState::Off;
+                if !advance_until(self, COMMAND_TIMEOUT_MS, has_ended) {
                     self.run_mut().world.kill_broker(id);
                 }
             }
@@ -223,8 +221,10 @@ impl ClusterCommandHost for SimTimeline {
     fn set_suspended(&mut self, id: BrokerId, is_suspended: bool) {
         let world = &mut self.run_mut().world;
         if is_suspended {
-            return world.suspend_broker(id);
+            world.suspend_broker(id);
+            return;
         }
+
         world.resume_broker(id);
         // It has missed the errors that began meanwhile.
         for api in [ApiKey::Fetch, ApiKey::ShareFetch] {
@@ -259,8 +259,11 @@ impl ClusterCommandHost for SimTimeline {
                 after: self.now().duration_since(started_at),
             });
         }
+
+        if serves(self.world()) {
+            return Ok(());
+        }
         match self.exit_state(id) {
-            _ if serves(self.world()) => Ok(()),
             Some(BrokerState::Crashed { message }) => {
                 Err(CommandError::CrashedAtStart { broker: id, message })
             }
@@ -359,6 +362,7 @@ impl ClusterCommandHost for SimTimeline {
             FaultTarget::Link(link) => world.end_removed_network_fault(*link),
             _ => {}
         }
+
         world.apply_faults(target);
         if let FaultTarget::Requests(api) = target {
             for id in self.node_ids() {

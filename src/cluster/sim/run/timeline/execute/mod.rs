@@ -71,6 +71,7 @@ pub(crate) fn execute(timeline: &mut SimTimeline, command: &Command) -> Executed
         let left_ms = STARTUP_TIMEOUT_MS.saturating_sub(timeline.now().as_millis());
         advance_until(timeline, left_ms, has_started_up);
     }
+
     // No topic has an empty name, so these are the brokers' defaults.
     let is_unclean_by_default = timeline
         .world()
@@ -172,6 +173,7 @@ pub(crate) fn resolve_brokers(
             dead.map(|(id, _)| *id).collect()
         }
     };
+
     if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
 }
 
@@ -184,17 +186,16 @@ pub(crate) fn resolve_command_brokers(
     timeline: &mut SimTimeline,
     command: &Command,
 ) -> Result<Command, String> {
-    let now = |timeline: &SimTimeline| {
-        resolve_selector(command.clone(), |selector| resolve_brokers(timeline.world(), selector))
+    let resolve = |world: &World| {
+        resolve_selector(command.clone(), |selector| resolve_brokers(world, selector))
     };
-    let found = now(timeline);
+    let found = resolve(timeline.world());
     if found.is_ok() || !awaits_election(timeline.world(), command) {
         return found;
     }
-    advance_until(timeline, ELECTION_TIMEOUT_MS, |world| {
-        resolve_selector(command.clone(), |selector| resolve_brokers(world, selector)).is_ok()
-    });
-    now(timeline)
+
+    advance_until(timeline, ELECTION_TIMEOUT_MS, |world| resolve(world).is_ok());
+    resolve(timeline.world())
 }
 
 /// Whether a command means a leader, controller or coordinator that is yet to be elected.
@@ -272,6 +273,7 @@ pub(super) fn find_current_broker(timeline: &SimTimeline, topic: &str) -> Option
 struct SimTransport<'a> {
     timeline: &'a mut SimTimeline,
     deadline: Instant,
+    /// Selects the broker for a request to any broker. It rises after each failure.
     next: usize,
 }
 
@@ -310,6 +312,7 @@ impl SimTransport<'_> {
             }
             DestinationBroker::Any => running[self.next % running.len()],
         };
+
         let request_id = self.timeline.run_mut().world.send_admin_request(broker, request);
         let end = self.timeline.now().plus_millis(timeout_ms);
         loop {
@@ -368,15 +371,14 @@ impl Transport for SimTransport<'_> {
         // On a copy, the comparison takes no time of the run, whose numbers lessons have recorded.
         let mut copy = self.timeline.clone_without_history();
         let mut transport = SimTransport::new(&mut copy);
-        let send = |broker: &BrokerId| {
-            Some((
-                *broker,
-                transport
-                    .send_best_effort(DestinationBroker::Broker(*broker), request.clone())
-                    .ok()?,
-            ))
-        };
-        brokers.iter().filter_map(send).collect()
+        let mut responses = Vec::new();
+        for &broker in brokers {
+            let to = DestinationBroker::Broker(broker);
+            if let Ok(response) = transport.send_best_effort(to, request.clone()) {
+                responses.push((broker, response));
+            }
+        }
+        responses
     }
 
     fn wait_before_retry(&mut self, pause: Duration) -> bool {

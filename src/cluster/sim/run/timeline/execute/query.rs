@@ -131,6 +131,7 @@ pub(super) fn awaits_coordinator(world: &World, name: &str) -> bool {
 /// What clients do with topics. It includes the `requested` group even if that has no members.
 pub(super) fn build_pipeline_graph(world: &World, requested: Option<&str>) -> PipelineGraph {
     let Some(image) = newest_image(world) else { return PipelineGraph::default() };
+
     let mut groups = Vec::new();
     for (id, broker) in
         world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)))
@@ -138,6 +139,7 @@ pub(super) fn build_pipeline_graph(world: &World, requested: Option<&str>) -> Pi
         let snapshots = broker.group_coordinators().snapshot(image, &broker.config().cluster);
         let coordinated =
             snapshots.iter().filter(|group| group::coordinator_of(image, &group.group) == Some(id));
+
         groups.extend(coordinated.map(|group| {
             let mut input = PipelineConsumerGroup::from_snapshot(group, |topic, partition| {
                 world.partition_metric(
@@ -154,6 +156,7 @@ pub(super) fn build_pipeline_graph(world: &World, requested: Option<&str>) -> Pi
             input
         }));
     }
+
     groups.sort_by(|one, other| one.name.cmp(&other.name));
     PipelineConsumerGroup::include_requested(&mut groups, requested);
 
@@ -195,9 +198,13 @@ fn share_partition_views(world: &World, group: &str) -> Vec<SharePartitionView> 
     let snapshots = brokers.flat_map(|(id, broker)| {
         broker.share_partition_snapshots(group).into_iter().map(move |one| (id, one))
     });
+
     let shared = |(id, one): (BrokerId, SharePartitionSnapshot)| {
-        let leader = serving_leader(world, image.partition(one.partition)?);
-        let topic = image.topics.get(&one.partition.topic).filter(|_| leader == Some(id))?;
+        if serving_leader(world, image.partition(one.partition)?) != Some(id) {
+            return None;
+        }
+
+        let topic = image.topics.get(&one.partition.topic)?;
         let partition =
             PartitionArg { topic: topic.name.clone(), partition: one.partition.partition };
         let name = PartitionName::new(&partition.topic, partition.partition);
@@ -243,6 +250,8 @@ impl ClusterPredicateValueSource for World {
         })
     }
 
+    /// A value of the replica `on` a broker, or else of the leader's. Without a broker, the leader
+    /// epoch is that of the metadata.
     fn partition_metric(
         &self,
         metric: PartitionMetric,
@@ -254,6 +263,7 @@ impl ClusterPredicateValueSource for World {
         if (metric, on) == (PartitionMetric::LeaderEpoch, None) {
             return Some(i64::from(state.leader_epoch));
         }
+
         let node = self.nodes.get(&on.or(state.leader)?)?;
         let replica = || {
             let scope = BrokerSnapshotScope {
@@ -262,6 +272,7 @@ impl ClusterPredicateValueSource for World {
             };
             node.broker.as_ref()?.replica_manager().snapshot(&scope).into_iter().next()
         };
+
         match metric {
             PartitionMetric::MinIsr => {
                 let configured = min_insync_replicas(
@@ -286,8 +297,10 @@ impl ClusterPredicateValueSource for World {
         }
     }
 
+    /// A number about the whole cluster. Those of records are `None` until a client has written.
     fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64> {
         let states = || newest_image(self).into_iter().flat_map(|image| image.partitions());
+
         let number = match metric {
             // A live cluster's `start` ends when the broker serves; here time is paused meanwhile,
             // so one that starts counts.
@@ -376,6 +389,7 @@ impl ClusterPredicateValueSource for World {
             self.leader(&partition)??;
             self.partition_metric(PartitionMetric::HighWatermark, &partition, None)
         };
+
         let mut values = group_predicate_stats(&snapshot, group_state(&snapshot), end)?;
         find_uncommitted(self, &snapshot).apply_to(&mut values, true);
         Some(values.with_share_stats(shares::sum_share_stats(&share_partition_views(self, name))))

@@ -52,9 +52,9 @@ impl SimTailReader {
                     ScanItem::Record(read, transaction) => {
                         found.read += 1;
                         let record = DisplayRecord { transaction, ..to_display_record(&read) };
-                        found
-                            .records
-                            .extend(self.scan.request().matches(&record).then_some(record));
+                        if self.scan.request().matches(&record) {
+                            found.records.push(record);
+                        }
                     }
                 }
             }
@@ -62,6 +62,7 @@ impl SimTailReader {
                 break;
             }
         }
+
         TailUpdate {
             records: found.records,
             markers: found.markers,
@@ -75,7 +76,10 @@ impl SimTailReader {
         let name = self.scan.request().topic.clone();
         let found = newest_image(world)
             .and_then(|image| Some((*image.topic_ids.get(&name)?, image.topic_by_name(&name)?)));
-        let Some((topic_id, topic)) = found else { return self.scan.on_topic_missing() };
+        let Some((topic_id, topic)) = found else {
+            self.scan.on_topic_missing();
+            return;
+        };
         self.scan.on_topic(topic_id.0.as_u128(), topic.partitions.keys().copied());
 
         for partition in self.scan.partitions_mut() {
@@ -95,6 +99,7 @@ impl SimTailReader {
     }
 }
 
+/// Answers the requests of a partition's scan from the leader's log, as a broker would.
 fn fetch_partition(partition: &mut PartitionScan, log: &SimDiskPartitionLog, high_watermark: i64) {
     let start =
         partition.pending_start().map_or(0, |from| find_start_offset(log, high_watermark, from));
@@ -126,6 +131,7 @@ fn fetch_partition(partition: &mut PartitionScan, log: &SimDiskPartitionLog, hig
     }
 }
 
+/// The offset at which a tail begins in a log. `TailStart::Last` counts records, not offsets.
 fn find_start_offset(log: &SimDiskPartitionLog, high_watermark: i64, from: TailStart) -> i64 {
     match from {
         TailStart::End | TailStart::Last(0) => high_watermark,

@@ -40,7 +40,10 @@ impl SimDisk {
         position: u32,
         is_down: bool,
     ) -> bool {
+        // One number selects both the log and the batch, so the batch takes a quotient of it.
         let position = usize::try_from(position).expect("32 bits fit");
+        let batch_position = position / 7;
+
         let with_batches =
             |log: &StoreLogSummary| self.log(log.log).is_some_and(|log| !log.batches.is_empty());
         let all: Vec<LogId> = self
@@ -50,6 +53,7 @@ impl SimDisk {
             .map(|log| log.log)
             .collect();
         let data: Vec<LogId> = all.iter().copied().filter(|log| *log != LogId::METADATA).collect();
+
         let mut losses = StoreDataLoss::default();
         match damage {
             DiskDamageKind::Batch => {
@@ -58,7 +62,7 @@ impl SimDisk {
                     return false;
                 };
                 let batches = &self.log(id).expect("just seen").batches;
-                let offset = batches[position / 7 % batches.len()].header.base_offset;
+                let offset = batches[batch_position % batches.len()].header.base_offset;
                 return self.corrupt.insert((id, offset));
             }
             DiskDamageKind::Record => {
@@ -66,7 +70,7 @@ impl SimDisk {
                     return false;
                 };
                 self.sync_surviving_writes();
-                self.truncate_log(id, position / 7, &mut losses);
+                self.truncate_log(id, batch_position, &mut losses);
             }
             DiskDamageKind::Stretch => {
                 self.sync_surviving_writes();
@@ -74,7 +78,7 @@ impl SimDisk {
                     // It is unknown which logs had writes there, so all are marked as possibly
                     // incomplete.
                     if (position >> (n % 16)) & 1 == 0 || id == LogId::METADATA {
-                        self.truncate_log(id, position / 7 + n, &mut losses);
+                        self.truncate_log(id, batch_position + n, &mut losses);
                     } else {
                         let log = self.log(id).expect("just seen");
                         let loss = LostLogRange {
@@ -107,6 +111,7 @@ impl SimDisk {
                 losses.everything = Some(damage_reason(damage));
             }
         }
+
         losses.to_ops().iter().for_each(|op| self.apply_to_both_images(op));
         self.torn = None;
         true
@@ -143,6 +148,7 @@ impl SimDisk {
         let from =
             log.batches[position % log.batches.len()].header.base_offset.max(log.start_offset);
         self.apply_to_both_images(&StorageOp::Truncate { log: id, end_offset: from });
+
         let loss = LostLogRange {
             from,
             until: Some(end),
