@@ -39,6 +39,9 @@ const RETENTION_MS_MAX: u64 = 10_000;
 /// A topic, and how many partitions it has.
 pub(crate) type TopicAndPartitionCount = (String, i32);
 
+/// Draws a command of one kind.
+type CommandGenerator = fn(&mut SimAdminClient) -> Option<Command>;
+
 /// What an operator works on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SimAdminConfig {
@@ -134,6 +137,7 @@ impl SimAdminClient {
         if self.admin.is_some() || self.is_done() || now < self.next_at {
             return;
         }
+
         if now >= self.config.until && self.final_commands.is_none() {
             self.final_commands = Some(self.build_final_commands());
         }
@@ -145,10 +149,13 @@ impl SimAdminClient {
             self.next_at = now.plus_millis(RETRY_BACKOFF_MS);
             return;
         };
+
         let give_up_at_ms = now.plus_millis(COMMAND_TIMEOUT_MS).as_millis();
         self.admin = Some(NonBlockingAdminClient::new(command, self.last_call, give_up_at_ms));
     }
 
+    /// Takes the reply of its command, and plans the next one. A final command that has failed is
+    /// repeated.
     pub(super) fn collect_results(
         &mut self,
         now: Instant,
@@ -157,12 +164,14 @@ impl SimAdminClient {
         let Some(admin) = self.admin.take_if(|admin| admin.reply.is_some()) else { return };
         self.last_call = admin.next_request_id();
         let Some(AdminOutcome { reply, topic_effect }) = &admin.reply else { return };
+
         let message = match reply {
             Reply::Done { text, .. } => text,
             Reply::Failed { reason, .. } => reason,
         };
         trace(format_args!("`{}`: {message}", admin.operation()));
         self.record_log_start(admin.operation(), *topic_effect);
+
         let pause_ms = match &mut self.final_commands {
             None if now < self.config.until => self.rng.next_between(1, self.config.pause_ms),
             Some(commands) if reply.is_success() && commands.front() == Some(admin.operation()) => {
@@ -182,6 +191,7 @@ impl SimAdminClient {
     /// not know those of its followers yet.
     fn build_final_commands(&mut self) -> VecDeque<Command> {
         let mut commands = VecDeque::from([preferred_election_command(Vec::new())]);
+
         if let Some((topic, _)) = &self.config.expiring {
             let set = vec![KeyValueArg {
                 key: "retention.ms".to_owned(),
@@ -194,10 +204,12 @@ impl SimAdminClient {
                 delete: Vec::new(),
             }));
         }
+
         for (topic, partitions) in self.config.expiring.iter().chain(&self.config.trimmed) {
             for partition in 0..*partitions {
                 let partition = PartitionArg { topic: topic.clone(), partition };
-                self.starts.entry(partition.clone()).or_default().1 = i64::MAX;
+                let (_, requested) = self.starts.entry(partition.clone()).or_default();
+                *requested = i64::MAX;
                 commands.push_back(Command::Topic(TopicCommand::DeleteRecords {
                     target: partition.into(),
                     before: None,
@@ -219,19 +231,15 @@ impl SimAdminClient {
     /// The next command, if there is one.
     fn choose_command(&mut self) -> Option<Command> {
         let config = &self.config;
-        let mut kinds: Vec<fn(&mut SimAdminClient) -> Option<Command>> = Vec::new();
+
+        // A kind that is listed several times is drawn more often.
+        let mut kinds: Vec<CommandGenerator> = Vec::new();
         if !config.moved.is_empty() {
-            kinds.extend(
-                [SimAdminClient::random_reassignment as fn(&mut SimAdminClient) -> Option<Command>;
-                    3],
-            );
+            kinds.extend([SimAdminClient::random_reassignment as CommandGenerator; 3]);
             kinds.push(SimAdminClient::random_election);
         }
         if config.trimmed.is_some() || config.expiring.is_some() {
-            kinds.extend(
-                [SimAdminClient::random_delete_records
-                    as fn(&mut SimAdminClient) -> Option<Command>; 2],
-            );
+            kinds.extend([SimAdminClient::random_delete_records as CommandGenerator; 2]);
         }
         if config.expiring.is_some() {
             kinds.push(SimAdminClient::random_retention_change);
@@ -239,6 +247,7 @@ impl SimAdminClient {
         if config.recreated.is_some() {
             kinds.push(SimAdminClient::random_topic_delete_or_create);
         }
+
         let kind = *self.rng.choose(&kinds)?;
         kind(self)
     }
@@ -253,6 +262,7 @@ impl SimAdminClient {
         PartitionArg { topic, partition: i32::try_from(number).expect("a few partitions") }
     }
 
+    /// Moves a partition to random brokers, or cancels an earlier move.
     fn random_reassignment(&mut self) -> Option<Command> {
         if self.rng.chance(1, 5)
             && let Some(partition) = self.moving.pop_first()
@@ -261,6 +271,7 @@ impl SimAdminClient {
                 partitions: vec![partition],
             }));
         }
+
         let partition = self.random_partition()?;
         let mut left = self.config.brokers.clone();
         let mut to = Vec::new();
@@ -268,6 +279,7 @@ impl SimAdminClient {
             let index = self.rng.next_below(left.len() as u64);
             to.push(left.remove(usize::try_from(index).expect("a few brokers")));
         }
+
         self.moving.insert(partition.clone());
         Some(Command::Reassign(ReassignCommand::Start {
             partitions: vec![partition],
@@ -288,11 +300,13 @@ impl SimAdminClient {
             self.config.trimmed.iter().chain(&self.config.expiring).cloned().collect();
         let (topic, partitions) = self.rng.choose(&topics)?.clone();
         let partition = self.random_partition_of(topic, partitions);
+
         let more = i64::try_from(self.rng.next_between(1, RECORDS_MAX)).expect("a few records");
         let is_all = self.rng.chance(1, 20);
         let (start, requested) = self.starts.entry(partition.clone()).or_default();
         let before = *start + more;
         *requested = if is_all { i64::MAX } else { before.max(*requested) };
+
         Some(Command::Topic(TopicCommand::DeleteRecords {
             target: partition.into(),
             before: (!is_all).then_some(before),
@@ -301,9 +315,9 @@ impl SimAdminClient {
 
     fn random_retention_change(&mut self) -> Option<Command> {
         let entity = ConfigResourceArg::Topic(self.config.expiring.clone()?.0);
-        let keys = ["retention.ms", "retention.bytes"];
         let by_size = self.rng.chance(1, 2);
-        let key = keys[usize::from(by_size)].to_owned();
+        let key = if by_size { "retention.bytes" } else { "retention.ms" }.to_owned();
+
         if self.rng.chance(1, 4) {
             return Some(Command::Config(ConfigCommand::Alter {
                 entity,
@@ -311,9 +325,11 @@ impl SimAdminClient {
                 delete: vec![key],
             }));
         }
-        let value = match by_size {
-            true => self.rng.next_between(RETENTION_BYTES_MIN, RETENTION_BYTES_MAX),
-            false => self.rng.next_between(RETENTION_MS_MIN, RETENTION_MS_MAX),
+
+        let value = if by_size {
+            self.rng.next_between(RETENTION_BYTES_MIN, RETENTION_BYTES_MAX)
+        } else {
+            self.rng.next_between(RETENTION_MS_MIN, RETENTION_MS_MAX)
         };
         let set = vec![KeyValueArg { key, value: value.to_string() }];
         Some(Command::Config(ConfigCommand::Alter { entity, set, delete: Vec::new() }))
