@@ -282,7 +282,8 @@ impl Broker {
     /// check of an option.
     fn authorize_and_handle(&mut self, cx: &mut Ctx, caller: RequestContext, request: Request) {
         if !self.is_serving {
-            return self.early_requests.push((caller, request));
+            self.early_requests.push((caller, request));
+            return;
         }
 
         let admitted = match &mut self.access {
@@ -358,7 +359,7 @@ impl Broker {
         let has_controller = self.controller_id().is_some();
         let lifecycle = if has_controller { self.lifecycle.next_wake() } else { None };
         let can_send = has_controller && self.lifecycle.broker_epoch().is_some();
-        let producer_ids = self.producer_ids.next_attempt_at().filter(|_| can_send);
+        let producer_ids = if can_send { self.producer_ids.next_attempt_at() } else { None };
 
         [
             self.rpc.next_wake(),

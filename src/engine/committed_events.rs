@@ -73,21 +73,24 @@ impl CommittedEventFilter {
                     event_count,
                 });
             }
+
             EventKind::MetadataCommitted { offset, ref epochs } => {
                 for decision in std::mem::take(&mut self.pending) {
                     match decision.fate(offset, epochs) {
                         DecisionFate::Committed => {
-                            decision
-                                .events
-                                .into_iter()
-                                .for_each(|held| pass(BrokerEvent { at: event.at, ..held }));
+                            for held in decision.events {
+                                pass(BrokerEvent { at: event.at, ..held });
+                            }
                         }
                         DecisionFate::Pending => self.pending.push_back(decision),
                         DecisionFate::Replaced => {}
                     }
                 }
             }
+
             _ if !event.kind.is_state_change() => {}
+
+            // The events of a decision follow its announcement, and are held until its commit.
             _ => match self.pending.iter_mut().rfind(|decision| decision.controller == reporter) {
                 Some(decision) if decision.events.len() < decision.event_count => {
                     decision.events.push(event)

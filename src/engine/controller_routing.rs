@@ -17,6 +17,9 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{AllocateProducerIdsRequest, ForwardResponse, PeerResponse};
 
 impl Broker {
+    /// Makes this broker's controller follow its role in the quorum: it resigns with the
+    /// leadership, and starts once a leader has applied all committed metadata. Then delivers the
+    /// responses that are ready.
     pub(crate) fn activate_or_resign_controller(&mut self, cx: &mut Ctx) {
         let should_be_active = self.quorum.is_leader() && self.quorum.is_leader_caught_up();
         if !self.quorum.is_leader()
@@ -26,6 +29,7 @@ impl Broker {
                 self.deliver_controller_response(cx, response);
             }
         }
+
         if should_be_active
             && self.controller.is_none()
             && self.image.end_offset >= self.quorum.high_watermark()
@@ -34,14 +38,17 @@ impl Broker {
             let mut active =
                 ActiveControllerDriver::activate(cx, &mut self.quorum, image, &self.config.cluster);
             if self.quorum.take_elected_with_loss() {
-                let unknown = self.replicas.orphan_logs(&self.image);
-                active.recreate_orphan_topics(cx, &mut self.quorum, &self.config, &unknown);
+                let orphans = self.replicas.orphan_logs(&self.image);
+                active.recreate_orphan_topics(cx, &mut self.quorum, &self.config, &orphans);
             }
             self.controller = Some(active);
             self.lifecycle.retry_now_if_waiting(cx.now);
         }
+
         self.send_waiting_forwards(cx);
-        // Only after this broker has applied it, so that clients find the change in its metadata.
+
+        // A response waits until this broker has applied its records, so that clients find the
+        // change in its metadata.
         let applied_end = self.quorum.applied_end();
         while let Some(controller) = &mut self.controller {
             let responses = controller.take_ready_replies(applied_end);
@@ -81,6 +88,7 @@ impl Broker {
                     PeerResponse::Forward(response),
                 );
             }
+
             (
                 ControllerRequestOrigin::Client(token),
                 Some(ControllerDecisionResponse::Client(response)),
@@ -91,6 +99,7 @@ impl Broker {
             (ControllerRequestOrigin::Client(token), _) => {
                 self.forwards.schedule_retry(cx.now, token)
             }
+
             (ControllerRequestOrigin::Lifecycle, reply) => {
                 self.lifecycle.on_response(
                     cx,
@@ -114,6 +123,7 @@ impl Broker {
             ) => {
                 self.on_auto_create_response(&response);
             }
+
             // Peers notice a missing response by timeout, or ask the next controller. Clients ask
             // for missing topics again.
             (ControllerRequestOrigin::Peer { .. } | ControllerRequestOrigin::AutoCreate, _) => {}
@@ -128,9 +138,12 @@ impl Broker {
             self.cancel_controller_requests(cx);
             self.last_controller = controller;
         }
+
         let Some(controller) = controller else {
-            return self.producer_ids.fail_waiting_requests(cx);
+            self.producer_ids.fail_waiting_requests(cx);
+            return;
         };
+
         let applied_end = self.replicas.applied_metadata_end(&self.image);
         if let Some(request) =
             self.lifecycle.poll_request(cx.now, &self.config, applied_end, &self.replicas.damages)
@@ -143,6 +156,7 @@ impl Broker {
                 request,
             );
         }
+
         if let Some(broker_epoch) = self.lifecycle.broker_epoch()
             && self.producer_ids.poll_block_request(cx.now)
         {
@@ -156,6 +170,7 @@ impl Broker {
                 request,
             );
         }
+
         if self.controller.is_some()
             && let Some(alter) = self.replicas.take_local_alter_partition()
         {
@@ -177,6 +192,7 @@ impl Broker {
         self.lifecycle.retry_now_if_waiting(cx.now);
     }
 
+    /// Passes a request to this broker's own controller, or sends it to that of another broker.
     fn send_to_controller(
         &mut self,
         cx: &mut Ctx,
@@ -204,17 +220,20 @@ impl Broker {
         }
     }
 
+    /// Gives ids from a new block to the requests that wait, or fails them if there is no response.
     pub(crate) fn on_producer_id_block(&mut self, cx: &mut Ctx, response: Option<PeerResponse>) {
         let response = match response {
             Some(PeerResponse::AllocateProducerIds(response)) => Some(response),
             _ => None,
         };
+
         let backoff_ms = self.config.cluster.broker_heartbeat_interval_ms;
         for (token, producer_id) in
             self.producer_ids.on_response(cx.now, backoff_ms, response.as_ref())
         {
             crate::api::init_producer_id::send_producer_id(cx, token, producer_id);
         }
+
         if response.is_none() {
             self.producer_ids.fail_waiting_requests(cx);
         }

@@ -75,6 +75,8 @@ impl BrokerIoMeter {
         }
     }
 
+    /// Records when a broker's message has arrived, and counts missing messages by the gaps in the
+    /// sequence numbers of its connection.
     fn record_peer_message(&mut self, now_ms: u64, from: BrokerId, message: &PeerMessage) {
         let stamp = message.stamp;
         let first = PeerMessageArrivalMetrics {

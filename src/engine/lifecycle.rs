@@ -56,6 +56,7 @@ impl BrokerLifecycle {
             .log_reader()
             .meta_value(EPOCH_KEY)
             .and_then(|bytes| Some(i64::from_be_bytes(bytes.as_ref().try_into().ok()?)));
+
         // If named values may be outdated, there is no proof of a clean shutdown.
         let is_clean = cx.log_reader().was_closed_cleanly()
             && losses.values.is_none()
@@ -65,6 +66,7 @@ impl BrokerLifecycle {
             // previous one.
             cx.write(StorageOp::DeleteMeta { key: EPOCH_KEY.to_owned() });
         }
+
         let previous_broker_epoch = if is_clean { stored.unwrap_or(-1) } else { -1 };
         BrokerLifecycle {
             registration: if is_dedicated_controller {
@@ -143,8 +145,10 @@ impl BrokerLifecycle {
         if self.in_flight || now < self.next_attempt || self.may_stop {
             return None;
         }
+
         self.in_flight = true;
         self.next_attempt = now.plus_millis(config.cluster.broker_heartbeat_interval_ms);
+
         Some(match self.registration {
             BrokerRegistrationState::NotABroker => return None,
             BrokerRegistrationState::Unregistered => {
@@ -188,13 +192,13 @@ impl BrokerLifecycle {
             Some(PeerResponse::BrokerHeartbeat(response)) => {
                 self.on_heartbeat_response(cx, config, &response)
             }
-            // Without a response it retries soon, so that a failover does not cost a complete
-            // interval.
-            _ => {
-                self.next_attempt =
-                    cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1)
-            }
+            _ => self.schedule_retry(cx.now, config),
         }
+    }
+
+    /// Repeats a failed request soon, so that a failover does not cost a complete interval.
+    fn schedule_retry(&mut self, now: Instant, config: &BrokerConfig) {
+        self.next_attempt = now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
     }
 
     fn on_register_response(
@@ -204,14 +208,15 @@ impl BrokerLifecycle {
         response: &RegisterBrokerResponse,
     ) {
         if response.error != ErrorCode::None {
-            self.next_attempt =
-                cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
+            self.schedule_retry(cx.now, config);
             return;
         }
+
         self.registration =
             BrokerRegistrationState::Registered { broker_epoch: response.broker_epoch };
         self.is_fenced = true;
         self.next_attempt = cx.now;
+
         let value = Bytes::copy_from_slice(&response.broker_epoch.to_be_bytes());
         cx.write(StorageOp::PutMeta { key: EPOCH_KEY.to_owned(), value });
         cx.emit(EventKind::Registered { broker_epoch: response.broker_epoch });
@@ -235,13 +240,9 @@ impl BrokerLifecycle {
                 }
                 self.registration = BrokerRegistrationState::Unregistered;
                 self.is_fenced = true;
-                self.next_attempt =
-                    cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
+                self.schedule_retry(cx.now, config);
             }
-            _ => {
-                self.next_attempt =
-                    cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1)
-            }
+            _ => self.schedule_retry(cx.now, config),
         }
     }
 

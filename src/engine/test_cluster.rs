@@ -252,6 +252,7 @@ impl<F: Fixture> TestCluster<F> {
             synced_end: 0,
             events: Vec::new(),
         };
+
         TestCluster {
             fixture: F::default(),
             config: ClusterConfig::for_timing(
@@ -417,6 +418,7 @@ impl<F: Fixture> TestCluster<F> {
         result
     }
 
+    /// Does what a host would do for an effect of a broker, or records it for the test.
     fn execute_effect(&mut self, id: BrokerId, effect: Effect) {
         match effect {
             Effect::Persist { seq, sync } => self.enqueue_write(id, seq, sync),
@@ -450,7 +452,8 @@ impl<F: Fixture> TestCluster<F> {
 
     fn enqueue_message(&mut self, from: BrokerId, to: BrokerId, message: PeerMessage) {
         let Some(latency) = &mut self.latency else {
-            return self.messages.push_back((from, to, message));
+            self.messages.push_back((from, to, message));
+            return;
         };
         let delay_us = latency.rng.next_below(latency.delay_us.max(1));
         if latency.rng.next_below(100) >= latency.loss_percent
@@ -460,6 +463,7 @@ impl<F: Fixture> TestCluster<F> {
         }
     }
 
+    /// Queues the completion of a broker's writes so far, after a random delay if there is latency.
     fn enqueue_write(&mut self, id: BrokerId, seq: u64, sync: bool) {
         let node = self.nodes.get_mut(&id).expect("a broker of this cluster");
         let store = &node.harness.store;
@@ -473,9 +477,12 @@ impl<F: Fixture> TestCluster<F> {
         let incarnation = node.incarnation;
         let ops = store.ops().len();
         let write = UncommittedWrite { incarnation, seq, ops, synced_end: sync.then(end) };
+
         let Some(latency) = &mut self.latency else {
-            return node.unpersisted_writes.push_back(write);
+            node.unpersisted_writes.push_back(write);
+            return;
         };
+
         let delay_us = latency.rng.next_below(latency.persist_us.max(1));
         // A disk completes writes in order.
         let last = self
@@ -557,6 +564,7 @@ impl<F: Fixture> TestCluster<F> {
             self.now = limit;
             return false;
         };
+
         self.now = at;
         self.steps += 1;
         match woken {

@@ -41,10 +41,12 @@ impl DenialEventLimiter {
         if self.reported.get(&key).is_some_and(is_recent) {
             return None;
         }
+
         self.reported.retain(|_, at| is_recent(at));
         if self.reported.len() >= MAX_REMEMBERED {
             return None;
         }
+
         let AclDenial { operation, resource, name, has_deny_acl } = key.1.clone();
         self.reported.insert(key, now);
         let principal = client.principal.clone();

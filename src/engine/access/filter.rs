@@ -47,6 +47,7 @@ macro_rules! define_constructors {
                     MATCH => AclNameMatchMode::Match,
                     code => AclNameMatchMode::Exact(PatternType::from_code(code)?),
                 };
+
                 Some(AclBindingFilter {
                     resource: parse_code_or_any(request.resource_type_filter, ResourceType::from_code)?,
                     name: request.resource_name_filter.as_deref(),
@@ -80,6 +81,7 @@ impl<'a> AclBindingFilter<'a> {
             AclNameMatchMode::Exact(expected) => acl.pattern == expected,
             AclNameMatchMode::Any | AclNameMatchMode::Match => true,
         };
+
         is_named
             && is_pattern
             && self.resource.is_none_or(|resource| acl.resource == resource)

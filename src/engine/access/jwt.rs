@@ -38,11 +38,9 @@ impl Jwt<'_> {
     pub(super) fn parse(token: &str) -> Option<Jwt<'_>> {
         let (signed_text, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed_text.split_once('.')?;
-        let object = |decode_jwt_part| {
-            serde_json::from_slice(&decode_url_base64(decode_jwt_part)?)
-                .ok()
-                .filter(Value::is_object)
-        };
+        let object =
+            |part| serde_json::from_slice(&decode_url_base64(part)?).ok().filter(Value::is_object);
+
         Some(Jwt {
             header: object(header)?,
             claims: object(claims)?,
@@ -57,6 +55,7 @@ impl Jwt<'_> {
         if seconds.is_null() {
             return Ok(None);
         }
+
         // Some libraries write fractions of seconds.
         let whole = || seconds.as_number()?.to_string().split('.').next()?.parse::<i64>().ok();
         let time_ms =
@@ -161,19 +160,16 @@ impl JwtVerificationKey {
         let text = |name: &str| jwk[name].as_str();
         let decode_base64url = |name| decode_url_base64(text(name)?);
         // Java's `BigInteger` writes a leading zero, which ring refuses.
-        let number = |name| {
-            Some(
-                decode_base64url(name)?
-                    .into_iter()
-                    .skip_while(|byte| *byte == 0)
-                    .collect::<Vec<u8>>(),
-            )
+        let number = |name| -> Option<Vec<u8>> {
+            let bytes = decode_base64url(name)?;
+            Some(bytes.into_iter().skip_while(|byte| *byte == 0).collect())
         };
         let point = || {
-            Some(
-                [vec![UNCOMPRESSED_POINT], decode_base64url("x")?, decode_base64url("y")?].concat(),
-            )
+            let x = decode_base64url("x")?;
+            let y = decode_base64url("y")?;
+            Some([vec![UNCOMPRESSED_POINT], x, y].concat())
         };
+
         let public = match (text("kty")?, text("crv")) {
             ("RSA", _) => JwtPublicKey::Rsa { modulus: number("n")?, exponent: number("e")? },
             ("EC", Some("P-256")) => JwtPublicKey::P256(point()?),
@@ -181,6 +177,7 @@ impl JwtVerificationKey {
             ("OKP", Some("Ed25519")) => JwtPublicKey::Ed25519(decode_base64url("x")?),
             _ => return None,
         };
+
         let may_verify = text("use").is_none_or(|usage| usage == "sig")
             && jwk["key_ops"]
                 .as_array()
@@ -212,6 +209,7 @@ impl JwtVerificationKey {
                 (JwtAlgorithm::EdDsa, JwtPublicKey::Ed25519(key)) => (&signature::ED25519, key),
                 _ => return None,
             };
+
         Some(UnparsedPublicKey::new(verifier, key).verify(text, &jwt.signature).is_ok())
     }
 }
@@ -245,23 +243,29 @@ impl JwtValidator {
         now_ms: i64,
     ) -> Result<OauthIdentity, RejectedClientLogin> {
         self.check_signature(jwt)?;
+
         let subject = self.expected.subject.as_deref();
         let user = jwt.claims[subject.unwrap_or("sub")]
             .as_str()
             .map(java_trim)
             .filter(|user| !user.is_empty());
-        let user = user.ok_or(LoginError::InvalidClaim(
-            subject.map_or("sub", |_| "of sasl.oauthbearer.sub.claim.name"),
-        ))?;
+        let Some(user) = user else {
+            let claim =
+                if subject.is_some() { "of sasl.oauthbearer.sub.claim.name" } else { "sub" };
+            return Err(LoginError::InvalidClaim(claim).into());
+        };
+
         let until_ms =
             self.validated_expiry_ms(jwt, now_ms).map_err(|error| error.into_user_failure(user))?;
         self.check_claims(&jwt.claims).map_err(|error| error.into_user_failure(user))?;
         Ok(OauthIdentity { user: user.to_owned(), until_ms })
     }
 
+    /// Checks that one of the keys that fit the token's header has signed the token.
     fn check_signature(&self, jwt: &Jwt) -> Result<(), LoginError> {
         let name = jwt.header["alg"].as_str().ok_or(LoginError::MalformedToken)?;
         let algorithm = JwtAlgorithm::parse(name)?;
+
         // Kafka knows one extension, `b64` (RFC 7797). A JWT needs its default.
         let is_known = |header: &Value| header == "b64" && jwt.header["b64"] != false;
         let critical = &jwt.header["crit"];
@@ -270,12 +274,15 @@ impl JwtValidator {
         {
             return Err(LoginError::CriticalHeader);
         }
+
         let id = &jwt.header["kid"];
         let fits = |key: &&JwtVerificationKey| {
             key.may_verify
                 && (id.is_null() || key.id.as_ref().is_some_and(|own| id == own))
                 && key.algorithm.as_ref().is_none_or(|own| own == name)
         };
+
+        // The maximum is true if any key verifies the signature, and `None` if no key applies.
         match self.keys.iter().filter(fits).filter_map(|key| key.verify(algorithm, jwt)).max() {
             Some(true) => Ok(()),
             Some(false) => Err(LoginError::WrongSignature),
@@ -290,6 +297,7 @@ impl JwtValidator {
         let issued_ms = jwt.required_time_claim_ms("iat")?;
         let not_before_ms = jwt.time_claim_ms("nbf")?.unwrap_or(0);
         let skew_ms = self.expected.clock_skew_ms;
+
         if expires_ms.saturating_add(skew_ms) <= now_ms {
             Err(LoginError::TokenExpired)
         } else if expires_ms < issued_ms.max(not_before_ms) {
@@ -301,11 +309,13 @@ impl JwtValidator {
         }
     }
 
+    /// Checks the issuer, the audience and the scopes of a token.
     fn check_claims(&self, claims: &Value) -> Result<(), LoginError> {
         let ExpectedJwtClaims { issuer, audiences, .. } = &self.expected;
         if issuer.as_ref().is_some_and(|issuer| claims["iss"] != *issuer) {
             return Err(LoginError::WrongIssuer);
         }
+
         if audiences.is_empty() && !claims["aud"].is_null() {
             return Err(LoginError::UnexpectedAudience);
         }
@@ -315,13 +325,14 @@ impl JwtValidator {
         {
             return Err(LoginError::WrongAudience);
         }
+
         // Kafka refuses a scope that is blank or repeated (`ClaimValidationUtils.validateScopes`).
         let mut scopes = BTreeSet::new();
-        if !claim_string_values(&claims["scope"])
-            .map(java_trim)
-            .all(|scope| !scope.is_empty() && scopes.insert(scope))
-        {
-            return Err(LoginError::InvalidClaim("scope"));
+        for scope in claim_string_values(&claims["scope"]).map(java_trim) {
+            let is_repeated = !scopes.insert(scope);
+            if scope.is_empty() || is_repeated {
+                return Err(LoginError::InvalidClaim("scope"));
+            }
         }
         Ok(())
     }

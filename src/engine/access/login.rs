@@ -148,19 +148,18 @@ impl AuthSession {
             (ListenerAuth::None, Some(subject)) => {
                 match principal_mapping::map_to_user_name(subject, mapping_rules) {
                     Some(name) => {
-                        (client.principal, client.credential_kind) =
-                            (format!("User:{name}"), LoginCredentialKind::Own)
+                        client.principal = format!("User:{name}");
+                        client.credential_kind = LoginCredentialKind::Own;
                     }
                     None => {
-                        (state, failure) = (
-                            ConnectionAuthenticationState::Closing,
-                            Some((None, LoginError::UnmappedCertificate.into())),
-                        )
+                        state = ConnectionAuthenticationState::Closing;
+                        failure = Some((None, LoginError::UnmappedCertificate.into()));
                     }
                 }
             }
             (ListenerAuth::None, None) => {}
         }
+
         AuthSession {
             info,
             client: Arc::new(client),
@@ -212,8 +211,10 @@ impl AuthSession {
         version: i16,
         request: &Request,
     ) -> SaslRequestDecision {
-        match (request, std::mem::replace(&mut self.state, ConnectionAuthenticationState::Closing))
-        {
+        // The connection closes unless the handling of the request sets another state.
+        let state = std::mem::replace(&mut self.state, ConnectionAuthenticationState::Closing);
+
+        match (request, state) {
             (_, ConnectionAuthenticationState::Closing) => SaslRequestDecision::Close,
             (Request::SaslHandshake(handshake), state) => {
                 self.on_handshake(context, &handshake.mechanism, state)
@@ -259,6 +260,7 @@ impl AuthSession {
             self.record_failure(self.mechanism, LoginError::SessionExpired);
             return SaslRequestDecision::Close;
         }
+
         self.state = ConnectionAuthenticationState::Authenticated;
         SaslRequestDecision::Serve(Arc::clone(&self.client))
     }
@@ -284,6 +286,7 @@ impl AuthSession {
                 .with_mechanisms(names);
             Response::SaslHandshake(response)
         };
+
         match state {
             // A login that does not expire is not repeated: the request is handled like any other.
             ConnectionAuthenticationState::Authenticated if self.expires_at.is_none() => {
@@ -306,6 +309,7 @@ impl AuthSession {
                 ));
             }
         }
+
         let supported: Vec<SaslMechanism> =
             mechanisms.iter().copied().filter(|one| SaslServerState::new(*one).is_some()).collect();
         let found = supported.iter().copied().find(|mechanism| mechanism.name() == requested);
@@ -318,9 +322,11 @@ impl AuthSession {
                 &supported,
             ));
         };
-        self.state = match is_reauth && self.mechanism != Some(mechanism) {
-            true => ConnectionAuthenticationState::MechanismMismatch(mechanism),
-            false => ConnectionAuthenticationState::Exchange(mechanism, exchange),
+
+        self.state = if is_reauth && self.mechanism != Some(mechanism) {
+            ConnectionAuthenticationState::MechanismMismatch(mechanism)
+        } else {
+            ConnectionAuthenticationState::Exchange(mechanism, exchange)
         };
         SaslRequestDecision::Respond(response(ErrorCode::None, &supported))
     }
@@ -337,12 +343,12 @@ impl AuthSession {
         let response = |bytes: Vec<u8>| {
             SaslAuthenticateResponse::default().with_auth_bytes(Bytes::from(bytes))
         };
-        let (user, final_message, until_ms, credential_kind) = match exchange.handle_message(
-            auth_bytes,
-            &context.credentials,
-            &(context.nonce)(),
-            context.wall_ms,
-        ) {
+        let is_reauth = self.mechanism.is_some();
+
+        let nonce = (context.nonce)();
+        let step =
+            exchange.handle_message(auth_bytes, &context.credentials, &nonce, context.wall_ms);
+        let (user, final_message, until_ms, credential_kind) = match step {
             Ok(SaslStepResult::Challenge(challenge, exchange)) => {
                 self.state = ConnectionAuthenticationState::Exchange(mechanism, exchange);
                 return SaslRequestDecision::Respond(response(challenge).into());
@@ -363,41 +369,37 @@ impl AuthSession {
                 );
             }
             Err(failure) => {
-                let message = sasl_exchange::login_failure_message(
-                    mechanism,
-                    failure.error,
-                    self.mechanism.is_some(),
-                );
+                let message =
+                    sasl_exchange::login_failure_message(mechanism, failure.error, is_reauth);
                 self.record_failure(Some(mechanism), failure);
                 return reject_login(message);
             }
         };
+
         let principal = format!("User:{user}");
-        if self.mechanism.is_some() && self.client.principal != principal {
+        if is_reauth && self.client.principal != principal {
             self.record_failure(
                 Some(mechanism),
                 LoginError::PrincipalChanged.into_user_failure(&user),
             );
             let name = |principal: &str| principal.replacen(':', ".", 1);
-            let was = name(&self.client.principal);
-            let is = name(&principal);
+            let before = name(&self.client.principal);
+            let after = name(&principal);
             return reject_login(format!(
-                "Cannot change principals during re-authentication from {was}: {is}"
+                "Cannot change principals during re-authentication from {before}: {after}"
             ));
         }
+
         self.client = Arc::new(ClientPrincipalAndHost {
             principal,
             host: self.client.host.clone(),
             credential_kind,
         });
         self.mechanism = Some(mechanism);
-        let credential_ms =
-            until_ms.map(|until_ms| u64::try_from(until_ms - context.wall_ms).unwrap_or(0));
-        let max_reauth_ms = Some(context.max_reauth_ms).filter(|max_ms| *max_ms > 0);
-        let lifetime_ms =
-            credential_ms.into_iter().chain(max_reauth_ms).min().map(|ms| ms.min(LIFETIME_MAX_MS));
+        let lifetime_ms = session_lifetime_ms(context, until_ms);
         self.expires_at = lifetime_ms.map(|lifetime_ms| context.now.plus_millis(lifetime_ms));
         self.state = ConnectionAuthenticationState::Authenticated;
+
         let mut response = response(final_message);
         if version >= 1 {
             response.session_lifetime_ms =
@@ -405,6 +407,16 @@ impl AuthSession {
         }
         SaslRequestDecision::Respond(response.into())
     }
+}
+
+/// How long a login is valid: until its credential expires at the wall time `until_ms`, and at most
+/// for `connections.max.reauth.ms`. `None` if neither limits it.
+fn session_lifetime_ms(context: &AuthContext, until_ms: Option<i64>) -> Option<u64> {
+    let credential_ms =
+        until_ms.map(|until_ms| u64::try_from(until_ms - context.wall_ms).unwrap_or(0));
+    let max_reauth_ms = (context.max_reauth_ms > 0).then_some(context.max_reauth_ms);
+    let shortest_ms = credential_ms.into_iter().chain(max_reauth_ms).min()?;
+    Some(shortest_ms.min(LIFETIME_MAX_MS))
 }
 
 fn reject_login(reason: String) -> SaslRequestDecision {

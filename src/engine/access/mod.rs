@@ -126,6 +126,7 @@ impl BrokerAccessControl {
         let token = caller.token;
         let connection = caller.connection;
         let version = caller.header.version;
+
         let client = match self.sessions.get_mut(&connection) {
             // On the plain listener without restrictions nothing is looked up or allocated.
             None if !config.has_authorizer
@@ -135,59 +136,25 @@ impl BrokerAccessControl {
             }
             None => Arc::new(ClientPrincipalAndHost::anonymous(caller.header.client_host)),
             Some(session) => {
-                let now = cx.now;
-                let wall_ms = cx.wall.0;
-                let tokens =
-                    config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
-                let credentials =
-                    SaslVerificationSources { users: &image.access.users, tokens, jwt_validator };
-                let max_reauth_ms = config.access.connections_max_reauth_ms;
-                let random_nonce = &mut || config.clients.random_key.generate_nonce(cx.rng);
-                let auth_context = session.check_request(
-                    &mut AuthContext {
-                        now,
-                        wall_ms,
-                        credentials,
-                        max_reauth_ms,
-                        nonce: random_nonce,
-                    },
-                    version,
-                    &request,
-                );
-                session.take_failure_event().into_iter().for_each(|event| cx.emit(event));
-                match auth_context {
-                    SaslRequestDecision::Serve(client) => client,
-                    SaslRequestDecision::Respond(response) => {
-                        cx.respond(token, response);
-                        return None;
-                    }
-                    SaslRequestDecision::RespondAndClose(response) => {
-                        cx.respond(token, response);
-                        cx.push_effect(Effect::CloseConnection(connection));
-                        return None;
-                    }
-                    SaslRequestDecision::Close => {
-                        cx.push_effect(Effect::CloseConnection(connection));
-                        return None;
-                    }
-                }
+                check_login(cx, image, config, jwt_validator, session, &caller, &request)?
             }
         };
         caller.login = Some(Arc::clone(&client));
         if !config.has_authorizer || config.access.super_users.contains(&client.principal) {
             return Some((caller, request));
         }
+
         let last_denial = RefCell::new(None);
         let rights = Authorizer { image, config, client: &client, last_denial: Some(&last_denial) };
         let admission = rules::authorize(&mut request, &rights, version);
-        if let Some(denial) =
-            last_denial.take().filter(|_| !matches!(admission, AuthzResult::Allowed))
+        // A request can be allowed although a check has failed, because another right is enough.
+        if let Some(denial) = last_denial.take()
+            && !matches!(admission, AuthzResult::Allowed)
+            && let Some(event) = self.denials.event_unless_recent(cx.now, &client, denial)
         {
-            self.denials
-                .event_unless_recent(cx.now, &client, denial)
-                .into_iter()
-                .for_each(|event| cx.emit(event));
+            cx.emit(event);
         }
+
         let denied_parts = match admission {
             AuthzResult::Allowed => None,
             AuthzResult::Partial(denied_parts) => Some(denied_parts),
@@ -204,7 +171,8 @@ impl BrokerAccessControl {
         Some((caller, request))
     }
 
-    /// Checks the responses of a step before they are sent.
+    /// Removes from the responses of a step what their clients must not see, and adds the errors of
+    /// the denied parts of their requests.
     pub(crate) fn filter_responses(
         &mut self,
         cx: &mut Ctx,
@@ -222,68 +190,97 @@ impl BrokerAccessControl {
                         let rights =
                             Authorizer { image, config, client: &client, last_denial: None };
                         rules::filter_response(response, denied_parts, &rights, version);
-                        reports.extend(
-                            find_fetch_denial(response, &rights).map(|denial| (client, denial)),
-                        );
+                        if let Some(denial) = find_fetch_denial(response, &rights) {
+                            reports.push((client, denial));
+                        }
                     }
                 }
                 Effect::NoResponse { token } => {
-                    let pending = self.response_filters.remove(token);
-                    closing.extend(
-                        pending
-                            .filter(|pending| pending.denied_parts.is_some())
-                            .map(|one| one.connection),
-                    );
+                    // With acks=0, the client only notices that its connection is closed.
+                    if let Some(pending) = self.response_filters.remove(token)
+                        && pending.denied_parts.is_some()
+                    {
+                        closing.push(pending.connection);
+                    }
                 }
                 _ => {}
             }
         }
+
         cx.effects_mut().extend(closing.into_iter().map(Effect::CloseConnection));
         for (client, denial) in reports {
-            self.denials
-                .event_unless_recent(cx.now, &client, denial)
-                .into_iter()
-                .for_each(|event| cx.emit(event));
+            if let Some(event) = self.denials.event_unless_recent(cx.now, &client, denial) {
+                cx.emit(event);
+            }
         }
     }
+}
+
+/// Checks a request against the login state of its connection, and returns the client to handle it
+/// for. `None`: it was answered as a part of the login, or the connection will be closed.
+fn check_login(
+    cx: &mut Ctx,
+    image: &MetadataImage,
+    config: &ClusterConfig,
+    jwt_validator: Option<&jwt::JwtValidator>,
+    session: &mut AuthSession,
+    caller: &RequestContext,
+    request: &Request,
+) -> Option<Arc<ClientPrincipalAndHost>> {
+    let tokens = config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
+    let mut context = AuthContext {
+        now: cx.now,
+        wall_ms: cx.wall.0,
+        credentials: SaslVerificationSources { users: &image.access.users, tokens, jwt_validator },
+        max_reauth_ms: config.access.connections_max_reauth_ms,
+        nonce: &mut || config.clients.random_key.generate_nonce(cx.rng),
+    };
+
+    let decision = session.check_request(&mut context, caller.header.version, request);
+    if let Some(event) = session.take_failure_event() {
+        cx.emit(event);
+    }
+
+    match decision {
+        SaslRequestDecision::Serve(client) => return Some(client),
+        SaslRequestDecision::Respond(response) => cx.respond(caller.token, response),
+        SaslRequestDecision::RespondAndClose(response) => {
+            cx.respond(caller.token, response);
+            cx.push_effect(Effect::CloseConnection(caller.connection));
+        }
+        SaslRequestDecision::Close => cx.push_effect(Effect::CloseConnection(caller.connection)),
+    }
+    None
 }
 
 /// A topic that a fetch may not read. Only the response shows it, as requests omit a session's
 /// partitions.
 fn find_fetch_denial(response: &Response, rights: &Authorizer) -> Option<AclDenial> {
     let error = ErrorCode::TopicAuthorizationFailed;
-    let (name, id) = match response {
-        Response::Fetch(reply) => {
-            let topic = reply
-                .topics
-                .iter()
-                .find(|topic| topic.partitions.iter().any(|one| one.error == error))?;
-            (topic.name.as_str(), topic.id.0)
-        }
-        Response::ShareFetch(reply) => {
-            let mut topics = reply.responses.iter();
-            (
-                "",
-                topics
-                    .find(|topic| {
-                        topic.partitions.iter().any(|one| one.error_code == error.code())
-                    })?
-                    .topic_id,
-            )
-        }
-        Response::ShareAcknowledge(reply) => {
-            let mut topics = reply.responses.iter();
-            (
-                "",
-                topics
-                    .find(|topic| {
-                        topic.partitions.iter().any(|one| one.error_code == error.code())
-                    })?
-                    .topic_id,
-            )
-        }
-        _ => return None,
-    };
+    let (name, id) =
+        match response {
+            Response::Fetch(reply) => {
+                let topic = reply
+                    .topics
+                    .iter()
+                    .find(|topic| topic.partitions.iter().any(|one| one.error == error))?;
+                (topic.name.as_str(), topic.id.0)
+            }
+            Response::ShareFetch(reply) => {
+                let topic = reply.responses.iter().find(|topic| {
+                    topic.partitions.iter().any(|one| one.error_code == error.code())
+                })?;
+                ("", topic.topic_id)
+            }
+            Response::ShareAcknowledge(reply) => {
+                let topic = reply.responses.iter().find(|topic| {
+                    topic.partitions.iter().any(|one| one.error_code == error.code())
+                })?;
+                ("", topic.topic_id)
+            }
+            _ => return None,
+        };
+
     let name = rights.topic_name(name, id)?.to_owned();
     Some(AclDenial {
         operation: Operation::Read,

@@ -22,10 +22,12 @@ pub(super) fn authenticate(
     let (authorization_id, token) =
         parse_bearer_message(message).ok_or(LoginError::MalformedMessage)?;
     let jwt = Jwt::parse(token).ok_or(LoginError::MalformedToken)?;
+
     let identity = match validator {
         Some(validator) => validator.validate(&jwt, now_ms)?,
         None => validate_unsecured(&jwt, now_ms)?,
     };
+
     if !authorization_id.is_empty() && authorization_id.strip_prefix("a=") != Some(&identity.user) {
         return Err(LoginError::OtherAuthorizationId.into_user_failure(&identity.user));
     }
@@ -45,8 +47,10 @@ fn validate_unsecured(jwt: &Jwt, now_ms: i64) -> Result<OauthIdentity, LoginErro
     if jwt.header["alg"] != "none" || !jwt.signature.is_empty() {
         return Err(LoginError::SignedToken);
     }
+
     let user = jwt.claims["sub"].as_str().filter(|user| !user.trim().is_empty());
     let user = user.ok_or(LoginError::InvalidClaim("sub"))?.to_owned();
+
     let until_ms = jwt.required_time_claim_ms("exp")?;
     if until_ms <= now_ms {
         return Err(LoginError::TokenExpired);

@@ -135,43 +135,14 @@ impl SaslServerState {
             SaslServerState::Plain => authenticate_plain(message, store.users),
             SaslServerState::Scram(mechanism, hash) => {
                 let first = ScramClientFirst::parse(message).ok_or(LoginError::MalformedMessage)?;
-                let found = if first.is_token {
-                    store.token_credential(&first.user, hash, now_ms)
+                let account = if first.is_token {
+                    store
+                        .token_account(&first.user, hash, now_ms)
+                        .ok_or(LoginError::UnknownDelegationToken)?
                 } else {
-                    None
+                    store.user_account(&first.user, mechanism).ok_or(LoginError::UnknownUser)?
                 };
-                let own = store
-                    .users
-                    .get(&first.user)
-                    .and_then(|credentials| credentials.get(&mechanism));
-                let own =
-                    own.filter(|credential| credential.has_min_iterations() && !first.is_token);
-                let found = found.or_else(|| Some((first.user.clone(), own?.clone(), None)));
-                let unknown = if first.is_token {
-                    LoginError::UnknownDelegationToken
-                } else {
-                    LoginError::UnknownUser
-                };
-                let (user, credential, until_ms) = found.ok_or(unknown)?;
-                if !first.authorization_id.is_empty() && first.authorization_id != first.user {
-                    return Err(LoginError::OtherAuthorizationId.into_user_failure(&user));
-                }
-                let nonce = format!("{}{nonce}", first.nonce);
-                let salt = BASE64_STANDARD.encode(&credential.salt.0);
-                let challenge = format!("r={nonce},s={salt},i={}", credential.iterations);
-                let message = format!("{},{challenge}", first.bare);
-                let state = ScramProofVerifier {
-                    hash,
-                    user,
-                    credential,
-                    nonce,
-                    auth_message: message,
-                    until_ms,
-                };
-                Ok(SaslStepResult::Challenge(
-                    challenge.into_bytes(),
-                    SaslServerState::ScramFinal(Box::new(state)),
-                ))
+                scram_challenge(&first, account, hash, nonce)
             }
             SaslServerState::ScramFinal(state) => state.verify_proof(message),
             SaslServerState::OauthBearer => {
@@ -188,25 +159,60 @@ impl SaslServerState {
     }
 }
 
+/// What a SCRAM login is checked against.
+struct ScramAccount {
+    /// The user that the client becomes.
+    user: String,
+    credential: ScramCredential,
+    /// When a delegation token expires, in milliseconds of wall time.
+    until_ms: Option<i64>,
+}
+
 impl SaslVerificationSources<'_> {
+    /// A user with its own credential; `None` if it has no valid one for the mechanism.
+    fn user_account(&self, user: &str, mechanism: SaslMechanism) -> Option<ScramAccount> {
+        let credential = self.users.get(user)?.get(&mechanism)?;
+        if !credential.has_min_iterations() {
+            return None;
+        }
+        Some(ScramAccount { user: user.to_owned(), credential: credential.clone(), until_ms: None })
+    }
+
     /// The owner of a delegation token, the credential for its HMAC, and its expiry.
-    fn token_credential(
-        &self,
-        id: &str,
-        hash: ScramHash,
-        now_ms: i64,
-    ) -> Option<(String, ScramCredential, Option<i64>)> {
+    fn token_account(&self, id: &str, hash: ScramHash, now_ms: i64) -> Option<ScramAccount> {
         let (tokens, key) = self.tokens?;
         let token = tokens.get(id).filter(|token| !token.is_expired(now_ms))?;
-        Some((
-            token.owner_name().to_owned(),
-            token_credential(key, id, hash),
-            Some(token.expires_ms),
-        ))
+        Some(ScramAccount {
+            user: token.owner_name().to_owned(),
+            credential: token_credential(key, id, hash),
+            until_ms: Some(token.expires_ms),
+        })
     }
 }
 
-/// `[identity] NUL user NUL password`.
+/// Answers the client's first message of SCRAM with both nonces, the salt and the iterations.
+fn scram_challenge(
+    first: &ScramClientFirst,
+    account: ScramAccount,
+    hash: ScramHash,
+    server_nonce: &str,
+) -> Result<SaslStepResult, RejectedClientLogin> {
+    let ScramAccount { user, credential, until_ms } = account;
+    if !first.authorization_id.is_empty() && first.authorization_id != first.user {
+        return Err(LoginError::OtherAuthorizationId.into_user_failure(&user));
+    }
+
+    let nonce = format!("{}{server_nonce}", first.nonce);
+    let salt = BASE64_STANDARD.encode(&credential.salt.0);
+    let challenge = format!("r={nonce},s={salt},i={}", credential.iterations);
+
+    let auth_message = format!("{},{challenge}", first.bare);
+    let verifier = ScramProofVerifier { hash, user, credential, nonce, auth_message, until_ms };
+    let next_state = SaslServerState::ScramFinal(Box::new(verifier));
+    Ok(SaslStepResult::Challenge(challenge.into_bytes(), next_state))
+}
+
+/// Checks the only message of PLAIN: `[identity] NUL user NUL password`.
 fn authenticate_plain(
     message: &[u8],
     users: &ScramUsers,
@@ -220,6 +226,7 @@ fn authenticate_plain(
     if password.is_empty() {
         return Err(LoginError::EmptyPassword.into());
     }
+
     let credentials = users.get(user).ok_or(LoginError::UnknownUser)?.iter();
     let mut hashes = credentials
         .filter_map(|(mechanism, credential)| Some((mechanism.scram_hash()?, credential)));
@@ -231,6 +238,7 @@ fn authenticate_plain(
     if !authorization_id.is_empty() && authorization_id != user {
         return Err(LoginError::OtherAuthorizationId.into_user_failure(user));
     }
+
     Ok(SaslStepResult::Authenticated {
         user: user.to_owned(),
         final_message: Vec::new(),
@@ -263,6 +271,7 @@ impl ScramClientFirst {
             "" => String::new(),
             identity => unescape_name(identity.strip_prefix("a=")?)?,
         };
+
         let user = unescape_name(scram_field(bare.as_bytes(), "n")?)?;
         let nonce = scram_field(bare.as_bytes(), "r").filter(|nonce| !nonce.is_empty())?.to_owned();
         let is_token = scram_field(bare.as_bytes(), "tokenauth")
@@ -279,11 +288,13 @@ fn unescape_name(name: &str) -> Option<String> {
 }
 
 impl ScramProofVerifier {
+    /// Checks the client's final message, and answers it with the broker's own signature.
     fn verify_proof(self, message: &[u8]) -> Result<SaslStepResult, RejectedClientLogin> {
         let invalid = || LoginError::MalformedMessage.into_user_failure(&self.user);
         let text = std::str::from_utf8(message).map_err(|_| invalid())?;
-        let (without_proof, credential_kind) = text.rsplit_once(",p=").ok_or_else(invalid)?;
-        let credential_kind = BASE64_STANDARD.decode(credential_kind).map_err(|_| invalid())?;
+        let (without_proof, proof) = text.rsplit_once(",p=").ok_or_else(invalid)?;
+        let proof = BASE64_STANDARD.decode(proof).map_err(|_| invalid())?;
+
         // Only the end is compared, as in Kafka: librdkafka before 2.6.1 repeats its own nonce
         // before both.
         if !scram_field(without_proof.as_bytes(), "r")
@@ -291,10 +302,12 @@ impl ScramProofVerifier {
         {
             return Err(invalid());
         }
+
         let messages = format!("{},{without_proof}", self.auth_message);
-        if !self.credential.verify_proof(self.hash, &messages, &credential_kind) {
+        if !self.credential.verify_proof(self.hash, &messages, &proof) {
             return Err(LoginError::WrongPassword.into_user_failure(&self.user));
         }
+
         let signature = self.credential.server_signature(self.hash, &messages);
         let final_message = format!("v={}", BASE64_STANDARD.encode(signature)).into_bytes();
         let credential_kind = if self.until_ms.is_some() {

@@ -190,6 +190,8 @@ fn verify_partition(
     state.verify_partition((requested.producer_id, requested.producer_epoch), partition)
 }
 
+/// Adds partitions to the transaction at `index` of a request. Its result is set at once if nothing
+/// changes, and otherwise after the new state is written.
 fn add_to_transaction(
     txns: &mut TransactionCoordinators,
     cx: &mut Ctx,

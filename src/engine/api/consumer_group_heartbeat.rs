@@ -39,7 +39,8 @@ impl GroupRequestHandler for ConsumerGroupHeartbeatRequest {
             validate_request(context, header.version, request).err()
         };
         if let Some(api_error) = api_error {
-            return cx.respond(token, heartbeat_error_response(&api_error));
+            cx.respond(token, heartbeat_error_response(&api_error));
+            return;
         }
 
         let heartbeat = ConsumerHeartbeat {
@@ -138,6 +139,7 @@ fn validate_assignor_and_regex(
     Ok(())
 }
 
+/// Converts a request to the coordinator's types. A member without an id gets a random one.
 fn parse_heartbeat(
     cx: &mut Ctx,
     connection: ConnectionId,

@@ -26,7 +26,8 @@ impl GroupRequestHandler for DeleteGroupsRequest {
             names.iter().map(|id| DeletableGroupResult::default().with_group_id((*id).clone()));
         let response = DeleteGroupsResponse::default().with_results(results.collect());
         if response.results.is_empty() {
-            return cx.respond(token, Response::DeleteGroups(response));
+            cx.respond(token, Response::DeleteGroups(response));
+            return;
         }
 
         let number = groups.shared.register_delete_groups_request(token, response);

@@ -52,6 +52,7 @@ struct QuotaFilter<'a> {
 }
 
 impl<'a> QuotaFilter<'a> {
+    /// Reads the components of a request's filter, or returns Kafka's error for an invalid one.
     fn new(
         components: &'a [ComponentData],
         is_strict: bool,

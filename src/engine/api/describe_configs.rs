@@ -65,6 +65,7 @@ impl MetadataBackedRequestHandler for DescribeConfigsRequest {
     }
 }
 
+/// All settings of a resource as `broker` sees them, or Kafka's error for the resource.
 fn resource_config_entries(
     image: &MetadataImage,
     config: &ClusterConfig,

@@ -82,6 +82,7 @@ fn describe_node(image: &MetadataImage, voter: BrokerId) -> Node {
         .with_listeners(listener.into_iter().collect())
 }
 
+/// The leader of the metadata log, and the progress of each voter and observer.
 fn describe_metadata_partition(
     quorum: &Quorum,
     image: &MetadataImage,

@@ -52,10 +52,8 @@ impl ReplicaManagerRequest for FetchRequest {
         let RequestContext { token, connection, ref header, ref client, ref injected, .. } =
             *caller;
         if !is_valid_isolation_level(request.isolation_level) || request.max_bytes < 0 {
-            return cx.respond(
-                token,
-                Response::Fetch(error_response(request, ErrorCode::InvalidRequest)),
-            );
+            cx.respond(token, Response::Fetch(error_response(request, ErrorCode::InvalidRequest)));
+            return;
         }
 
         let source =

@@ -30,18 +30,20 @@ impl TxnCoordinatorRequestHandler for InitProducerIdRequest {
     ) {
         if (request.producer_id.0 == NO_PRODUCER) != (request.producer_epoch == NO_EPOCH) {
             // Both or neither (`KafkaApis.handleInitProducerIdRequest`).
-            return cx.respond(
+            cx.respond(
                 token,
                 init_producer_id_response(header.version, Err(ErrorCode::InvalidRequest)),
             );
+            return;
         }
 
         // A producer that is only idempotent needs no coordinator.
         let Some(id) = &request.transactional_id else {
-            return match context.producer_ids.next_id() {
+            match context.producer_ids.next_id() {
                 Some(producer_id) => send_producer_id(cx, token, producer_id),
                 None => context.producer_ids.add_waiting_request(token),
-            };
+            }
+            return;
         };
 
         let max_timeout_ms = context.env.config.transaction_max_timeout_ms;
@@ -61,6 +63,8 @@ impl TxnCoordinatorRequestHandler for InitProducerIdRequest {
     }
 }
 
+/// Gives a transactional id its next producer id and epoch, and responds after the write. If a
+/// transaction has to be aborted first, the client gets `CONCURRENT_TRANSACTIONS` and retries.
 fn init_transactional_id(
     shard: &mut TxnCoordinatorShard,
     cx: &mut Ctx,

@@ -32,7 +32,8 @@ impl GroupRequestHandler for LeaveGroupRequest {
         };
 
         if request.group_id.is_empty() {
-            return reject(cx, token, ErrorCode::InvalidGroupId);
+            reject(cx, token, ErrorCode::InvalidGroupId);
+            return;
         }
         let found =
             groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {

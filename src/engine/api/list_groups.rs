@@ -30,7 +30,8 @@ impl GroupRequestHandler for ListGroupsRequest {
         let mut response = ListGroupsResponse::default();
         if !groups.shards().all(GroupShard::is_active) {
             response.error_code = ErrorCode::CoordinatorLoadInProgress.code();
-            return cx.respond(token, Response::ListGroups(response));
+            cx.respond(token, Response::ListGroups(response));
+            return;
         }
         let classic = groups.shards().flat_map(GroupShard::visible_classic_groups).map(|group| {
             let protocol_type = group.protocol_type().map_or("", |kind| &**kind);

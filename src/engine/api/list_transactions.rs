@@ -34,6 +34,8 @@ impl TxnCoordinatorRequestHandler for ListTransactionsRequest {
     }
 }
 
+/// The transactional ids of this broker that match all filters of the request. It fails while any
+/// coordinator loads, because the list would be incomplete.
 fn list_transactions(
     txns: &TransactionCoordinators,
     now_ms: i64,

@@ -57,6 +57,8 @@ impl GroupRequestHandler for OffsetCommitRequest {
     }
 }
 
+/// Checks the member, writes the offsets of the valid partitions, and responds after the write. An
+/// error applies to the whole request, and the caller responds with it.
 fn commit_offsets(
     shard: &mut GroupShard,
     cx: &mut Ctx,
@@ -102,14 +104,14 @@ fn commit_offsets(
         let name: Arc<str> = Arc::from(found.map_or("", |found| found.name.as_str()));
         let id = found.map_or(TopicId::NONE, |found| found.id);
         for partition in &topic.partitions {
-            let checked = found.and_then(|found| {
-                match found.partitions.contains_key(&partition.partition_index) {
-                    true => {
-                        check_metadata_size(partition, context.env.config.offset_metadata_max_bytes)
-                    }
-                    false => Err(ErrorCode::UnknownTopicOrPartition),
+            let checked = match found {
+                Ok(found) if found.partitions.contains_key(&partition.partition_index) => {
+                    check_metadata_size(partition, context.env.config.offset_metadata_max_bytes)
                 }
-            });
+                Ok(_) => Err(ErrorCode::UnknownTopicOrPartition),
+                Err(unknown) => Err(unknown),
+            };
+
             if checked.is_ok() {
                 records.push(GroupRecord::Offset {
                     group: Arc::clone(group),
@@ -175,24 +177,21 @@ fn error_response(
 ) -> OffsetCommitResponse {
     let topics = request.topics.iter().map(|topic| {
         let found = resolve_offsets_topic(image, version, &topic.name);
-        OffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(
-            topic
-                .partitions
-                .iter()
-                .map(|partition| {
-                    let error = match found {
-                        Ok(found) if found.partitions.contains_key(&partition.partition_index) => {
-                            error
-                        }
-                        Ok(_) => ErrorCode::UnknownTopicOrPartition,
-                        Err(unknown) => unknown,
-                    };
-                    OffsetCommitResponsePartition::default()
-                        .with_partition_index(partition.partition_index)
-                        .with_error_code(error.code())
-                })
-                .collect(),
-        )
+        let partitions = topic.partitions.iter().map(|partition| {
+            let index = partition.partition_index;
+            let error = match found {
+                Ok(found) if found.partitions.contains_key(&index) => error,
+                Ok(_) => ErrorCode::UnknownTopicOrPartition,
+                Err(unknown) => unknown,
+            };
+            OffsetCommitResponsePartition::default()
+                .with_partition_index(index)
+                .with_error_code(error.code())
+        });
+
+        OffsetCommitResponseTopic::default()
+            .with_name(topic.name.clone())
+            .with_partitions(partitions.collect())
     });
     OffsetCommitResponse::default().with_topics(topics.collect())
 }

@@ -43,6 +43,8 @@ impl GroupRequestHandler for OffsetDeleteRequest {
     }
 }
 
+/// The tombstones for the requested offsets, and the response. The offsets of a topic that the
+/// group subscribes to stay. An error applies to the whole request.
 fn delete_offsets(
     shard: &GroupShard,
     context: &CoordinatorContext,

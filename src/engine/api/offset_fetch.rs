@@ -212,6 +212,7 @@ fn committed_offsets(
     image: Option<&CoordinatorGroupImage>,
     requested: OffsetFetchTopics,
 ) -> Vec<OffsetFetchResponseTopics> {
+    // A request without a list of topics asks for all offsets of the group.
     let Some(requested) = requested else {
         let all = image.into_iter().flat_map(|image| &image.offsets).map(|(topic, partitions)| {
             let current = partitions
@@ -225,6 +226,7 @@ fn committed_offsets(
         });
         return all.collect();
     };
+
     let mut topics = Vec::with_capacity(requested.len());
     for (name, numbers) in requested {
         let partitions = numbers.into_iter().map(|number| {

@@ -94,11 +94,12 @@ impl Broker {
         if request.cluster_id().is_some_and(|requested| requested != self.config.cluster.cluster_id)
         {
             let message = StrBytes::from_static_str("The request is for another cluster.");
-            return self.send_admin_response(
+            self.send_admin_response(
                 cx,
                 origin,
                 R::build_response(ErrorCode::InconsistentClusterId, Some(message)),
             );
+            return;
         }
 
         match request.start_change(&mut self.quorum, cx) {

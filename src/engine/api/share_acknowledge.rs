@@ -32,6 +32,8 @@ impl SharePartitionRequestHandler for ShareAcknowledgeRequest {
     }
 }
 
+/// Advances the share session, and passes the acknowledgements to their partitions. An error
+/// applies to the whole request.
 fn start_acknowledge(
     shares: &mut SharePartitionManager,
     cx: &mut Ctx,

@@ -54,6 +54,8 @@ pub(super) fn member_key(
     Ok((Arc::from(group.as_str()), Arc::from(member.as_str())))
 }
 
+/// Updates the share session and its partitions, and passes on the acknowledgements and the limits
+/// of the fetch. An error applies to the whole request.
 fn start_fetch(
     shares: &mut SharePartitionManager,
     cx: &mut Ctx,
@@ -92,13 +94,13 @@ fn start_fetch(
 
     let session = shares.update_session(cx, context, &member, epoch, caller.connection)?;
     if epoch != FINAL_EPOCH {
-        read.into_iter().for_each(|id| session.add_partition(id));
+        for id in read {
+            session.add_partition(id);
+        }
         for topic in &request.forgotten_topics_data {
-            let ids = topic
-                .partitions
-                .iter()
-                .map(|number| PartitionId::new(TopicId(topic.topic_id), *number));
-            ids.for_each(|id| session.remove_partition(id));
+            for number in &topic.partitions {
+                session.remove_partition(PartitionId::new(TopicId(topic.topic_id), *number));
+            }
         }
     }
 

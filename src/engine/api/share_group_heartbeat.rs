@@ -29,7 +29,8 @@ impl GroupRequestHandler for ShareGroupHeartbeatRequest {
             _ => validate_request(request).err(),
         };
         if let Some(api_error) = api_error {
-            return cx.respond(token, heartbeat_error_response(&api_error));
+            cx.respond(token, heartbeat_error_response(&api_error));
+            return;
         }
 
         let topics = request.subscribed_topic_names.as_ref();

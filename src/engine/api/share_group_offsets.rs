@@ -84,6 +84,8 @@ impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
     }
 }
 
+/// The partitions whose offsets are described for a group: the requested ones, or else all that
+/// have a state.
 fn resolve_group_partitions(
     groups: &mut GroupCoordinators,
     context: &CoordinatorContext,

@@ -127,6 +127,8 @@ pub(crate) fn error_response(
     build_response(api, &requests.into_iter().map(with_error).collect::<Vec<ShareStateExchange>>())
 }
 
+/// The response of one of the five APIs for the state of share partitions, with a result for each
+/// partition.
 pub(crate) fn build_response(api: ApiKey, responses: &[ShareStateExchange]) -> Response {
     match api {
         ApiKey::InitializeShareGroupState => {
@@ -174,7 +176,7 @@ pub(crate) fn build_response(api: ApiKey, responses: &[ShareStateExchange]) -> R
             m::DeleteShareGroupStateResponse::default().with_results(results).into()
         }
         _ => {
-            let module_results = results!(
+            let results = results!(
                 responses,
                 read_share_group_state_summary_response::ReadStateSummaryResult,
                 |result, state| {
@@ -191,7 +193,7 @@ pub(crate) fn build_response(api: ApiKey, responses: &[ShareStateExchange]) -> R
                     result
                 }
             );
-            m::ReadShareGroupStateSummaryResponse::default().with_results(module_results).into()
+            m::ReadShareGroupStateSummaryResponse::default().with_results(results).into()
         }
     }
 }

@@ -35,7 +35,8 @@ impl BrokerWideRequestHandler for StreamsGroupHeartbeatRequest {
                 .err(),
         };
         if let Some(api_error) = api_error {
-            return cx.respond(caller.token, heartbeat_error_response(&api_error));
+            cx.respond(caller.token, heartbeat_error_response(&api_error));
+            return;
         }
 
         let heartbeat = StreamsHeartbeat {
@@ -140,6 +141,7 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
     Ok(())
 }
 
+/// Converts a request to the coordinator's types.
 fn parse_heartbeat(
     header: &RequestHeader,
     request: &StreamsGroupHeartbeatRequest,

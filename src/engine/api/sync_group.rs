@@ -30,12 +30,14 @@ impl GroupRequestHandler for SyncGroupRequest {
             cx.respond(token, sync_response(header.version, error, None, None, Bytes::new()))
         };
         if request.group_id.is_empty() {
-            return reject(cx, ErrorCode::InvalidGroupId);
+            reject(cx, ErrorCode::InvalidGroupId);
+            return;
         }
         if header.version >= PROTOCOLS_FROM
             && (request.protocol_type.is_none() || request.protocol_name.is_none())
         {
-            return reject(cx, ErrorCode::InconsistentGroupProtocol);
+            reject(cx, ErrorCode::InconsistentGroupProtocol);
+            return;
         }
 
         let sync = SyncGroupParams {

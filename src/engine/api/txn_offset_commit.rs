@@ -113,6 +113,8 @@ fn map_verification_error(error: ErrorCode, version: i16) -> ErrorCode {
     }
 }
 
+/// Checks the member and the verification, writes the offsets as a part of the producer's
+/// transaction, and responds after the write. An error applies to the whole request.
 fn commit_offsets(
     shard: &mut GroupShard,
     cx: &mut Ctx,

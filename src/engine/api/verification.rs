@@ -32,7 +32,8 @@ impl Broker {
     ) {
         // The requests of a connection keep their order.
         if let Some(queued) = self.verifications.queued.get_mut(&deferred.caller.connection) {
-            return queued.push_back(deferred);
+            queued.push_back(deferred);
+            return;
         }
 
         let version = deferred.caller.header.version;
@@ -85,6 +86,8 @@ impl Broker {
         self.send_verification(cx, number);
     }
 
+    /// Asks the transaction's coordinator, on this broker or another, to verify or add the
+    /// partitions of a pending verification.
     fn send_verification(&mut self, cx: &mut Ctx, number: u64) {
         let Some(pending) = self.verifications.pending.get(&number) else { return };
         let verification = &pending.verification;

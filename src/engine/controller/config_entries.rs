@@ -52,7 +52,7 @@ impl ConfigEntry {
 
         let effective = layers.first();
         let is_sensitive = def.kind == ConfigType::Password;
-        let redact = |value: Option<String>| value.filter(|_| !is_sensitive);
+        let redact = |value: Option<String>| if is_sensitive { None } else { value };
         ConfigEntry {
             name: def.name.to_owned(),
             value: redact(effective.and_then(ConfigLayerValue::scaled_value)),

@@ -530,7 +530,11 @@ fn leader_throttle(
     broker: Option<BrokerId>,
     replicas: &str,
 ) -> Option<LeaderThrottle> {
-    let broker = broker.filter(|_| !replicas.is_empty())?;
+    let broker = broker?;
+    if replicas.is_empty() {
+        return None;
+    }
+
     let rate = effective_broker_config_value(
         image,
         cluster,

@@ -256,7 +256,7 @@ impl<'a> ControllerDecisionBuilder<'a> {
                 last_reason = Some(reason);
             }
         }
-        let election = last_reason.filter(|_| has_new_leader);
+        let election = if has_new_leader { last_reason } else { None };
         self.records.truncate(first_record);
         self.record_change(
             id,

@@ -67,6 +67,7 @@ impl ControllerHarness {
         let config = ClusterConfig::for_timing(Timing::Lab, "test", brokers);
         let mut rng = Prng::new(7);
         let now = Instant::from_millis(1);
+
         let mut env = ControllerDecisionContext {
             now,
             wall_ms: 0,
@@ -77,6 +78,7 @@ impl ControllerHarness {
             high_watermark: 0,
         };
         let (controller, decision) = Controller::activate(MetadataImage::default(), &mut env);
+
         let last_decision = ControllerDecision::default();
         let principal = "User:app".to_owned();
         let mut harness = ControllerHarness {
@@ -348,6 +350,7 @@ impl ControllerHarness {
             .with_num_partitions(-1)
             .with_replication_factor(-1)
             .with_assignments(assignments.collect());
+
         let request = CreateTopicsRequest::default().with_topics(vec![topic]);
         match self.send_admin_request(ApiKey::CreateTopics, &request) {
             Response::CreateTopics(response) => {

@@ -135,9 +135,9 @@ impl LeaderAndIsrSweep {
                 self.resume_at,
                 |partition| partition.leader.is_none(),
                 |draft, id, rules| {
-                    _ = draft.change_partition(id, rules, |change| {
+                    draft.change_partition(id, rules, |change| {
                         change.election = LeaderElectionType::InSync
-                    })
+                    });
                 },
             ),
             BulkPartitionChangeCause::UncleanElection => draft.change_partition_batch(

@@ -248,7 +248,9 @@ impl Controller {
         let mut response = request.decide_response(&mut context);
 
         let throttle_ms = i32::try_from(context.mutation_budget.throttle_ms).unwrap_or(i32::MAX);
-        if let Some(field) = response.throttle_ms().filter(|_| throttle_ms > 0) {
+        if let Some(field) = response.throttle_ms()
+            && throttle_ms > 0
+        {
             *field = throttle_ms;
         }
 

@@ -388,9 +388,10 @@ impl<'a> PartitionChangeBuilder<'a> {
             return Vec::new();
         }
 
-        let led_last = self.before.leader.filter(|_| self.isr.is_empty());
-        let mut last_known =
-            led_last.map_or_else(|| self.before.last_known_elr.clone(), |leader| vec![leader]);
+        let mut last_known = match self.before.leader {
+            Some(last_leader) if self.isr.is_empty() => vec![last_leader],
+            _ => self.before.last_known_elr.clone(),
+        };
         last_known
             .retain(|replica| self.replicas.contains(replica) && !self.wiped.contains(replica));
         last_known

@@ -121,7 +121,9 @@ pub fn align_timeouts(
 
         let interval_ms = get_number(config, interval);
         let timeout_ms = get_number(config, timeout);
-        if let Some(consequence) = consequence.filter(|_| interval_ms >= timeout_ms) {
+        if let Some(consequence) = consequence
+            && interval_ms >= timeout_ms
+        {
             return Err(StaticConfigError::Contradiction(format!(
                 "{interval} ({interval_ms}) must be less than {timeout} ({timeout_ms}): \
                  {consequence}"

@@ -78,6 +78,7 @@ impl Broker {
         let is_due = |wake: Option<Wake>| wake.is_some_and(|wake| wake.at <= now);
         let groups_due = is_due(self.groups.next_wake());
         let txns_due = is_due(self.txns.next_wake());
+
         if groups_due {
             self.with_group_coordinators(cx, |groups, cx, context| groups.on_wake(cx, context));
         }
@@ -106,8 +107,10 @@ impl Broker {
                     states.on_partitions_changed(cx, context, &changed)
                 });
             }
-            let is_any = self.send_transaction_messages(cx) | self.finish_share_step(cx);
-            if !is_any && !self.replicas.has_coordinator_changes() {
+
+            let has_txn_work = self.send_transaction_messages(cx);
+            let has_share_work = self.finish_share_step(cx);
+            if !has_txn_work && !has_share_work && !self.replicas.has_coordinator_changes() {
                 return;
             }
         }

@@ -83,8 +83,8 @@ impl<'a> CoordinatorRecordFieldReader<'a> {
     }
 
     /// A length; `None` for null.
-    fn read_length(&mut self, narrow: bool) -> Result<Option<usize>, CoordinatorDecodeError> {
-        let length = match (self.is_flexible, narrow) {
+    fn read_length(&mut self, is_string: bool) -> Result<Option<usize>, CoordinatorDecodeError> {
+        let length = match (self.is_flexible, is_string) {
             (true, _) => i64::from(self.read_varint()?) - 1,
             (false, true) => i64::from(self.read_i16()?),
             (false, false) => i64::from(self.read_i32()?),

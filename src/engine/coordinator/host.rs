@@ -137,22 +137,25 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
         for &id in changed {
             let is_ours =
                 context.env.image.topics.get(&id.topic).is_some_and(|topic| topic.name == C::TOPIC);
-            let log = context.replicas.leader_log_info(id).filter(|_| is_ours);
-            // If a new topic has the same name, its coordinator replaces the old one.
-            let existing = self.shards.get(&id.partition).map(|shard| shard.partition().id());
-            if existing.is_some_and(|existing| (existing == id) != log.is_some()) {
-                self.unload(cx, id.partition);
+            let log = if is_ours { context.replicas.leader_log_info(id) } else { None };
+
+            if let Some(existing) = self.shards.get(&id.partition) {
+                let is_same_topic = existing.partition().id() == id;
+                let has_lost_leadership = is_same_topic && log.is_none();
+                // If a new topic has the same name, its coordinator replaces the old one.
+                let is_replaced = !is_same_topic && log.is_some();
+                if has_lost_leadership || is_replaced {
+                    self.unload(cx, id.partition);
+                }
             }
+
             let Some(log) = log else { continue };
-            let begin = || {
-                C::new(
-                    cx,
-                    context,
-                    CoordinatorPartition::new(cx, id, log.leader_epoch, log.log_start),
-                )
-            };
-            let shard = self.shards.entry(id.partition).or_insert_with(begin);
+            let shard = self.shards.entry(id.partition).or_insert_with(|| {
+                let partition = CoordinatorPartition::new(cx, id, log.leader_epoch, log.log_start);
+                C::new(cx, context, partition)
+            });
             shard.partition_mut().set_leader_epoch(log.leader_epoch);
+
             partition::load_next_chunk(shard, cx, context);
             partition::complete_committed_writes(shard, cx, context, log.high_watermark);
             self.flush_shard(cx, context, id.partition);
@@ -172,6 +175,7 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
             self.timers.set(&number, None);
             let Some(shard) = self.shards.get_mut(&number) else { continue };
             partition::run_shard_timers(shard, cx, context);
+
             let is_loading = !shard.partition().is_loaded();
             self.flush_shard(cx, context, number);
             if is_loading {

@@ -143,18 +143,19 @@ pub(super) fn next_shard_timer<C: CoordinatorShard>(
     }
 }
 
-/// Reads the next part of the log.
+/// Replays the next part of the log, and activates the coordinator at the log's end. A read that
+/// fails is repeated after a pause.
 pub(super) fn load_next_chunk<C: CoordinatorShard>(
     coordinator: &mut C,
     cx: &mut Ctx,
     context: &mut CoordinatorContext,
 ) {
-    let (id, ShardLoadState::Loading { from, .. }) =
-        (coordinator.partition().id, coordinator.partition().load_state)
-    else {
+    let id = coordinator.partition().id;
+    let ShardLoadState::Loading { from, .. } = coordinator.partition().load_state else {
         return;
     };
     let Some(log) = context.replicas.leader_log_info(id) else { return };
+
     let mut next = from.max(log.log_start);
     let mut resume_at = cx.now;
     match context.replicas.read_as_coordinator(cx, id, next, LOAD_CHUNK_BYTES) {
@@ -175,6 +176,7 @@ pub(super) fn load_next_chunk<C: CoordinatorShard>(
         }
         Err(_) => resume_at = cx.now.plus_millis(LOAD_RETRY_MS),
     }
+
     coordinator.partition_mut().load_state = ShardLoadState::Loading { from: next, at: resume_at };
     coordinator.commit_up_to(cx, log.high_watermark);
     if next >= log.log_end {
@@ -222,6 +224,7 @@ pub(super) fn run_shard_timers<C: CoordinatorShard>(
             coordinator.on_due(cx, context);
         }
     }
+
     if coordinator.partition().is_loaded()
         && let Some(log) = context.replicas.leader_log_info(coordinator.partition().id)
     {

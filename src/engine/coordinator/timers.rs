@@ -23,6 +23,7 @@ impl<K: Ord + Clone> TimerQueue<K> {
         if deadline == before {
             return;
         }
+
         if let Some(at) = before {
             self.order.remove(&(at, key.clone()));
             self.set.remove(key);

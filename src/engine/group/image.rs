@@ -131,7 +131,9 @@ impl GroupShardImage {
     pub fn apply_change(&mut self, change: &GroupImageChange) {
         match change {
             GroupImageChange::Plain(records) => {
-                records.iter().for_each(|record| self.apply_record(record))
+                for record in records {
+                    self.apply_record(record);
+                }
             }
             GroupImageChange::InTransaction { producer_id, end, records } => {
                 let pending = self.txn_offsets.entry(*producer_id).or_default();
@@ -153,12 +155,15 @@ impl GroupShardImage {
             }
             GroupImageChange::TransactionEnded { producer_id, commits } => {
                 let ended = self.txn_offsets.remove(producer_id).unwrap_or_default();
-                for (key, offset) in
-                    ended.into_iter().filter(|(_, offset)| *commits && !offset.is_superseded)
-                {
+                if !*commits {
+                    return;
+                }
+
+                for (key, offset) in ended.into_iter().filter(|(_, offset)| !offset.is_superseded) {
                     // Transactions do not end in the order in which they committed offsets.
                     self.supersede_txn_offsets(&key, offset.end);
-                    self.put_offset(&key.0, &key.1, key.2, offset.value);
+                    let (group, topic, partition) = key;
+                    self.put_offset(&group, &topic, partition, offset.value);
                 }
             }
         }

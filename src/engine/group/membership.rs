@@ -200,7 +200,8 @@ impl GroupShard {
         };
 
         if let Some(kind) = kind {
-            return self.remove_members_of_kind(cx, context, kind, id, &members, &cause);
+            self.remove_members_of_kind(cx, context, kind, id, &members, &cause);
+            return;
         }
         self.with_classic_group(cx, context, id, |group, env, out| {
             for member in &members {

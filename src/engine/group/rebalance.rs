@@ -44,21 +44,26 @@ impl ClassicGroup {
 
         if !self.has_capacity_for(&join.member, env.config.group_max_size) {
             self.take_member(&join.member);
-            return reject(out, "", ErrorCode::GroupMaxSizeReached);
+            reject(out, "", ErrorCode::GroupMaxSizeReached);
+            return;
         }
         if !self.supports_protocols(&join.protocol_type, &join.protocols) {
-            return reject(out, &join.member, ErrorCode::InconsistentGroupProtocol);
+            reject(out, &join.member, ErrorCode::InconsistentGroupProtocol);
+            return;
         }
 
         if join.member.is_empty() {
-            return self.join_new_member(env, &join, out);
+            self.join_new_member(env, &join, out);
+            return;
         }
         if self.pending_members.contains_key(&join.member) {
             let id = Arc::clone(&join.member);
-            return self.add_member_and_rebalance(env, &id, &join, out);
+            self.add_member_and_rebalance(env, &id, &join, out);
+            return;
         }
         if let Err(error) = self.check_member(&join.member, join.instance.as_deref()) {
-            return reject(out, &join.member, error);
+            reject(out, &join.member, error);
+            return;
         }
         self.rejoin(env, &join, out);
     }

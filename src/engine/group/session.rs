@@ -47,7 +47,8 @@ impl ClassicGroup {
             .check_member(&sync.member, sync.instance.as_deref())
             .and_then(|()| self.check_sync(&sync));
         if let Err(error) = checked {
-            return reject_sync(request, error, out);
+            reject_sync(request, error, out);
+            return;
         }
 
         match self.state {
@@ -292,6 +293,7 @@ impl ClassicGroup {
             if *due_at > env.now {
                 break;
             }
+
             let (_, due) = self.timers.pop_first().expect("just seen");
             match due {
                 ClassicGroupTimer::InitialDelay => {
@@ -318,7 +320,8 @@ impl ClassicGroup {
         out: &mut GroupOperationResult,
     ) {
         if self.pending_members.remove(id).is_some() {
-            return self.maybe_complete_join(env, out);
+            self.maybe_complete_join(env, out);
+            return;
         }
         let Some(member) = self.members.get_mut(id) else { return };
         member.expires_at = None;

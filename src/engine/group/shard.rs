@@ -115,8 +115,9 @@ impl GroupShard {
     /// A classic group as it is listed and described. A group that changes its protocol has the
     /// former one until that change is committed, so it is neither missing nor listed twice.
     pub(crate) fn visible_classic_group(&self, id: &str) -> Option<&ClassicGroup> {
-        let group = self.classic_groups.get(id).or_else(|| self.removed_classic_groups.get(id));
-        group.filter(|_| self.committed.group(id).is_none_or(CoordinatorGroupImage::is_classic))
+        let group = self.classic_groups.get(id).or_else(|| self.removed_classic_groups.get(id))?;
+        let is_classic = self.committed.group(id).is_none_or(CoordinatorGroupImage::is_classic);
+        is_classic.then_some(group)
     }
 
     /// All groups that [`GroupShard::visible_classic_group`] returns.
@@ -478,7 +479,8 @@ impl GroupShard {
         join: JoinGroupParams,
     ) {
         if self.consumer_group(id).is_some_and(|image| image.member_count() > 0) {
-            return self.on_classic_join(cx, context, id, &join);
+            self.on_classic_join(cx, context, id, &join);
+            return;
         }
         if self.streams_group(id).is_some_and(|image| image.members().len() > 0) {
             let rejection = responses::join_error_response(
@@ -486,7 +488,8 @@ impl GroupShard {
                 &join.member,
                 ErrorCode::InconsistentGroupProtocol,
             );
-            return cx.respond(join.request.token, rejection);
+            cx.respond(join.request.token, rejection);
+            return;
         }
 
         if !self.classic_groups.contains_key(id) {
@@ -498,17 +501,22 @@ impl GroupShard {
                 let mut records = self.consumer_group_tombstones(id);
                 records.extend(self.streams_group_tombstones(id));
                 records.push(group.to_record(&BTreeMap::new()));
-                self.append(cx, context, records, None)
-                    .map(|_| self.classic_groups.insert(Arc::clone(id), group))
-                    .map_err(map_write_error)
+                match self.append(cx, context, records, None) {
+                    Ok(_) => {
+                        self.classic_groups.insert(Arc::clone(id), group);
+                        Ok(())
+                    }
+                    Err(error) => Err(map_write_error(error)),
+                }
             } else {
                 Err(ErrorCode::UnknownMemberId)
             };
             if let Err(error) = rejection {
-                return cx.respond(
+                cx.respond(
                     join.request.token,
                     responses::join_error_response(join.request, &join.member, error),
                 );
+                return;
             }
         }
 
@@ -524,7 +532,7 @@ impl GroupShard {
         (request, index): (u64, usize),
     ) {
         if self.shares.contains_key(id) {
-            return match self.check_share_group_empty(id) {
+            match self.check_share_group_empty(id) {
                 Ok(()) => {
                     let kind = ShareStateOperationPurpose::DeleteGroup {
                         group: Arc::clone(id),
@@ -533,7 +541,8 @@ impl GroupShard {
                     self.delete_share_states(cx, context, id, |_| true, kind);
                 }
                 Err(error) => self.deletion_results.push((request, index, error)),
-            };
+            }
+            return;
         }
 
         let is_empty = match (self.classic_groups.get(id), self.consumer_group(id)) {
@@ -547,7 +556,8 @@ impl GroupShard {
             Some(true) => None,
         };
         if let Some(error) = rejection {
-            return self.deletion_results.push((request, index, error));
+            self.deletion_results.push((request, index, error));
+            return;
         }
 
         let image = self.appended.group(id);
@@ -636,6 +646,7 @@ impl GroupShard {
         }
     }
 
+    /// Writes the tombstones for what has expired after `offsets.retention.minutes`.
     fn expire_offsets(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         let minutes =
             i64::try_from(context.env.config.offsets_retention_minutes).unwrap_or(i64::MAX);

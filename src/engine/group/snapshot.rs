@@ -171,6 +171,8 @@ fn named_partitions(metadata: &MetadataImage, partitions: &PartitionSet) -> Vec<
     all
 }
 
+/// A share group in the form that all groups have. It has no offsets, and its members have nothing
+/// to reconcile.
 fn share_snapshot(
     shard: &GroupShard,
     id: &Arc<str>,
@@ -235,6 +237,7 @@ fn share_snapshot(
     }
 }
 
+/// A consumer group (KIP-848) in the form that all groups have, with the nearest classic state.
 fn consumer_snapshot(
     shard: &GroupShard,
     id: &Arc<str>,
@@ -312,6 +315,8 @@ fn consumer_snapshot(
     }
 }
 
+/// A Streams group in the form that all groups have. Its members own the partitions of their active
+/// tasks.
 fn streams_snapshot(
     shard: &GroupShard,
     id: &Arc<str>,

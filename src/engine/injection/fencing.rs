@@ -30,12 +30,14 @@ pub(super) fn producers_to_fence(request: &Request, error: ErrorCode) -> Vec<Fen
     if !matches!(error, ProducerFenced | InvalidProducerEpoch) {
         return Vec::new();
     }
+
     let fence = |id: &str, producer_id, producer_epoch| FenceProducerRequest {
         transactional_id: Arc::from(id),
         producer_id,
         producer_epoch,
         has_successor: error == ProducerFenced,
     };
+
     let producer = match request {
         Request::Produce(request) => request.transactional_id.as_ref().and_then(|id| {
             let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
@@ -47,28 +49,31 @@ pub(super) fn producers_to_fence(request: &Request, error: ErrorCode) -> Vec<Fen
         Request::AddPartitionsToTxn(request) if !request.transactions.is_empty() => {
             let transactions = request.transactions.iter();
             return transactions
-                .map(|it| fence(&it.transactional_id, it.producer_id.0, it.producer_epoch))
+                .map(|txn| fence(&txn.transactional_id, txn.producer_id.0, txn.producer_epoch))
                 .collect();
         }
-        Request::AddPartitionsToTxn(it) => Some(fence(
-            &it.v3_and_below_transactional_id,
-            it.v3_and_below_producer_id.0,
-            it.v3_and_below_producer_epoch,
+        Request::AddPartitionsToTxn(request) => Some(fence(
+            &request.v3_and_below_transactional_id,
+            request.v3_and_below_producer_id.0,
+            request.v3_and_below_producer_epoch,
         )),
-        Request::InitProducerId(it) => {
-            it.transactional_id.as_ref().map(|id| fence(id, it.producer_id.0, it.producer_epoch))
+        Request::InitProducerId(request) => request
+            .transactional_id
+            .as_ref()
+            .map(|id| fence(id, request.producer_id.0, request.producer_epoch)),
+        Request::AddOffsetsToTxn(request) => {
+            Some(fence(&request.transactional_id, request.producer_id.0, request.producer_epoch))
         }
-        Request::AddOffsetsToTxn(it) => {
-            Some(fence(&it.transactional_id, it.producer_id.0, it.producer_epoch))
+        Request::TxnOffsetCommit(request) => {
+            Some(fence(&request.transactional_id, request.producer_id.0, request.producer_epoch))
         }
-        Request::TxnOffsetCommit(it) => {
-            Some(fence(&it.transactional_id, it.producer_id.0, it.producer_epoch))
-        }
-        Request::EndTxn(it) => {
-            Some(fence(&it.transactional_id, it.producer_id.0, it.producer_epoch))
+        Request::EndTxn(request) => {
+            Some(fence(&request.transactional_id, request.producer_id.0, request.producer_epoch))
         }
         _ => None,
     };
+
+    // A producer that has no id yet cannot be fenced.
     producer.into_iter().filter(|producer| producer.producer_id >= 0).collect()
 }
 
@@ -123,13 +128,17 @@ impl Broker {
         self.continue_fence(cx, caller.token);
     }
 
+    /// Asks the coordinator to fence the next producer of a request. Sends the request's response
+    /// if no producer is left, or the attempts have ended.
     fn continue_fence(&mut self, cx: &mut Ctx, token: RequestToken) {
         let Some(fence) = self.fences.0.get_mut(&token) else { return };
         fence.retry_at = None;
+
         // Without the topic, no transactional id exists.
         let may_succeed =
             cx.now < fence.retry_until && self.image.topic_ids.contains_key(TRANSACTIONS_TOPIC);
-        let Some(request) = fence.producers.last().filter(|_| may_succeed).cloned() else {
+        let next = if may_succeed { fence.producers.last().cloned() } else { None };
+        let Some(request) = next else {
             if let Some((_, response)) =
                 self.fences.0.remove(&token).and_then(|fence| fence.response)
             {
@@ -137,6 +146,7 @@ impl Broker {
             }
             return;
         };
+
         match coordinator_of(&self.image, &request.transactional_id) {
             Some(coordinator) if coordinator != self.config.broker => {
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms.min(RETRY_MAX_MS / 3);
@@ -150,7 +160,7 @@ impl Broker {
                 );
             }
             _ => {
-                let is_fenced = self.fence_producer(cx, &request).is_none();
+                let is_fenced = self.fence_producer(cx, &request) == ErrorCode::None;
                 self.on_fence_result(cx, token, is_fenced);
             }
         }
@@ -172,9 +182,12 @@ impl Broker {
 
     pub(crate) fn on_fence_result(&mut self, cx: &Ctx, token: RequestToken, is_fenced: bool) {
         let Some(fence) = self.fences.0.get_mut(&token) else { return };
-        fence.producers.pop_if(|_| is_fenced);
-        fence.retry_at =
-            Some(if is_fenced { cx.now.just_after() } else { cx.now.plus_millis(RETRY_MS) });
+        if is_fenced {
+            fence.producers.pop();
+            fence.retry_at = Some(cx.now.just_after());
+        } else {
+            fence.retry_at = Some(cx.now.plus_millis(RETRY_MS));
+        }
     }
 
     pub(crate) fn continue_due_fences(&mut self, cx: &mut Ctx) {

@@ -77,6 +77,7 @@ impl InjectedError {
         let image = &*broker.image;
         let matches = |name: &str, id| self.matches_topic(image, name, id);
         let named = |name: &str| matches(name, Uuid::nil());
+
         match request {
             Request::Produce(request) => {
                 request.topic_data.iter().any(|topic| matches(&topic.name, topic.topic_id))
@@ -194,9 +195,12 @@ impl Broker {
         if let Request::OffsetFetch(_) = request {
             self.topic_errors.add_for_offset_fetch(caller, injected);
         }
+
+        // The error leaves the state that it stands for in Kafka.
         self.end_missing_session(cx, caller, &request, injected.error);
         let changes_group = self.change_groups_for_error(cx, &request, injected);
         let fenced = fencing::producers_to_fence(&request, injected.error);
+
         // An error about the member or the producer cannot spare a topic.
         let for_all_topics = InjectedError { error: injected.error, topic: None };
         let injected = if changes_group || !fenced.is_empty() { &for_all_topics } else { injected };
@@ -208,11 +212,13 @@ impl Broker {
             Some(failed) => Some(failed),
             None => injected.fail_request(&request, caller.header.version, &self.image),
         };
+
         let Some(response) = response else { return Some(request) };
         self.fence_then_respond(cx, caller, fenced, response);
         None
     }
 
+    /// Responds to a Metadata request with the error in each topic that it applies to.
     fn fail_metadata(
         &mut self,
         cx: &mut Ctx,
@@ -223,9 +229,10 @@ impl Broker {
         let image = &*self.image;
         let code = injected.error.code();
         if injected.is_rebootstrap(caller.header.version) {
-            return cx
-                .respond(caller.token, wire::MetadataResponse::default().with_error_code(code));
+            cx.respond(caller.token, wire::MetadataResponse::default().with_error_code(code));
+            return;
         }
+
         let mut response =
             metadata::build_response(&self.metadata_context(), &caller.header, &request);
         if let Response::Metadata(response) = &mut response {
@@ -243,12 +250,13 @@ impl Broker {
                 }
             }
         }
-        // Kafka returns these two while it creates a topic.
-        if !matches!(
+
+        // Kafka returns these two errors while it creates a topic. Any other prevents the creation.
+        let allows_creation = matches!(
             injected.error,
             ErrorCode::UnknownTopicOrPartition | ErrorCode::LeaderNotAvailable
-        ) && let Some(topics) = &mut request.topics
-        {
+        );
+        if !allows_creation && let Some(topics) = &mut request.topics {
             topics.retain(|topic| !injected.matches_metadata_topic(image, topic));
         }
         self.auto_create_topics(cx, &caller.header, &request);
@@ -265,7 +273,8 @@ impl Broker {
     ) {
         let member = match (request, error) {
             (Request::Fetch(request), ErrorCode::FetchSessionIdNotFound) => {
-                return self.replicas.close_own_session(request.session_id, caller.client.as_ref());
+                self.replicas.close_own_session(request.session_id, caller.client.as_ref());
+                return;
             }
             (Request::ShareFetch(request), ErrorCode::ShareSessionNotFound) => {
                 (&request.group_id, &request.member_id)
@@ -275,6 +284,7 @@ impl Broker {
             }
             _ => return,
         };
+
         if let (Some(group), Some(member)) = member {
             let key = (Arc::from(group.as_str()), Arc::from(member.as_str()));
             self.with_share_partition_manager(cx, |shares, cx, context| {
@@ -294,6 +304,7 @@ impl Broker {
         if !injected.removes_member() && !injected.starts_rebalance() {
             return false;
         }
+
         let members = named_members(request);
         for (group, member) in &members {
             let evicted = injected.removes_member().then(|| Arc::from(*member));

@@ -123,6 +123,7 @@ impl InjectedError {
     ) -> Option<Response> {
         let code = self.error.code();
         let named = |name: &str| self.matches_topic(image, name, Uuid::nil());
+
         // Each topic gets its name, and each partition its index and the error.
         macro_rules! fail_topics {
             ($request:ident, $response:ident, $topic:ident, $partition:ident) => {{
@@ -144,6 +145,7 @@ impl InjectedError {
                 wire::$response::default().with_topics(topics.collect()).into()
             }};
         }
+
         Some(match request {
             Request::Produce(request) => self.fail_produce(request, image).into(),
             Request::ListOffsets(request) => {
@@ -180,9 +182,10 @@ impl InjectedError {
         let failed = PartitionProduceResponse::default()
             .with_error_code(self.error.code())
             .with_base_offset(-1);
-        let topics = self.take_topics(&mut request.topic_data, |it| {
-            self.matches_topic(image, &it.name, it.topic_id)
+        let topics = self.take_topics(&mut request.topic_data, |topic| {
+            self.matches_topic(image, &topic.name, topic.topic_id)
         });
+
         let topics = topics.into_iter().map(|topic| {
             let partitions = topic
                 .partition_data
@@ -211,6 +214,7 @@ impl InjectedError {
             } else {
                 txn_error_for_version(self.error, version)
             };
+
             let failed = AddPartitionsToTxnPartitionResult::default()
                 .with_partition_error_code(error.code());
             let partitions =
@@ -218,6 +222,7 @@ impl InjectedError {
             let result = AddPartitionsToTxnTopicResult::default().with_name(topic.name.clone());
             result.with_results_by_partition(partitions.collect())
         };
+
         let transactions = request.transactions.iter().map(|transaction| {
             AddPartitionsToTxnResult::default()
                 .with_transactional_id(transaction.transactional_id.clone())
@@ -240,12 +245,14 @@ impl InjectedError {
         if self.is_left_to_handler(request, version) {
             return None;
         }
+
         let error_code = self.error.code();
         macro_rules! failed {
             ($response:ident) => {
                 wire::$response::default().with_error_code(error_code)
             };
         }
+
         Some(match request {
             Request::Fetch(_) => ClientFetchResponse::from_error(self.error).into(),
             Request::OffsetFetch(_) if version < OFFSET_FETCH_GROUPS_FROM => {
@@ -333,6 +340,7 @@ fn merge_produce_errors(response: &mut wire::ProduceResponse, failed: wire::Prod
             response.responses.push(topic);
             continue;
         };
+
         for (partition, failed) in
             handled.partition_responses.iter_mut().zip(topic.partition_responses)
         {
@@ -366,6 +374,7 @@ fn replace_topics<T>(topics: &mut Vec<T>, failed: Vec<T>, is_same: impl Fn(&T, &
     topics.extend(failed);
 }
 
+/// Puts the injected errors of `failed` into the response of the request's handler.
 fn merge_errors(response: &mut Response, failed: Response) {
     match (response, failed) {
         (Response::Produce(response), Response::Produce(failed)) => {
@@ -422,6 +431,7 @@ impl PendingTopicErrors {
         if self.0.is_empty() {
             return;
         }
+
         let mut closing = Vec::new();
         for effect in cx.effects_mut() {
             match effect {
@@ -431,11 +441,14 @@ impl PendingTopicErrors {
                     }
                 }
                 Effect::NoResponse { token } => {
-                    closing.extend(self.0.remove(token).map(|(connection, _)| connection))
+                    if let Some((connection, _)) = self.0.remove(token) {
+                        closing.push(connection);
+                    }
                 }
                 _ => {}
             }
         }
+
         cx.effects_mut().extend(closing.into_iter().map(Effect::CloseConnection));
     }
 

@@ -212,11 +212,10 @@ impl ProducerStateManager {
     /// is then rebuilt from the log. So only committed batches replace earlier ones. (Kafka reads a
     /// snapshot of the state instead.)
     pub(super) fn is_last_batch_of_producer(&self, header: &BatchHeader, committed: i64) -> bool {
-        let Some(producer) =
-            self.producers.get(&header.producer_id).filter(|_| header.has_producer_id())
-        else {
+        if !header.has_producer_id() {
             return false;
-        };
+        }
+        let Some(producer) = self.producers.get(&header.producer_id) else { return false };
         if producer.batches.is_empty() {
             return header.is_control() && header.producer_epoch == producer.epoch;
         }

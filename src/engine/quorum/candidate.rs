@@ -83,7 +83,8 @@ impl Quorum {
         assert!(self.is_voter, "only voters stand");
         // A sole voter gets no response that could complete its pre-vote.
         if self.voters.majority_size() == 1 || cx.has_mutant(Mutant::NoPreVote) {
-            return self.become_candidate(cx, reason);
+            self.become_candidate(cx, reason);
+            return;
         }
 
         let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
@@ -408,6 +409,9 @@ impl Quorum {
 
         let already_decided =
             has_leader.or(self.election.voted_for.map(|key| VoteRejection::VotedFor(key.broker)));
-        already_decided.filter(|_| !cx.has_mutant(Mutant::TwoVotesInAnEpoch)).or(log_behind)
+        if already_decided.is_some() && !cx.has_mutant(Mutant::TwoVotesInAnEpoch) {
+            return already_decided;
+        }
+        log_behind
     }
 }

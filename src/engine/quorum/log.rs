@@ -237,7 +237,10 @@ impl MetadataLog {
 
         // The record before the log's start is in a snapshot, whose epoch is the first entry.
         let is_in_snapshot = offset <= self.start && self.start > 0;
-        self.epochs.first().filter(|_| is_in_snapshot).map_or(0, |entry| entry.epoch)
+        match self.epochs.first() {
+            Some(entry) if is_in_snapshot => entry.epoch,
+            _ => 0,
+        }
     }
 
     /// The end of the largest epoch not above the requested one.

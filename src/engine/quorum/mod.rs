@@ -628,7 +628,11 @@ impl Quorum {
             return;
         }
 
-        let Some(leader) = leader.filter(|_| epoch == self.epoch()) else { return };
+        let Some(leader) = leader else { return };
+        if epoch < self.epoch() {
+            return;
+        }
+
         let is_known = self.election.leader == Some(leader);
         match &self.role {
             QuorumRoleState::Leader(_)

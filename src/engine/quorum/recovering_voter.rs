@@ -79,7 +79,7 @@ impl RecoveringVoter {
             repairs: Vec::new(),
             is_reported: true,
         });
-        let unrecorded = unreadable.or(everything.filter(|_| !is_recorded));
+        let unrecorded = if is_recorded { unreadable } else { unreadable.or(everything) };
         if !is_recorded && unrecorded.is_none() {
             return None;
         }
@@ -100,9 +100,10 @@ impl Quorum {
     /// A part of the log that is committed but not applied cannot be read. The log now ends before
     /// it, and the rest is fetched from others. Returns false if the error is another one.
     pub(crate) fn on_log_damaged(&mut self, cx: &mut Ctx, error: &LogReadError) -> bool {
-        let Some(range) = error.damaged.as_ref().filter(|_| error.log == LogId::METADATA) else {
+        if error.log != LogId::METADATA {
             return false;
-        };
+        }
+        let Some(range) = &error.damaged else { return false };
         let end = range.start.max(self.applied);
         if !(self.log.start_offset()..self.log.end_offset()).contains(&end) {
             return false;

@@ -257,9 +257,8 @@ impl Quorum {
                 cached.or_else(|| cx.log_reader().meta_value(&store_key(request.snapshot)));
             let is_known = self.snapshots.contains(&request.snapshot);
 
-            match stored.filter(|_| is_known) {
-                None => response.error = ErrorCode::SnapshotNotFound,
-                Some(bytes) => {
+            match stored {
+                Some(bytes) if is_known => {
                     response.size = len_as_u64(&bytes);
                     match snapshot_chunk(&bytes, request.position, request.max_bytes) {
                         Some(chunk) => response.bytes = chunk,
@@ -267,6 +266,7 @@ impl Quorum {
                     }
                     leader.served_snapshot = Some((request.snapshot, bytes));
                 }
+                _ => response.error = ErrorCode::SnapshotNotFound,
             }
         }
 

@@ -36,6 +36,7 @@ impl ConnectionQuotas {
         if self.rates.len() >= ADDRESSES_MAX {
             self.rates.retain(|_, rate| rate.retain_recent_usage(windows, now_ms));
         }
+
         let rate = self.rates.entry(address.to_canonical()).or_default();
         let one = QuotaLimit::from_integer(1).billionths();
         rate.record(windows, now_ms, one);
@@ -43,6 +44,8 @@ impl ConnectionQuotas {
         if excess_ms == 0 {
             return None;
         }
+
+        // A connection that is refused does not count.
         rate.unrecord(one);
         Some(excess_ms)
     }

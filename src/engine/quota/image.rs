@@ -61,18 +61,20 @@ impl QuotaImage {
         if user.is_empty() {
             return None;
         }
-        let by_user = (Some(user), None);
-        let by_client = (None, Some(client_id));
+
+        // The user and the client id of each entity, most specific first. An empty name is the
+        // default entity.
         let order = [
             (Some(user), Some(client_id)),
             (Some(user), Some("")),
-            by_user,
+            (Some(user), None),
             (Some(""), Some(client_id)),
             (Some(""), Some("")),
             (Some(""), None),
-            by_client,
+            (None, Some(client_id)),
             (None, Some("")),
         ];
+
         order.into_iter().find_map(|(of_user, of_client)| {
             // Quotas for client ids do not apply to a client without one.
             if of_client.is_some() && client_id.is_empty() {
@@ -84,6 +86,8 @@ impl QuotaImage {
                 ip: None,
             };
             let limit = self.get(&entity, key)?;
+
+            // Clients share the quota if they agree in the kinds of names that its entity has.
             let counted =
                 |name: &str, counts: bool| if counts { name.to_owned() } else { String::new() };
             let group = QuotaSharingKey {

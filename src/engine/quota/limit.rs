@@ -118,10 +118,13 @@ impl FromStr for QuotaLimit {
             if !is_number(integer) || !is_number(fraction) {
                 return None;
             }
+
             // A number of more than 64 bits means no limit.
             let integer = integer.parse::<u64>().unwrap_or(u64::MAX);
             let fraction: String = fraction.chars().chain("000000000".chars()).take(9).collect();
             let billionths = u128::from(integer) * ONE + fraction.parse::<u128>().ok()?;
+
+            // A positive number below a billionth is rounded up.
             let is_zero = billionths == 0 && text.bytes().all(|digit| matches!(digit, b'0' | b'.'));
             (!is_zero).then_some(QuotaLimit(billionths.max(1)))
         };

@@ -37,6 +37,7 @@ use kafka_protocol::messages::{FetchRequest, ShareFetchRequest};
 use kafkarium_base::config::QuotaWindows;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
+use kafkarium_protocol::fetch::ClientFetchResponse;
 use kafkarium_protocol::ids::ConnectionId;
 use rate::SampledRate;
 use std::collections::BTreeMap;
@@ -71,6 +72,14 @@ struct PendingQuotaCharge {
     client: Arc<ResolvedClientQuotas>,
     /// The size of its records, in bytes.
     bytes: usize,
+}
+
+/// The result of charging a request to one quota.
+struct ChargedQuota {
+    key: QuotaType,
+    quota: AppliedQuota,
+    /// How long the client has to wait; 0 if it is within the quota.
+    throttle_ms: u64,
 }
 
 /// The usage of a quota.
@@ -136,6 +145,7 @@ impl QuotaManager {
         self.in_flight.retain(|_, in_flight| in_flight.connection != connection);
     }
 
+    /// The quotas of a connection's client. They are cached until its names or the quotas change.
     fn resolve_client_quotas(
         &mut self,
         connection: ConnectionId,
@@ -149,6 +159,7 @@ impl QuotaManager {
         if let Some(client) = known {
             return Arc::clone(client);
         }
+
         let quota = |key| {
             let (group, limit) = self.image.client_quota(key, user, client_id)?;
             Some(AppliedQuota { group: Arc::new(group), limit })
@@ -179,6 +190,7 @@ impl QuotaManager {
             user,
             header.client_id.as_deref().unwrap_or_default(),
         );
+
         let mut bytes = 0;
         match request {
             Request::Produce(produce) => {
@@ -205,6 +217,7 @@ impl QuotaManager {
             | Request::WriteTxnMarkers(_) => return,
             _ => {}
         }
+
         self.in_flight.insert(token, PendingQuotaCharge { connection, client, bytes });
     }
 
@@ -219,6 +232,7 @@ impl QuotaManager {
         else {
             return;
         };
+
         // One percent of a second is 10 ms.
         let windows = self.windows;
         let percent = u128::from(nanoseconds) * ONE / 10_000_000;
@@ -249,14 +263,16 @@ impl QuotaManager {
             else {
                 continue;
             };
+
             // The controller has set it for partitions that are created or deleted.
             let controller_ms = response.as_deref().map_or(0, Response::throttled_ms);
             let charged = self.charge_request(now, &client, bytes, response.as_deref_mut());
             let mut throttle_ms = controller_ms;
-            if let Some((key, quota, excess_ms)) = charged {
-                throttle_ms = throttle_ms.max(excess_ms);
-                events.extend(self.record_throttling(now, &client, (key, &quota), excess_ms));
+            if let Some(charged) = charged {
+                throttle_ms = throttle_ms.max(charged.throttle_ms);
+                events.extend(self.record_throttling(now, &client, &charged));
             }
+
             if throttle_ms > 0 {
                 if let Some(field) = response.and_then(Response::throttle_ms) {
                     *field = i32::try_from(throttle_ms).unwrap_or(i32::MAX);
@@ -264,96 +280,112 @@ impl QuotaManager {
                 muted.push(Effect::Mute { connection, milliseconds: throttle_ms });
             }
         }
+
         // Before the responses, so that no further request arrives in between.
         cx.effects_mut().splice(0..0, muted);
-        events.into_iter().for_each(|event| cx.emit(event));
+        for event in events {
+            cx.emit(event);
+        }
     }
 
-    /// Charges a request. Returns the exceeded quota, and its throttle time in milliseconds.
+    /// Charges a request that has produced `bytes`, or the records of its response. Returns the
+    /// exceeded quota with the longest throttle time.
     fn charge_request(
         &mut self,
         now: Instant,
         client: &ResolvedClientQuotas,
         bytes: usize,
         response: Option<&mut Response>,
-    ) -> Option<(QuotaType, AppliedQuota, u64)> {
-        let windows = self.windows;
-        let now_ms = now.as_millis();
+    ) -> Option<ChargedQuota> {
         // Requests without a response (acks=0) are not charged for their time.
-        let for_time = client.requests.as_ref().filter(|_| response.is_some()).map(|quota| {
-            let meter = self.usage_mut(QuotaType::RequestPercentage, quota);
-            let excess_ms = meter
-                .rate
-                .throttle_time_ms(windows, now_ms, quota.limit)
-                .min(windows.window_size_ms());
-            (QuotaType::RequestPercentage, quota.clone(), excess_ms)
-        });
-        let for_bytes = match response {
-            Some(Response::Fetch(reply)) => {
-                let partitions = || reply.topics.iter().flat_map(|topic| &topic.partitions);
-                let amount = QuotaLimit::from_integer(
-                    partitions().map(|partition| partition.records_size() as u64).sum(),
-                )
-                .billionths();
-                let is_late = for_time.as_ref().is_some_and(|(_, _, excess_ms)| *excess_ms > 0);
-                let mut excess_ms = 0;
-                let mut is_withheld = is_late;
-                if let Some(quota) = &client.fetch {
-                    let rate = &mut self.usage_mut(QuotaType::ConsumerByteRate, quota).rate;
-                    let was_used = rate.retain_recent_usage(windows, now_ms);
-                    rate.record(windows, now_ms, amount);
-                    excess_ms = rate.throttle_time_ms(windows, now_ms, quota.limit);
-                    is_withheld |= excess_ms > 0 && was_used;
-                    if is_withheld {
-                        rate.unrecord(amount);
-                    }
-                }
-                if is_withheld {
-                    for partition in reply.topics.iter_mut().flat_map(|topic| &mut topic.partitions)
-                    {
-                        partition.records.clear();
-                        partition.aborted = partition.aborted.take().map(|_| Vec::new());
-                    }
-                }
-                client.fetch.clone().map(|quota| (QuotaType::ConsumerByteRate, quota, excess_ms))
-            }
-            Some(Response::ShareFetch(reply)) => {
-                let partitions = reply.responses.iter().flat_map(|topic| &topic.partitions);
-                let bytes = partitions
-                    .filter_map(|partition| partition.records.as_ref())
-                    .map(Bytes::len)
-                    .sum();
-                client
-                    .fetch
-                    .as_ref()
-                    .map(|quota| self.charge_bytes(now, QuotaType::ConsumerByteRate, quota, bytes))
-            }
-            _ if bytes > 0 => client
-                .produce
-                .as_ref()
-                .map(|quota| self.charge_bytes(now, QuotaType::ProducerByteRate, quota, bytes)),
+        let for_time = match &client.requests {
+            Some(quota) if response.is_some() => Some(self.check_request_time(now, quota)),
             _ => None,
         };
+
+        let for_bytes = match (response, &client.fetch, &client.produce) {
+            (Some(Response::Fetch(reply)), quota, _) => {
+                let is_throttled = for_time.as_ref().is_some_and(|time| time.throttle_ms > 0);
+                self.charge_fetch(now, quota.as_ref(), reply, is_throttled)
+            }
+            (Some(Response::ShareFetch(reply)), Some(quota), _) => {
+                let partitions = reply.responses.iter().flat_map(|topic| &topic.partitions);
+                let records = partitions.filter_map(|partition| partition.records.as_ref());
+                let bytes = records.map(Bytes::len).sum();
+                Some(self.charge_bytes(now, QuotaType::ConsumerByteRate, quota, bytes))
+            }
+            (_, _, Some(quota)) if bytes > 0 => {
+                Some(self.charge_bytes(now, QuotaType::ProducerByteRate, quota, bytes))
+            }
+            _ => None,
+        };
+
         [for_time, for_bytes]
             .into_iter()
             .flatten()
-            .filter(|charge| charge.2 > 0)
-            .max_by_key(|charge| charge.2)
+            .filter(|charged| charged.throttle_ms > 0)
+            .max_by_key(|charged| charged.throttle_ms)
     }
 
-    /// Adds bytes to the usage of a quota. Returns the quota, and its throttle time in
-    /// milliseconds.
+    /// Compares the recorded thread time with its quota. It throttles for one window at most.
+    fn check_request_time(&mut self, now: Instant, quota: &AppliedQuota) -> ChargedQuota {
+        let key = QuotaType::RequestPercentage;
+        let windows = self.windows;
+        let rate = &mut self.usage_mut(key, quota).rate;
+        let excess_ms = rate.throttle_time_ms(windows, now.as_millis(), quota.limit);
+        let throttle_ms = excess_ms.min(windows.window_size_ms());
+        ChargedQuota { key, quota: quota.clone(), throttle_ms }
+    }
+
+    /// Charges the records of a Fetch response. They are removed from it, and do not count, if they
+    /// exceed the quota, or if the client already `is_throttled` for the time of its requests.
+    fn charge_fetch(
+        &mut self,
+        now: Instant,
+        quota: Option<&AppliedQuota>,
+        reply: &mut ClientFetchResponse,
+        is_throttled: bool,
+    ) -> Option<ChargedQuota> {
+        let Some(quota) = quota else {
+            if is_throttled {
+                remove_records(reply);
+            }
+            return None;
+        };
+
+        let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
+        let bytes = partitions.map(|partition| partition.records_size() as u64).sum();
+        let amount = QuotaLimit::from_integer(bytes).billionths();
+
+        let key = QuotaType::ConsumerByteRate;
+        let windows = self.windows;
+        let now_ms = now.as_millis();
+        let rate = &mut self.usage_mut(key, quota).rate;
+        let was_used = rate.retain_recent_usage(windows, now_ms);
+        rate.record(windows, now_ms, amount);
+        let throttle_ms = rate.throttle_time_ms(windows, now_ms, quota.limit);
+
+        // A consumer without recent usage gets records of any size, or it would never progress.
+        if is_throttled || (throttle_ms > 0 && was_used) {
+            rate.unrecord(amount);
+            remove_records(reply);
+        }
+        Some(ChargedQuota { key, quota: quota.clone(), throttle_ms })
+    }
+
+    /// Adds bytes to the usage of a quota.
     fn charge_bytes(
         &mut self,
         now: Instant,
         key: QuotaType,
         quota: &AppliedQuota,
         bytes: usize,
-    ) -> (QuotaType, AppliedQuota, u64) {
+    ) -> ChargedQuota {
         let windows = self.windows;
         let rate = &mut self.usage_mut(key, quota).rate;
         rate.record(windows, now.as_millis(), QuotaLimit::from_integer(bytes as u64).billionths());
-        (key, quota.clone(), rate.throttle_time_ms(windows, now.as_millis(), quota.limit))
+        let throttle_ms = rate.throttle_time_ms(windows, now.as_millis(), quota.limit);
+        ChargedQuota { key, quota: quota.clone(), throttle_ms }
     }
 
     /// Records that a client is throttled. Returns an event if it was not throttled for a while.
@@ -361,19 +393,19 @@ impl QuotaManager {
         &mut self,
         now: Instant,
         client: &ResolvedClientQuotas,
-        (key, quota): (QuotaType, &AppliedQuota),
-        throttle_ms: u64,
+        charged: &ChargedQuota,
     ) -> Option<EventKind> {
         let quiet_ms = self.windows.total_span_ms();
-        let meter = self.usage_mut(key, quota);
+        let meter = self.usage_mut(charged.key, &charged.quota);
         let is_new = meter.throttled_until.is_none_or(|until| until.plus_millis(quiet_ms) < now);
-        meter.throttled_until = Some(now.plus_millis(throttle_ms));
+        meter.throttled_until = Some(now.plus_millis(charged.throttle_ms));
+
         is_new.then(|| EventKind::ClientThrottled {
             user: client.user.clone(),
             client_id: client.client_id.clone(),
-            quota: key,
-            limit: quota.limit,
-            throttle_ms,
+            quota: charged.key,
+            limit: charged.quota.limit,
+            throttle_ms: charged.throttle_ms,
         })
     }
 
@@ -382,6 +414,7 @@ impl QuotaManager {
             return;
         }
         self.next_sweep = now.plus_millis(SWEEP_INTERVAL_MS);
+
         let windows = self.windows;
         self.usage.retain(|_, meter| {
             let is_muted = meter
@@ -389,6 +422,16 @@ impl QuotaManager {
                 .is_some_and(|until| until.plus_millis(windows.total_span_ms()) > now);
             meter.rate.retain_recent_usage(windows, now.as_millis()) || is_muted
         });
+    }
+}
+
+/// Removes the records and their aborted transactions from a response, and keeps its other fields.
+fn remove_records(reply: &mut ClientFetchResponse) {
+    for partition in reply.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+        partition.records.clear();
+        if let Some(aborted) = &mut partition.aborted {
+            aborted.clear();
+        }
     }
 }
 

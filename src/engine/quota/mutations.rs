@@ -33,6 +33,7 @@ impl ControllerMutationQuotas {
     ) -> PartitionMutationBudget<'_> {
         let now_ms = now.as_millis();
         let quota = quotas.client_quota(QuotaType::ControllerMutationRate, user, client_id);
+
         if quota.is_some() && self.buckets.len() >= BUCKETS_MAX {
             self.buckets.retain(|group, bucket| {
                 let limit = quotas.client_quota(
@@ -43,6 +44,7 @@ impl ControllerMutationQuotas {
                 limit.is_some_and(|(_, limit)| bucket.throttle_time_ms(windows, now_ms, limit) > 0)
             });
         }
+
         let entry = quota.map(|(group, limit)| (self.buckets.entry(group).or_default(), limit));
         PartitionMutationBudget { bucket: entry, windows, now_ms, throttle_ms: 0 }
     }
@@ -76,6 +78,7 @@ impl PartitionMutationBudget<'_> {
             let message = "The throttling quota has been exceeded.";
             return Err((ErrorCode::ThrottlingQuotaExceeded, message.to_owned()));
         }
+
         bucket.take(QuotaLimit::from_integer(partitions as u64).billionths());
         if !is_strict {
             self.throttle_ms =

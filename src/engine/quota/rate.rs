@@ -43,6 +43,7 @@ impl SampledRate {
                 self.samples.pop_front();
             }
         }
+
         let sample = self.samples.back_mut().expect("just made");
         sample.last_ms = now_ms;
         sample.amount = sample.amount.saturating_add(amount);
@@ -111,11 +112,15 @@ impl TokenBucket {
         let signed = |amount: u128| i128::try_from(amount).unwrap_or(i128::MAX);
         let full =
             signed(limit.billionths().saturating_mul(u128::from(windows.total_span_ms())) / 1_000);
-        self.tokens = self.filled_ms.map_or(full, |then| {
-            let back =
-                limit.billionths().saturating_mul(u128::from(now_ms.saturating_sub(then))) / 1_000;
-            self.tokens.saturating_add(signed(back)).min(full)
-        });
+
+        self.tokens = match self.filled_ms {
+            None => full,
+            Some(filled_ms) => {
+                let elapsed_ms = u128::from(now_ms.saturating_sub(filled_ms));
+                let added = limit.billionths().saturating_mul(elapsed_ms) / 1_000;
+                self.tokens.saturating_add(signed(added)).min(full)
+            }
+        };
         self.filled_ms = Some(now_ms);
     }
 

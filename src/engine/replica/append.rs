@@ -323,7 +323,8 @@ impl ReplicaManager {
     fn emit_not_enough_replicas(&mut self, cx: &mut Ctx, id: PartitionId) {
         let leader =
             self.replica_mut(id).and_then(|replica| replica.as_leader_mut()).expect("just found");
-        if !std::mem::replace(&mut leader.reported_under_min_isr, true) {
+        if !leader.reported_under_min_isr {
+            leader.reported_under_min_isr = true;
             cx.emit(EventKind::NotEnoughReplicas { partition: id });
         }
     }

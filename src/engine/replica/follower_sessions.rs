@@ -349,7 +349,7 @@ impl ReplicaManager {
             Some(Mutant::NoEpochComparison) => {
                 diverging.filter(|end| end.end_offset < position.fetch_offset)
             }
-            Some(Mutant::NoLeaderEpochFencing) => diverging.filter(|_| is_same_epoch),
+            Some(Mutant::NoLeaderEpochFencing) if !is_same_epoch => None,
             _ => diverging,
         };
         if let Some(diverging) = diverging {
@@ -752,6 +752,6 @@ fn error_response(
         log_start_offset: -1,
         batches: Vec::new(),
         diverging_epoch: None,
-        current_leader: leader_hint(env.image, id).filter(|_| is_moved),
+        current_leader: if is_moved { leader_hint(env.image, id) } else { None },
     }
 }

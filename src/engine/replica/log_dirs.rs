@@ -78,7 +78,8 @@ impl ReplicaManager {
         self.dirs.log_counts[index] = self.dirs.log_counts[index].saturating_sub(1);
 
         let last = self.dirs.last_log;
-        if std::mem::replace(&mut self.dirs.stored_last_log[index], last) != last {
+        if self.dirs.stored_last_log[index] != last {
+            self.dirs.stored_last_log[index] = last;
             let value = Bytes::copy_from_slice(&last.to_be_bytes());
             cx.write(StorageOp::PutMeta { key: dir_meta_key(log.dir(), LAST_LOG_KEY), value });
         }

@@ -50,7 +50,8 @@ impl LogMaintenanceSchedule {
 
     /// Marks a log whose content or settings have changed.
     pub(crate) fn mark_log_changed(&mut self, id: PartitionId, replica: &mut Replica) {
-        if !std::mem::replace(&mut replica.deadlines.is_touched, true) {
+        if !replica.deadlines.is_touched {
+            replica.deadlines.is_touched = true;
             self.touched.push(id);
         }
     }

@@ -241,7 +241,10 @@ impl ReplicaManager {
         configs: &mut TopicConfigCache,
     ) {
         let state = env.image.partition(id).filter(|state| state.replicas.contains(&env.broker));
-        let Some(state) = state else { return self.remove_replica(cx, env, id) };
+        let Some(state) = state else {
+            self.remove_replica(cx, env, id);
+            return;
+        };
 
         if !self.partitions.contains_key(&id) {
             self.create_replica(cx, env, id, configs);

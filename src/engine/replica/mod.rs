@@ -431,12 +431,11 @@ impl ReplicaManager {
         if env.image.partition(id).is_none() {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
+        if !self.is_metadata_current {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
 
-        let replica = self
-            .partitions
-            .get(&id)
-            .filter(|_| self.is_metadata_current)
-            .ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let replica = self.partitions.get(&id).ok_or(ErrorCode::NotLeaderOrFollower)?;
         replica.check_leader_epoch(current_leader_epoch)?;
         if replica.leader_epoch < 0
             || (required_role == RequiredReplicaRole::Leader && !replica.is_leader())

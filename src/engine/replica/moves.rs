@@ -367,7 +367,8 @@ impl ReplicaManager {
     pub(super) fn run_log_move_step(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         self.moves.is_scheduled = false;
         if let Some(pause_ms) = self.log_move_delay_ms(cx, env) {
-            return self.schedule_moves(cx, pause_ms);
+            self.schedule_moves(cx, pause_ms);
+            return;
         }
 
         // The moves take turns.
@@ -535,8 +536,8 @@ impl ReplicaManager {
 
     /// Sets the timer for the next step, unless nothing moves or it is set already.
     fn schedule_moves(&mut self, cx: &Ctx, pause_ms: u64) {
-        if !self.moves.futures.is_empty() && !std::mem::replace(&mut self.moves.is_scheduled, true)
-        {
+        if !self.moves.futures.is_empty() && !self.moves.is_scheduled {
+            self.moves.is_scheduled = true;
             self.timers.set(cx.now.plus_millis(pause_ms), ReplicaManagerTimer::Moves);
         }
     }

@@ -210,7 +210,10 @@ impl ReplicaManager {
             }
         }
 
-        let producer = producer.filter(|_| !partitions.is_empty())?;
+        let producer = producer?;
+        if partitions.is_empty() {
+            return None;
+        }
         Some(TxnVerificationRequest {
             id: Arc::from(transactional_id.as_str()),
             producer,

@@ -133,6 +133,8 @@ impl SharePartitionManager {
         Some(results)
     }
 
+    /// Reads the next batches of a share partition that have available records, without acquiring
+    /// them. Records that cannot be delivered are archived on the way.
     fn read_partition(
         &mut self,
         cx: &mut Ctx,

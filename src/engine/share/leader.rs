@@ -470,6 +470,8 @@ impl SharePartitionManager {
         self.on_share_state_changed(key);
     }
 
+    /// Handles the result of a write to the share coordinator, and completes the acknowledgements
+    /// that have waited for it. An error that is not retriable unloads an active partition.
     fn on_state_written(&mut self, key: &SharePartitionKey, leader_epoch: i32, error: ErrorCode) {
         let Some(partition) =
             self.partitions.get_mut(key).filter(|partition| partition.leader_epoch == leader_epoch)

@@ -112,6 +112,7 @@ impl ShareStateRecord {
     }
 }
 
+/// Reads the value of a share partition's record.
 fn decode_state(bytes: &[u8]) -> Result<StoredShareState, CoordinatorDecodeError> {
     let (_, mut from) = CoordinatorRecordFieldReader::for_value(bytes, 0)?;
     let mut state = StoredShareState {

@@ -168,6 +168,8 @@ fn ack_results(request: &PendingShareRequest) -> impl Iterator<Item = (Partition
     })
 }
 
+/// The results of a request's acknowledgements by topic, with the new leaders of partitions that
+/// have moved.
 fn build_acknowledge_response(
     context: &CoordinatorContext,
     request: &PendingShareRequest,
@@ -186,31 +188,25 @@ fn build_acknowledge_response(
         topics.entry(id.topic).or_default().push(partition);
     }
 
+    let responses = topics.into_iter().map(|(id, partitions)| {
+        acknowledged::ShareAcknowledgeTopicResponse::default()
+            .with_topic_id(id.0)
+            .with_partitions(partitions)
+    });
+    let endpoints = leader_endpoints(context, &moved).into_iter().map(|(id, broker)| {
+        acknowledged::NodeEndpoint::default()
+            .with_node_id(WireBroker(id.0))
+            .with_host(StrBytes::from_string(broker.host.clone()))
+            .with_port(i32::from(broker.port))
+            .with_rack(broker.rack.clone().map(StrBytes::from_string))
+    });
     ShareAcknowledgeResponse::default()
-        .with_responses(
-            topics
-                .into_iter()
-                .map(|(id, partitions)| {
-                    acknowledged::ShareAcknowledgeTopicResponse::default()
-                        .with_topic_id(id.0)
-                        .with_partitions(partitions)
-                })
-                .collect(),
-        )
-        .with_node_endpoints(
-            leader_endpoints(context, &moved)
-                .into_iter()
-                .map(|(id, broker)| {
-                    acknowledged::NodeEndpoint::default()
-                        .with_node_id(WireBroker(id.0))
-                        .with_host(StrBytes::from_string(broker.host.clone()))
-                        .with_port(i32::from(broker.port))
-                        .with_rack(broker.rack.clone().map(StrBytes::from_string))
-                })
-                .collect(),
-        )
+        .with_responses(responses.collect())
+        .with_node_endpoints(endpoints.collect())
 }
 
+/// Joins the results of a request's acknowledgements and reads by partition, with the new leaders
+/// of partitions that have moved.
 fn build_fetch_response(
     context: &CoordinatorContext,
     request: &PendingShareRequest,
@@ -250,29 +246,21 @@ fn build_fetch_response(
         topics.entry(id.topic).or_default().push(partition);
     }
 
+    let responses = topics.into_iter().map(|(id, partitions)| {
+        fetched::ShareFetchableTopicResponse::default()
+            .with_topic_id(id.0)
+            .with_partitions(partitions)
+    });
+    let endpoints = leader_endpoints(context, &moved).into_iter().map(|(id, broker)| {
+        fetched::NodeEndpoint::default()
+            .with_node_id(WireBroker(id.0))
+            .with_host(StrBytes::from_string(broker.host.clone()))
+            .with_port(i32::from(broker.port))
+            .with_rack(broker.rack.clone().map(StrBytes::from_string))
+    });
     ShareFetchResponse::default()
-        .with_responses(
-            topics
-                .into_iter()
-                .map(|(id, partitions)| {
-                    fetched::ShareFetchableTopicResponse::default()
-                        .with_topic_id(id.0)
-                        .with_partitions(partitions)
-                })
-                .collect(),
-        )
-        .with_node_endpoints(
-            leader_endpoints(context, &moved)
-                .into_iter()
-                .map(|(id, broker)| {
-                    fetched::NodeEndpoint::default()
-                        .with_node_id(WireBroker(id.0))
-                        .with_host(StrBytes::from_string(broker.host.clone()))
-                        .with_port(i32::from(broker.port))
-                        .with_rack(broker.rack.clone().map(StrBytes::from_string))
-                })
-                .collect(),
-        )
+        .with_responses(responses.collect())
+        .with_node_endpoints(endpoints.collect())
 }
 
 fn empty_partition(id: PartitionId) -> fetched::PartitionData {

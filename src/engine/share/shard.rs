@@ -108,6 +108,8 @@ impl ShareCoordinatorShard {
         &self.states
     }
 
+    /// Reads or changes the state of a share partition. A successful response waits until all
+    /// writes so far are committed.
     fn handle_request(
         &mut self,
         cx: &mut Ctx,
@@ -126,18 +128,23 @@ impl ShareCoordinatorShard {
         // of a deleted topic.
         let begins = matches!(request.op, ShareStateOperation::Initialize { .. });
         if begins && context.env.image.partition(key.partition).is_none() {
-            return self.ready.push(error_response(ErrorCode::UnknownTopicOrPartition));
+            self.ready.push(error_response(ErrorCode::UnknownTopicOrPartition));
+            return;
         }
 
         let decided = match state_change_for_request(self.states.get(key), &request.op, cx.wall.0) {
             Ok(decided) => decided,
-            Err(error) => return self.ready.push(error_response(error)),
+            Err(error) => {
+                self.ready.push(error_response(error));
+                return;
+            }
         };
         if let Some(value) = decided
             && let Err(error) =
                 self.write(cx, context, vec![ShareStateRecord { key: key.clone(), value }])
         {
-            return self.ready.push(error_response(map_write_error(error)));
+            self.ready.push(error_response(map_write_error(error)));
+            return;
         }
 
         let mut response = ShareStateResponse::from_error(api_name, ErrorCode::None);

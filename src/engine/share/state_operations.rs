@@ -42,7 +42,8 @@ impl Broker {
         ShareStateRequestBatch { kind, requests }: ShareStateRequestBatch,
     ) {
         if requests.is_empty() {
-            return self.end_share_operation(cx, kind, Vec::new());
+            self.end_share_operation(cx, kind, Vec::new());
+            return;
         }
 
         let operations = &mut self.share_state_client.operations;
@@ -101,6 +102,8 @@ impl Broker {
         }
     }
 
+    /// Completes an operation whose requests all have a result: updates the share group, responds
+    /// to the client, or both.
     fn end_share_operation(
         &mut self,
         cx: &mut Ctx,
@@ -214,9 +217,10 @@ impl Broker {
         request: &ShareStateRequest,
     ) {
         if request.op != ShareStateOperation::HighWatermark {
-            return self.with_share_coordinators(cx, |states, cx, context| {
+            self.with_share_coordinators(cx, |states, cx, context| {
                 states.operation(cx, context, requester, request)
             });
+            return;
         }
 
         let found = self.with_coordinator_context(cx, |_, context| {
@@ -250,6 +254,8 @@ impl Broker {
         self.send_pending_state_request(cx, number);
     }
 
+    /// Sends a request to its share coordinator, or to the partition's leader for a high watermark.
+    /// Without a coordinator, it asks for the internal topic, and the attempt fails.
     fn send_pending_state_request(&mut self, cx: &mut Ctx, number: u64) {
         let Some(call) = self.share_state_client.pending.get(&number) else { return };
         let request = call.request.clone();

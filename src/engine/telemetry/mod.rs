@@ -98,7 +98,8 @@ impl ClientMetricsManager {
         self.instances.retain(|_, instance| instance.connection != connection);
     }
 
-    /// The state of a client with the current subscriptions.
+    /// The state of a client. It starts anew if the subscriptions that match the client have
+    /// changed. A new client replaces the least recently active one if the limit is reached.
     fn get_or_create_instance(
         &mut self,
         image: &MetadataImage,
@@ -119,6 +120,7 @@ impl ClientMetricsManager {
             }
             _ => None,
         });
+
         if self.instances.len() >= INSTANCES_MAX && !self.instances.contains_key(&id) {
             let oldest = self
                 .instances
@@ -129,6 +131,7 @@ impl ClientMetricsManager {
                 self.instances.remove(&oldest);
             }
         }
+
         let fresh = |metrics: RequestedMetrics| ClientMetricsInstance {
             connection: caller.connection,
             subscription_id: subscription_id(&metrics, id),
@@ -145,6 +148,8 @@ impl ClientMetricsManager {
         instance
     }
 
+    /// Returns the metrics that a client has to push, and gives a new client its id. A client may
+    /// ask once in a push interval, or again after an error that needs new subscriptions.
     pub(crate) fn handle_get_subscriptions(
         &mut self,
         cx: &mut Ctx,
@@ -156,6 +161,7 @@ impl ClientMetricsManager {
         let requested_id = request.client_instance_id;
         let id = if requested_id.is_nil() { cx.rng.uuid() } else { requested_id };
         let instance = self.get_or_create_instance(image, id, caller);
+
         let response = GetTelemetrySubscriptionsResponse::default();
         if !instance.may_resubscribe
             && !instance.has_interval_elapsed(cx.now, instance.last_request_at())
@@ -164,6 +170,7 @@ impl ClientMetricsManager {
         }
         instance.subscribed_at = Some(cx.now);
         instance.may_resubscribe = false;
+
         let names = instance.metrics.metrics.iter().map(|name| StrBytes::from_string(name.clone()));
         response
             .with_client_instance_id(id)
@@ -175,6 +182,8 @@ impl ClientMetricsManager {
             .with_requested_metrics(names.collect())
     }
 
+    /// Checks the time, the subscription and the content of a push, and returns the response's
+    /// error code.
     pub(crate) fn handle_push(
         &mut self,
         now: Instant,
@@ -187,11 +196,13 @@ impl ClientMetricsManager {
         if request.client_instance_id.as_u128() <= 1 {
             return ErrorCode::InvalidRequest;
         }
+
         let instance = self.get_or_create_instance(image, request.client_instance_id, caller);
-        if std::mem::replace(&mut instance.is_terminated, request.terminating) {
-            instance.is_terminated = true;
+        if instance.is_terminated {
             return ErrorCode::InvalidRequest;
         }
+        instance.is_terminated = request.terminating;
+
         // The first push after a subscription can come at any time.
         let is_first = instance.subscribed_at > instance.pushed_at;
         if !is_first
@@ -201,6 +212,7 @@ impl ClientMetricsManager {
             return ErrorCode::ThrottlingQuotaExceeded;
         }
         instance.pushed_at = Some(now);
+
         let codec = Compression::from_number(request.compression_type.into());
         let error = match codec {
             _ if request.subscription_id != instance.subscription_id => {
@@ -215,6 +227,7 @@ impl ClientMetricsManager {
                 Err(_) => ErrorCode::InvalidRecord,
             },
         };
+
         instance.may_resubscribe = matches!(
             error,
             ErrorCode::UnknownSubscriptionId | ErrorCode::UnsupportedCompressionType

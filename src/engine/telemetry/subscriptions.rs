@@ -100,12 +100,14 @@ impl RequestedMetrics {
             .and_then(|def| def.default?.parse().ok());
         let mut requested =
             RequestedMetrics { metrics: BTreeSet::new(), interval_ms: default.unwrap_or(300_000) };
+
         for name in subscription_names(image) {
             let matches = config_value(image, &name, "match");
             let is_match = split_list(&matches).all(|part| {
                 let Ok((key, expression)) = parse_match_pattern(part) else { return false };
-                attribute(key).is_some_and(|config_value| expression.is_match(&config_value))
+                attribute(key).is_some_and(|value| expression.is_match(&value))
             });
+
             let metrics = config_value(image, &name, "metrics");
             if is_match && split_list(&metrics).next().is_some() {
                 requested.metrics.extend(split_list(&metrics).map(str::to_owned));
@@ -116,6 +118,7 @@ impl RequestedMetrics {
                 requested.interval_ms = requested.interval_ms.min(interval_ms);
             }
         }
+
         if requested.metrics.contains(ALL_METRICS) {
             requested.metrics = BTreeSet::from([ALL_METRICS.to_owned()]);
         }

@@ -45,6 +45,7 @@ impl Broker {
         }
     }
 
+    /// Returns the results of AddPartitionsToTxn to the client or the partition leader that asked.
     fn respond_add_partitions(
         &mut self,
         cx: &mut Ctx,
@@ -54,6 +55,7 @@ impl Broker {
         let flat = |results: Vec<AddPartitionsResult>| -> Vec<ErrorCode> {
             results.into_iter().flat_map(|added| added.results).map(|(_, error)| error).collect()
         };
+
         match requester {
             AddPartitionsRequestOrigin::Client(token, version) => {
                 let response = crate::api::add_partitions_to_txn::build_response(version, results);

@@ -68,6 +68,7 @@ impl TransactionLogRecord {
     }
 }
 
+/// The value of the record with the state of a transactional id.
 fn encode_value(value: &TransactionMetadata) -> Bytes {
     let mut to = BytesMut::with_capacity(64);
     to.put_i16(VALUE_VERSION);
@@ -127,6 +128,7 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
     to.freeze()
 }
 
+/// Reads the state of a transactional id, after the version of its record.
 fn decode_value(
     from: &mut CoordinatorRecordFieldReader,
 ) -> Result<TransactionMetadata, CoordinatorDecodeError> {

@@ -211,7 +211,8 @@ impl TxnCoordinatorShard {
                 match context.env.image.partition(partition_id).map(|found| found.leader) {
                     None => {}
                     Some(None) => {
-                        if !std::mem::replace(&mut markers.has_reported_wait, true) {
+                        if !markers.has_reported_wait {
+                            markers.has_reported_wait = true;
                             let difference = FailoverDifference::MarkerAwaitsLeader;
                             cx.emit(EventKind::KafkaDiffers {
                                 partition: partition_id,

@@ -27,6 +27,7 @@ impl AuthorizableRequest for m::CreateTopicsRequest {
         if rights.allows_cluster(Create) {
             return AuthzResult::Allowed;
         }
+
         let refused =
             take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Create, &topic.name));
         AuthzResult::allow_partially(refused, |refused| {
@@ -65,27 +66,37 @@ impl AuthorizableRequest for m::CreateTopicsRequest {
 impl AuthorizableRequest for m::DeleteTopicsRequest {
     type Response = m::DeleteTopicsResponse;
 
+    /// Needs Delete on the cluster, or Describe and Delete on each topic.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if rights.allows_cluster(Delete) {
             return AuthzResult::Allowed;
         }
+
         // The controller may know a topic that this broker does not know, so only a topic with the
         // right is forwarded.
-        let authorization_error = |name: &str| match rights.allows_topic(Describe, name) {
-            true if rights.allows_topic(Delete, name) => None,
-            true if !rights.image.topic_ids.contains_key(name) => {
+        let authorization_error = |name: &str| {
+            if !rights.allows_topic(Describe, name) {
+                return Some(ErrorCode::TopicAuthorizationFailed);
+            }
+            if rights.allows_topic(Delete, name) {
+                None
+            } else if rights.image.topic_ids.contains_key(name) {
+                Some(ErrorCode::TopicAuthorizationFailed)
+            } else {
                 Some(ErrorCode::UnknownTopicOrPartition)
             }
-            _ => Some(ErrorCode::TopicAuthorizationFailed),
         };
         let result =
             |error: ErrorCode| DeletableTopicResult::default().with_error_code(error.code());
+
         let mut results = Vec::new();
         self.topic_names.retain(|name| {
             let Some(error) = authorization_error(name) else { return true };
             results.push(result(error).with_name(Some(name.clone())));
             false
         });
+
+        // Newer versions can give a topic by id. The response must not reveal a hidden name then.
         self.topics.retain(|topic| {
             let given = topic.name.as_ref().map_or("", |name| name.0.as_str());
             let entry = match rights.topic_name(given, topic.topic_id) {
@@ -100,6 +111,7 @@ impl AuthorizableRequest for m::DeleteTopicsRequest {
             results.push(entry.with_topic_id(topic.topic_id));
             false
         });
+
         AuthzResult::allow_partially(results, |results| {
             m::DeleteTopicsResponse::default().with_responses(results)
         })
@@ -168,6 +180,7 @@ macro_rules! impl_config_rules {
                     responses.push(answer.with_error_code(error.code()).with_error_message(None));
                     false
                 });
+
                 AuthzResult::allow_partially(responses, |responses| {
                     let mut response = m::$response::default();
                     response.$field = responses;

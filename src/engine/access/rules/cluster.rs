@@ -1,7 +1,7 @@
 //! Rules of requests about the complete cluster, and of those that need no right.
 
 use super::topics::filter_cluster_operations;
-use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
+use super::{AuthorizableRequest, Authorizer, AuthzResult};
 use crate::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use crate::api::{ToErrorResponse, alter_replica_log_dirs, describe_acls};
 use kafka_protocol::messages as m;
@@ -159,6 +159,7 @@ impl AuthorizableRequest for m::DescribeClusterRequest {
 impl AuthorizableRequest for m::FindCoordinatorRequest {
     type Response = m::FindCoordinatorResponse;
 
+    /// Needs Describe on each group or transactional id, and ClusterAction for a share partition.
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         let kind = if version >= 1 { self.key_type } else { GROUP_KEY };
         let denied = |key: &str| match kind {
@@ -171,6 +172,7 @@ impl AuthorizableRequest for m::FindCoordinatorRequest {
                 .then_some(ErrorCode::ClusterAuthorizationFailed),
             _ => None,
         };
+
         let no_node = m::BrokerId(-1);
         if version < BATCHED_KEYS_FROM {
             let Some(error) = denied(&self.key) else { return AuthzResult::Allowed };
@@ -179,18 +181,18 @@ impl AuthorizableRequest for m::FindCoordinatorRequest {
                 .with_node_id(no_node);
             return AuthzResult::Denied(response.with_port(-1).with_error_message(None).into());
         }
+
         let mut results = Vec::new();
-        take_denied_items(&mut self.coordinator_keys, |key| {
-            let error = denied(key);
-            results.extend(error.map(|error| {
-                let coordinator =
-                    Coordinator::default().with_key(key.clone()).with_error_code(error.code());
-                coordinator
-                    .with_node_id(no_node)
-                    .with_port(-1)
-                    .with_error_message(Some(StrBytes::default()))
-            }));
-            error.is_some()
+        self.coordinator_keys.retain(|key| {
+            let Some(error) = denied(key) else { return true };
+            let result = Coordinator::default()
+                .with_key(key.clone())
+                .with_error_code(error.code())
+                .with_node_id(no_node)
+                .with_port(-1)
+                .with_error_message(Some(StrBytes::default()));
+            results.push(result);
+            false
         });
         AuthzResult::allow_partially(results, |results| {
             m::FindCoordinatorResponse::default().with_coordinators(results)

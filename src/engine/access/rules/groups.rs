@@ -7,6 +7,7 @@ use crate::group::streams::topics::{check_topic_names, topic_names};
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::describe_groups_response::DescribedGroup;
+use kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
 use kafka_protocol::messages::offset_commit_response::{
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
@@ -44,6 +45,10 @@ const GROUP_AUTH_FAILED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 /// The first version of JoinGroup with a nullable protocol.
 const NULL_PROTOCOL_FROM: i16 = 7;
+/// The first version of OffsetFetch with several groups.
+const OFFSET_FETCH_GROUPS_FROM: i16 = 8;
+/// The first version of OffsetFetch with an error for the request.
+const OFFSET_FETCH_ERROR_FROM: i16 = 2;
 
 /// Requests of members, which need Read on the group.
 macro_rules! impl_member_rules {
@@ -83,15 +88,14 @@ impl AuthorizableRequest for ConsumerGroupHeartbeatRequest {
     /// Also checks the topics that the member subscribes to by name.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let error_response =
-            |error| move || ConsumerGroupHeartbeatResponse::default().with_error_code(error);
+            |error| ConsumerGroupHeartbeatResponse::default().with_error_code(error);
         if !rights.allows_group(Read, &self.group_id) {
-            return AuthzResult::allow_if(false, error_response(GROUP_AUTH_FAILED));
+            return AuthzResult::Denied(error_response(GROUP_AUTH_FAILED).into());
         }
+
         let mut topics = self.subscribed_topic_names.iter().flatten();
-        AuthzResult::allow_if(
-            topics.all(|topic| rights.allows_topic(Describe, topic)),
-            error_response(TOPIC_AUTH_FAILED),
-        )
+        let is_allowed = topics.all(|topic| rights.allows_topic(Describe, topic));
+        AuthzResult::allow_if(is_allowed, || error_response(TOPIC_AUTH_FAILED))
     }
 }
 
@@ -102,20 +106,20 @@ impl AuthorizableRequest for StreamsGroupHeartbeatRequest {
     /// group's topology.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let error_response =
-            |error_code| move || StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
+            |error_code| StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
         if !rights.allows_group(Read, &self.group_id) {
-            return AuthzResult::allow_if(false, error_response(GROUP_AUTH_FAILED));
+            return AuthzResult::Denied(error_response(GROUP_AUTH_FAILED).into());
         }
+
         let Some(topology) = &self.topology else { return AuthzResult::Allowed };
         // Before the rights, as in Kafka: no right makes such a topology valid.
         if let Err(invalid) = check_topic_names(topology) {
             return AuthzResult::Denied(streams_error_response(&invalid).into());
         }
+
         let mut topics = topic_names(topology);
-        AuthzResult::allow_if(
-            topics.all(|topic| rights.allows_topic(Describe, topic)),
-            error_response(TOPIC_AUTH_FAILED),
-        )
+        let is_allowed = topics.all(|topic| rights.allows_topic(Describe, topic));
+        AuthzResult::allow_if(is_allowed, || error_response(TOPIC_AUTH_FAILED))
     }
 }
 
@@ -154,6 +158,7 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
                     &group.group_id,
                 );
             }
+
             let subtopologies =
                 group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
             let mut topics = subtopologies.flat_map(|one| {
@@ -164,6 +169,7 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
                     .chain(&one.repartition_sink_topics)
                     .chain(internal.map(|info| &info.name))
             });
+
             if topics.any(|topic| !rights.allows_topic(Describe, topic)) {
                 let message = "The described group uses topics that the client is not authorized \
                                to describe.";
@@ -248,6 +254,7 @@ impl AuthorizableRequest for ConsumerGroupDescribeRequest {
                     &group.group_id,
                 );
             }
+
             let mut topics = group.members.iter().flat_map(|member| {
                 let assigned = member
                     .assignment
@@ -256,6 +263,7 @@ impl AuthorizableRequest for ConsumerGroupDescribeRequest {
                     .chain(&member.target_assignment.topic_partitions);
                 member.subscribed_topic_names.iter().chain(assigned.map(|topic| &topic.topic_name))
             });
+
             if topics.any(|topic| !rights.allows_topic(Describe, topic)) {
                 let message = "The group has described topic(s) that the client is not authorized \
                                to describe.";
@@ -315,20 +323,18 @@ fn resolve_topic_name<'a>(
     has_ids: bool,
     name: &'a str,
 ) -> Option<&'a str> {
-    match placeholder_to_id(name).filter(|_| has_ids) {
-        Some(id) => rights.topic_name(name, id.0),
-        None => Some(name),
+    match placeholder_to_id(name) {
+        Some(id) if has_ids => rights.topic_name(name, id.0),
+        _ => Some(name),
     }
 }
 
 impl AuthorizableRequest for OffsetCommitRequest {
     type Response = OffsetCommitResponse;
 
+    /// Needs Read on the group and on each topic.
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
-        let response = |topics: Vec<
-            kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic,
-        >,
-                        error| {
+        let response = |topics: Vec<OffsetCommitRequestTopic>, error| {
             let partition = |index| {
                 OffsetCommitResponsePartition::default()
                     .with_partition_index(index)
@@ -346,22 +352,22 @@ impl AuthorizableRequest for OffsetCommitRequest {
             });
             OffsetCommitResponse::default().with_topics(topics.collect())
         };
+
         if !rights.allows_group(Read, &self.group_id) {
             return AuthzResult::Denied(
                 response(std::mem::take(&mut self.topics), GROUP_AUTH_FAILED).into(),
             );
         }
+
         let denied = take_denied_items(&mut self.topics, |topic| {
             resolve_topic_name(rights, version >= TOPIC_IDS_FROM, &topic.name)
                 .is_some_and(|name| !rights.allows_topic(Read, name))
         });
-        match self.topics.is_empty() {
-            // Without a request to the coordinator (`handleOffsetCommitRequest`).
-            true => AuthzResult::Denied(response(denied, TOPIC_AUTH_FAILED).into()),
-            false => {
-                AuthzResult::allow_partially(denied, |denied| response(denied, TOPIC_AUTH_FAILED))
-            }
+        if self.topics.is_empty() {
+            // Nothing is left for the coordinator (`handleOffsetCommitRequest`).
+            return AuthzResult::Denied(response(denied, TOPIC_AUTH_FAILED).into());
         }
+        AuthzResult::allow_partially(denied, |denied| response(denied, TOPIC_AUTH_FAILED))
     }
 
     fn merge_denial_errors(response: &mut OffsetCommitResponse, denied: OffsetCommitResponse) {
@@ -372,10 +378,12 @@ impl AuthorizableRequest for OffsetCommitRequest {
 impl AuthorizableRequest for OffsetFetchRequest {
     type Response = OffsetFetchResponse;
 
+    /// Needs Describe on each group and on each topic.
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
-        if version < 8 {
+        if version < OFFSET_FETCH_GROUPS_FROM {
             return authorize_legacy_offset_fetch(self, rights, version);
         }
+
         let mut results = Vec::new();
         self.groups.retain_mut(|group| {
             let response =
@@ -384,12 +392,14 @@ impl AuthorizableRequest for OffsetFetchRequest {
                 results.push(response.with_error_code(GROUP_AUTH_FAILED));
                 return false;
             }
+
             let denied = remove_denied_topics(rights, version >= TOPIC_IDS_FROM, group);
             if !denied.is_empty() {
                 results.push(response.with_topics(denied));
             }
             true
         });
+
         AuthzResult::allow_partially(results, |results| {
             OffsetFetchResponse::default().with_groups(results)
         })
@@ -400,11 +410,11 @@ impl AuthorizableRequest for OffsetFetchRequest {
         response.topics.retain(|topic| rights.allows_topic(Describe, &topic.name));
         for group in &mut response.groups {
             // An unknown id gets an error, which reveals nothing.
-            let may = |name: &str| {
+            let is_visible = |name: &str| {
                 resolve_topic_name(rights, version >= TOPIC_IDS_FROM, name)
                     .is_none_or(|name| rights.allows_topic(Describe, name))
             };
-            group.topics.retain(|topic| may(&topic.name));
+            group.topics.retain(|topic| is_visible(&topic.name));
         }
     }
 
@@ -421,6 +431,7 @@ impl AuthorizableRequest for OffsetFetchRequest {
     }
 }
 
+/// Removes the topics that the client may not describe, and returns their errors.
 fn remove_denied_topics(
     rights: &Authorizer,
     has_ids: bool,
@@ -431,6 +442,7 @@ fn remove_denied_topics(
         resolve_topic_name(rights, has_ids, &topic.name)
             .is_some_and(|name| !rights.allows_topic(Describe, name))
     });
+
     let partition = |index: &i32| {
         OffsetFetchResponsePartitions::default()
             .with_partition_index(*index)
@@ -461,20 +473,21 @@ fn authorize_legacy_offset_fetch(
             .with_name(name)
             .with_partitions(numbers.iter().map(partition).collect())
     };
+
     if !rights.allows_group(Describe, &request.group_id) {
         let response = OffsetFetchResponse::default();
-        let response = match version < 2 {
-            true => {
-                let topics = request.topics.take().unwrap_or_default().into_iter();
-                let topics = topics.map(|requested| {
-                    topic(requested.name, &requested.partition_indexes, GROUP_AUTH_FAILED)
-                });
-                response.with_topics(topics.collect())
-            }
-            false => response.with_error_code(GROUP_AUTH_FAILED),
+        let response = if version < OFFSET_FETCH_ERROR_FROM {
+            let topics = request.topics.take().unwrap_or_default().into_iter();
+            let topics = topics.map(|requested| {
+                topic(requested.name, &requested.partition_indexes, GROUP_AUTH_FAILED)
+            });
+            response.with_topics(topics.collect())
+        } else {
+            response.with_error_code(GROUP_AUTH_FAILED)
         };
         return AuthzResult::Denied(response.into());
     }
+
     let Some(topics) = &mut request.topics else { return AuthzResult::Allowed };
     let denied = take_denied_items(topics, |topic| !rights.allows_topic(Describe, &topic.name));
     AuthzResult::allow_partially(denied, |denied| {
@@ -488,12 +501,14 @@ fn authorize_legacy_offset_fetch(
 impl AuthorizableRequest for OffsetDeleteRequest {
     type Response = OffsetDeleteResponse;
 
+    /// Needs Delete on the group, and Read on each topic.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if !rights.allows_group(Delete, &self.group_id) {
             return AuthzResult::Denied(
                 OffsetDeleteResponse::default().with_error_code(GROUP_AUTH_FAILED).into(),
             );
         }
+
         let denied =
             take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
         AuthzResult::allow_partially(denied, |denied| {

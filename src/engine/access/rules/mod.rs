@@ -156,8 +156,8 @@ impl<'a> Authorizer<'a> {
     /// The allowed ones of some operations, as a bit field (`AuthHelper.authorizedOperations`).
     pub(crate) fn authorized_operations(&self, all: i32, on: ResourceType, name: &str) -> i32 {
         let bit = |operation: &Operation| 1_i32 << operation.code();
-        let of_these = Operation::ALL.iter().filter(|operation| all & bit(operation) != 0);
-        of_these.filter(|operation| self.allows(**operation, on, name)).map(bit).sum()
+        let candidates = Operation::ALL.iter().filter(|operation| all & bit(operation) != 0);
+        candidates.filter(|operation| self.allows(**operation, on, name)).map(bit).sum()
     }
 
     /// The name of a topic that is given by name or id; `None` if the id is unknown.

@@ -19,15 +19,14 @@ impl AuthorizableRequest for m::ShareGroupHeartbeatRequest {
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let error_response =
-            |error| move || m::ShareGroupHeartbeatResponse::default().with_error_code(error);
+            |error| m::ShareGroupHeartbeatResponse::default().with_error_code(error);
         if !rights.allows_group(Read, &self.group_id) {
-            return AuthzResult::allow_if(false, error_response(GROUP_AUTH_FAILED));
+            return AuthzResult::Denied(error_response(GROUP_AUTH_FAILED).into());
         }
+
         let mut topics = self.subscribed_topic_names.iter().flatten();
-        AuthzResult::allow_if(
-            topics.all(|topic| rights.allows_topic(Describe, topic)),
-            error_response(TOPIC_AUTH_FAILED),
-        )
+        let is_allowed = topics.all(|topic| rights.allows_topic(Describe, topic));
+        AuthzResult::allow_if(is_allowed, || error_response(TOPIC_AUTH_FAILED))
     }
 }
 
@@ -63,6 +62,7 @@ impl AuthorizableRequest for m::ShareGroupDescribeRequest {
                     &group.group_id,
                 );
             }
+
             let mut topics = group.members.iter().flat_map(|member| {
                 let assigned =
                     member.assignment.topic_partitions.iter().map(|topic| &topic.topic_name);
@@ -130,6 +130,7 @@ impl_inter_broker_rules! {
 impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
     type Response = m::DescribeShareGroupOffsetsResponse;
 
+    /// Needs Describe on each group and on each topic.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         use m::describe_share_group_offsets_response as response;
         let partition = |index: &i32| {
@@ -138,6 +139,7 @@ impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
                 .with_start_offset(NO_START_OFFSET)
                 .with_error_code(TOPIC_AUTH_FAILED)
         };
+
         let mut results = Vec::new();
         self.groups.retain_mut(|group| {
             let result = response::DescribeShareGroupOffsetsResponseGroup::default()
@@ -146,6 +148,7 @@ impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
                 results.push(result.with_error_code(GROUP_AUTH_FAILED));
                 return false;
             }
+
             let Some(topics) = &mut group.topics else { return true };
             let denied = take_denied_items(topics, |topic| {
                 !rights.allows_topic(Describe, &topic.topic_name)
@@ -160,6 +163,7 @@ impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
             }
             true
         });
+
         AuthzResult::allow_partially(results, |results| {
             m::DescribeShareGroupOffsetsResponse::default().with_groups(results)
         })
@@ -194,6 +198,7 @@ impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
 impl AuthorizableRequest for m::AlterShareGroupOffsetsRequest {
     type Response = m::AlterShareGroupOffsetsResponse;
 
+    /// Needs Read on the group and on each topic.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         use m::alter_share_group_offsets_response as wire_response;
         if !rights.allows_group(Read, &self.group_id) {
@@ -201,24 +206,24 @@ impl AuthorizableRequest for m::AlterShareGroupOffsetsRequest {
                 m::AlterShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
             return AuthzResult::Denied(denied.into());
         }
+
         let denied = take_denied_items(&mut self.topics, |topic| {
             !rights.allows_topic(Read, &topic.topic_name)
         });
         AuthzResult::allow_partially(denied, |denied| {
-            let topic = |topic: m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic| {
-                let partition = |index| {
-                    wire_response::AlterShareGroupOffsetsResponsePartition::default()
-                        .with_partition_index(index)
-                        .with_error_code(TOPIC_AUTH_FAILED)
-                };
+            let partition = |index| {
+                wire_response::AlterShareGroupOffsetsResponsePartition::default()
+                    .with_partition_index(index)
+                    .with_error_code(TOPIC_AUTH_FAILED)
+            };
+            let topics = denied.into_iter().map(|topic| {
                 let partitions =
-                    topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
+                    topic.partitions.iter().map(|requested| partition(requested.partition_index));
                 wire_response::AlterShareGroupOffsetsResponseTopic::default()
                     .with_topic_name(topic.topic_name)
-                    .with_partitions(partitions)
-            };
-            m::AlterShareGroupOffsetsResponse::default()
-                .with_responses(denied.into_iter().map(topic).collect())
+                    .with_partitions(partitions.collect())
+            });
+            m::AlterShareGroupOffsetsResponse::default().with_responses(topics.collect())
         })
     }
 
@@ -240,6 +245,7 @@ impl AuthorizableRequest for m::DeleteShareGroupOffsetsRequest {
                 m::DeleteShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
             return AuthzResult::Denied(denied.into());
         }
+
         let denied = take_denied_items(&mut self.topics, |topic| {
             !rights.allows_topic(Read, &topic.topic_name)
         });

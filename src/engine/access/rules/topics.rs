@@ -34,10 +34,15 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::ClientFetchResponse;
 
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
+/// The first version of Metadata in which a client can forbid the creation of topics.
+const OPTIONAL_CREATION_FROM: i16 = 4;
+/// The first version of Metadata in whose response the name of a topic can be null.
+const NULL_NAME_FROM: i16 = 12;
 
 impl AuthorizableRequest for ProduceRequest {
     type Response = ProduceResponse;
 
+    /// Needs Write on each topic, and on the transactional id if a batch is transactional.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let mut records = self
             .topic_data
@@ -53,6 +58,7 @@ impl AuthorizableRequest for ProduceRequest {
                 );
             }
         }
+
         // The request may wait behind a transaction's verification, and an unknown id may be known
         // by then.
         let denied = take_denied_items(&mut self.topic_data, |topic| {
@@ -113,10 +119,12 @@ impl AuthorizableRequest for FetchRequest {
 impl AuthorizableRequest for ListOffsetsRequest {
     type Response = ListOffsetsResponse;
 
+    /// Needs Describe on each topic.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let denied = take_denied_items(&mut self.topics, |topic| {
             !rights.allows_topic(Describe, &topic.name)
         });
+
         AuthzResult::allow_partially(denied, |denied| {
             let partition = |index| {
                 ListOffsetsPartitionResponse::default()
@@ -145,12 +153,14 @@ impl AuthorizableRequest for ListOffsetsRequest {
 impl AuthorizableRequest for MetadataRequest {
     type Response = MetadataResponse;
 
+    /// Needs Describe on each requested topic, and Create if the request would create it.
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         let Some(topics) = self.topics.as_mut().filter(|topics| !topics.is_empty()) else {
             return AuthzResult::Allowed;
         };
+
         let creates = rights.config.auto_create_topics_enable
-            && (version < 4 || self.allow_auto_topic_creation);
+            && (version < OPTIONAL_CREATION_FROM || self.allow_auto_topic_creation);
         let may_create_any = rights.allows_cluster(Create);
         let denied = take_denied_items(topics, |topic| {
             let given = topic.name.as_ref().map_or("", |name| name.0.as_str());
@@ -161,6 +171,7 @@ impl AuthorizableRequest for MetadataRequest {
             };
             !rights.allows_topic(Describe, name) || !may_create()
         });
+
         if topics.is_empty() && version == 0 {
             // In version 0 an empty list means all.
             return AuthzResult::Denied(metadata_error_response(denied, version).into());
@@ -190,8 +201,7 @@ impl AuthorizableRequest for MetadataRequest {
 /// The cluster's authorized operations: none for a client that may not describe it.
 pub(super) fn filter_cluster_operations(operations: &mut i32, rights: &Authorizer) {
     if *operations != OPERATIONS_OMITTED {
-        let may = rights.allows_cluster(Describe);
-        *operations = if may {
+        *operations = if rights.allows_cluster(Describe) {
             rights.authorized_operations(CLUSTER_OPERATIONS, ResourceType::Cluster, CLUSTER_NAME)
         } else {
             0
@@ -202,11 +212,11 @@ pub(super) fn filter_cluster_operations(operations: &mut i32, rights: &Authorize
 /// In the response, topics that were requested by name have no id, and those by id no name.
 fn metadata_error_response(topics: Vec<MetadataRequestTopic>, version: i16) -> MetadataResponse {
     let topic = |topic: MetadataRequestTopic| {
-        // A null name is valid from version 12 on.
-        let name = topic
-            .name
-            .filter(|_| topic.topic_id.is_nil())
-            .or_else(|| (version < 12).then(TopicName::default));
+        let name = match topic.name {
+            Some(name) if topic.topic_id.is_nil() => Some(name),
+            _ if version < NULL_NAME_FROM => Some(TopicName::default()),
+            _ => None,
+        };
         MetadataResponseTopic::default()
             .with_error_code(TOPIC_AUTH_FAILED)
             .with_name(name)
@@ -219,6 +229,8 @@ fn metadata_error_response(topics: Vec<MetadataRequestTopic>, version: i16) -> M
 impl AuthorizableRequest for DescribeTopicPartitionsRequest {
     type Response = DescribeTopicPartitionsResponse;
 
+    /// Needs Describe on each topic. If none is left, the handler must not run, because it would
+    /// take the empty list for all topics.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if self.topics.is_empty() {
             // All topics means all visible ones, so that pages are full and their cursors reveal no
@@ -229,11 +241,12 @@ impl AuthorizableRequest for DescribeTopicPartitionsRequest {
                 TopicRequest::default().with_name(TopicName(StrBytes::from_string(name.clone())))
             };
             self.topics = visible.map(requested).collect();
-            return match self.topics.is_empty() {
-                true => AuthzResult::Denied(DescribeTopicPartitionsResponse::default().into()),
-                false => AuthzResult::Allowed,
-            };
+            return AuthzResult::allow_if(
+                !self.topics.is_empty(),
+                DescribeTopicPartitionsResponse::default,
+            );
         }
+
         let denied = take_denied_items(&mut self.topics, |topic| {
             !rights.allows_topic(Describe, &topic.name)
         });
@@ -246,10 +259,11 @@ impl AuthorizableRequest for DescribeTopicPartitionsRequest {
             DescribeTopicPartitionsResponse::default()
                 .with_topics(denied.into_iter().map(topic).collect())
         };
-        match self.topics.is_empty() {
-            true => AuthzResult::Denied(response(denied).into()),
-            false => AuthzResult::allow_partially(denied, response),
+
+        if self.topics.is_empty() {
+            return AuthzResult::Denied(response(denied).into());
         }
+        AuthzResult::allow_partially(denied, response)
     }
 
     fn filter_response(
@@ -279,9 +293,11 @@ impl AuthorizableRequest for DescribeTopicPartitionsRequest {
 impl AuthorizableRequest for DeleteRecordsRequest {
     type Response = DeleteRecordsResponse;
 
+    /// Needs Delete on each topic.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let denied =
             take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Delete, &topic.name));
+
         AuthzResult::allow_partially(denied, |denied| {
             let partition = |index| {
                 DeleteRecordsPartitionResult::default()
@@ -311,10 +327,12 @@ impl AuthorizableRequest for DeleteRecordsRequest {
 impl AuthorizableRequest for OffsetForLeaderEpochRequest {
     type Response = OffsetForLeaderEpochResponse;
 
+    /// Needs ClusterAction on the cluster, or Describe on each topic.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if rights.allows_cluster(ClusterAction) {
             return AuthzResult::Allowed;
         }
+
         let denied = take_denied_items(&mut self.topics, |topic| {
             !rights.allows_topic(Describe, &topic.topic)
         });
@@ -350,6 +368,7 @@ impl AuthorizableRequest for DescribeProducersRequest {
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let denied =
             take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+
         AuthzResult::allow_partially(denied, |denied| {
             let partition = |index: &i32| {
                 PartitionResponse::default()

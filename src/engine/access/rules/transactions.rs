@@ -39,14 +39,14 @@ impl AuthorizableRequest for InitProducerIdRequest {
 
     /// A client that may write to some topic may do so as an idempotent producer.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let (may, error) = match &self.transactional_id {
+        let (is_allowed, error) = match &self.transactional_id {
             Some(id) => (rights.allows_transactional_id(Write, id), TXN_ID_AUTH_FAILED),
             None => (
                 rights.allows_cluster(IdempotentWrite) || rights.allows_any_topic(Write),
                 CLUSTER_AUTH_FAILED,
             ),
         };
-        AuthzResult::allow_if(may, || {
+        AuthzResult::allow_if(is_allowed, || {
             InitProducerIdResponse::default().with_error_code(error).with_producer_epoch(-1)
         })
     }
@@ -55,19 +55,22 @@ impl AuthorizableRequest for InitProducerIdRequest {
 impl AuthorizableRequest for AddPartitionsToTxnRequest {
     type Response = AddPartitionsToTxnResponse;
 
+    /// A broker needs ClusterAction. A producer needs Write on its id and on all topics.
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         if version >= BROKERS_FROM {
-            let may = rights.allows_cluster(ClusterAction);
-            return AuthzResult::allow_if(may, || {
+            let is_allowed = rights.allows_cluster(ClusterAction);
+            return AuthzResult::allow_if(is_allowed, || {
                 AddPartitionsToTxnResponse::default().with_error_code(CLUSTER_AUTH_FAILED)
             });
         }
+
         let topics = &self.v3_and_below_topics;
         if !rights.allows_transactional_id(Write, &self.v3_and_below_transactional_id) {
             return AuthzResult::Denied(
                 add_partitions_error_response(topics, |_| TXN_ID_AUTH_FAILED).into(),
             );
         }
+
         // One refused topic excludes all others.
         let may_write = |topic: &str| !is_internal(topic) && rights.allows_topic(Write, topic);
         let not_attempted = ErrorCode::OperationNotAttempted.code();
@@ -102,15 +105,13 @@ impl AuthorizableRequest for AddOffsetsToTxnRequest {
     type Response = AddOffsetsToTxnResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let error_response =
-            |error| move || AddOffsetsToTxnResponse::default().with_error_code(error);
-        match rights.allows_transactional_id(Write, &self.transactional_id) {
-            true => AuthzResult::allow_if(
-                rights.allows_group(Read, &self.group_id),
-                error_response(GROUP_AUTH_FAILED),
-            ),
-            false => AuthzResult::allow_if(false, error_response(TXN_ID_AUTH_FAILED)),
+        let error_response = |error| AddOffsetsToTxnResponse::default().with_error_code(error);
+        if !rights.allows_transactional_id(Write, &self.transactional_id) {
+            return AuthzResult::Denied(error_response(TXN_ID_AUTH_FAILED).into());
         }
+
+        let is_allowed = rights.allows_group(Read, &self.group_id);
+        AuthzResult::allow_if(is_allowed, || error_response(GROUP_AUTH_FAILED))
     }
 }
 
@@ -118,14 +119,17 @@ impl AuthorizableRequest for EndTxnRequest {
     type Response = EndTxnResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let may = rights.allows_transactional_id(Write, &self.transactional_id);
-        AuthzResult::allow_if(may, || EndTxnResponse::default().with_error_code(TXN_ID_AUTH_FAILED))
+        let is_allowed = rights.allows_transactional_id(Write, &self.transactional_id);
+        AuthzResult::allow_if(is_allowed, || {
+            EndTxnResponse::default().with_error_code(TXN_ID_AUTH_FAILED)
+        })
     }
 }
 
 impl AuthorizableRequest for WriteTxnMarkersRequest {
     type Response = WriteTxnMarkersResponse;
 
+    /// Needs Alter or ClusterAction on the cluster.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let marker = |marker: &WritableTxnMarker| {
             let partition = |index: &i32| {
@@ -143,8 +147,9 @@ impl AuthorizableRequest for WriteTxnMarkersRequest {
                 .with_producer_id(marker.producer_id)
                 .with_topics(topics.collect())
         };
-        let may = rights.allows_cluster(Alter) || rights.allows_cluster(ClusterAction);
-        AuthzResult::allow_if(may, || {
+
+        let is_allowed = rights.allows_cluster(Alter) || rights.allows_cluster(ClusterAction);
+        AuthzResult::allow_if(is_allowed, || {
             WriteTxnMarkersResponse::default()
                 .with_markers(self.markers.iter().map(marker).collect())
         })
@@ -154,6 +159,7 @@ impl AuthorizableRequest for WriteTxnMarkersRequest {
 impl AuthorizableRequest for TxnOffsetCommitRequest {
     type Response = TxnOffsetCommitResponse;
 
+    /// Needs Write on the transactional id, and Read on the group and on each topic.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let response = |topics: Vec<TxnOffsetCommitRequestTopic>, error| {
             let partition = |index| {
@@ -173,21 +179,24 @@ impl AuthorizableRequest for TxnOffsetCommitRequest {
             });
             TxnOffsetCommitResponse::default().with_topics(topics.collect())
         };
-        let error = match rights.allows_transactional_id(Write, &self.transactional_id) {
-            true => (!rights.allows_group(Read, &self.group_id)).then_some(GROUP_AUTH_FAILED),
-            false => Some(TXN_ID_AUTH_FAILED),
+
+        let error = if !rights.allows_transactional_id(Write, &self.transactional_id) {
+            Some(TXN_ID_AUTH_FAILED)
+        } else if !rights.allows_group(Read, &self.group_id) {
+            Some(GROUP_AUTH_FAILED)
+        } else {
+            None
         };
         if let Some(error) = error {
             return AuthzResult::Denied(response(std::mem::take(&mut self.topics), error).into());
         }
+
         let denied =
             take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
-        match self.topics.is_empty() {
-            true => AuthzResult::Denied(response(denied, TOPIC_AUTH_FAILED).into()),
-            false => {
-                AuthzResult::allow_partially(denied, |denied| response(denied, TOPIC_AUTH_FAILED))
-            }
+        if self.topics.is_empty() {
+            return AuthzResult::Denied(response(denied, TOPIC_AUTH_FAILED).into());
         }
+        AuthzResult::allow_partially(denied, |denied| response(denied, TOPIC_AUTH_FAILED))
     }
 
     fn merge_denial_errors(

@@ -39,6 +39,7 @@ pub(crate) fn requested_topics(
     request.topics.as_deref().filter(|topics| version > 0 || !topics.is_empty())
 }
 
+/// The response with the visible brokers, and with the requested topics or else all of them.
 pub(crate) fn build_response(
     view: &BrokerMetadataContext,
     header: &RequestHeader,

@@ -660,6 +660,7 @@ fn find_topic<'a>(
 ) -> Result<&'a TopicImage, ApiError> {
     let refused = |error, message: &str| Err((error, message.to_owned()));
     let image = draft.image;
+
     match name {
         Some(_) if !id.is_none() => {
             refused(ErrorCode::InvalidRequest, "You may not specify both topic name and topic id.")

@@ -103,6 +103,8 @@ impl GroupShard {
         }
     }
 
+    /// Handles the heartbeat of a member that joins or stays: writes the group's changes, responds
+    /// after their commit, and restarts the member's timers.
     fn try_consumer_heartbeat(
         &mut self,
         cx: &mut Ctx,
@@ -243,6 +245,8 @@ impl GroupShard {
         self.reschedule_group_timer(id);
     }
 
+    /// Handles the heartbeat of a member that leaves for good, or of a static member that leaves
+    /// temporarily.
     fn on_consumer_leave(
         &mut self,
         cx: &mut Ctx,
@@ -377,10 +381,8 @@ impl GroupShard {
             Err(error) => {
                 let member_id =
                     if error == ErrorCode::MemberIdRequired { member } else { &join.member };
-                return cx.respond(
-                    join.request.token,
-                    join_error_response(join.request, member_id, error),
-                );
+                cx.respond(join.request.token, join_error_response(join.request, member_id, error));
+                return;
             }
         };
 

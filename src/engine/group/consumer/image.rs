@@ -232,6 +232,7 @@ impl ConsumerGroupImage {
                         self.owners.remove(&key);
                     }
                 }
+
                 for key in value.iter().flat_map(held_partitions) {
                     self.owners.insert(key, Arc::clone(member));
                 }

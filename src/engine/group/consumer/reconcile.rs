@@ -52,6 +52,8 @@ impl AssignmentReconciler<'_> {
             .any(|(topic, numbers)| owned.get(topic).is_some_and(|has| !has.is_disjoint(numbers)))
     }
 
+    /// A member's next step towards its target: it revokes partitions first, and then gets those
+    /// that no other member owns.
     fn next_assignment(
         &self,
         current: &ConsumerMemberAssignment,

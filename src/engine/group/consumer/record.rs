@@ -220,11 +220,13 @@ impl ConsumerGroupRecord {
         key: &mut CoordinatorRecordFieldReader,
         value: Option<&[u8]>,
     ) -> Result<ConsumerGroupRecord, CoordinatorDecodeError> {
+        // A tombstone has no value.
         let mut value = value
             .map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0))
             .transpose()?
             .map(|(_, from)| from);
         let from = value.as_mut();
+
         Ok(match kind {
             EPOCH_KEY => ConsumerGroupRecord::Epoch(from.map(read_epoch).transpose()?),
             PARTITIONS_KEY => ConsumerGroupRecord::TopicPartitions,
@@ -268,12 +270,14 @@ pub(in crate::group) fn write_names(to: &mut BytesMut, names: &BTreeSet<Arc<str>
 fn write_epoch(to: &mut BytesMut, value: &GroupEpoch) {
     to.put_i32(value.epoch);
     if value.metadata_hash == 0 {
-        return put_varint(to, 0);
+        put_varint(to, 0);
+        return;
     }
     to.put_slice(&[1, 0, 8]);
     to.put_i64(value.metadata_hash);
 }
 
+/// Encodes the value of the record with a member's subscription and settings.
 fn write_member(to: &mut BytesMut, member: &ConsumerGroupMember) {
     put_nullable(to, member.instance.as_ref());
     put_nullable(to, member.rack.as_ref());
@@ -285,7 +289,10 @@ fn write_member(to: &mut BytesMut, member: &ConsumerGroupMember) {
     put_nullable(to, member.assignor.as_ref());
 
     // The fields of the classic protocol are the only tagged field.
-    let Some(classic) = &member.classic else { return put_varint(to, 0) };
+    let Some(classic) = &member.classic else {
+        put_varint(to, 0);
+        return;
+    };
     let mut tagged = BytesMut::new();
     // A nullable struct begins with a byte: 1 if it is not null.
     tagged.put_u8(1);

@@ -69,6 +69,8 @@ impl GroupShard {
         }
     }
 
+    /// Handles the heartbeat of a member that joins or stays: writes the group's changes, responds
+    /// after their commit, and requests the states of new share partitions.
     fn try_share_heartbeat(
         &mut self,
         cx: &mut Ctx,

@@ -174,12 +174,13 @@ impl GroupShard {
         kind: ShareStateOperationPurpose,
     ) {
         if offsets.is_empty() {
-            return self.queue_share_operation(
+            self.queue_share_operation(
                 cx,
                 context,
                 Vec::new(),
                 ShareStateRequestBatch { kind, requests: Vec::new() },
             );
+            return;
         }
 
         let mut update = self.share_group_updater(context, id);
@@ -262,7 +263,8 @@ impl GroupShard {
     ) {
         let error = self.check_share_group_empty(id).err().unwrap_or(error);
         if !error.is_none() {
-            return self.deletion_results.push((request, index, error));
+            self.deletion_results.push((request, index, error));
+            return;
         }
 
         let of_share = |record| GroupRecord::Share { group: Arc::clone(id), record };

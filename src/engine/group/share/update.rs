@@ -160,21 +160,16 @@ impl<'a> ShareGroupUpdater<'a> {
             self.metadata.partition(PartitionId::new(*id, *number)).is_some()
         };
         let subscribed = self.subscribed_topics();
-        let topics = states.initialized.iter().filter(|(id, _)| subscribed.contains(*id));
-        topics
-            .map(|(id, topic)| {
-                (
-                    *id,
-                    topic
-                        .partitions
-                        .iter()
-                        .copied()
-                        .filter(|number| exists(id, number))
-                        .collect::<BTreeSet<i32>>(),
-                )
-            })
-            .filter(|(_, partitions)| !partitions.is_empty())
-            .collect()
+
+        let mut assignable = PartitionSet::new();
+        for (id, topic) in states.initialized.iter().filter(|(id, _)| subscribed.contains(*id)) {
+            let partitions: BTreeSet<i32> =
+                topic.partitions.iter().copied().filter(|number| exists(id, number)).collect();
+            if !partitions.is_empty() {
+                assignable.insert(*id, partitions);
+            }
+        }
+        assignable
     }
 
     /// The existing topics that members subscribe to.

@@ -124,6 +124,8 @@ pub(crate) fn assign(
     candidates.iter().map(|candidate| Arc::clone(&candidate.member)).zip(state.assigned).collect()
 }
 
+/// Gives each task to a member that has its state and is below its quota, or else to the least
+/// loaded one.
 fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId]) {
     let mut quota = MemberTaskQuota { tasks: tasks.len(), members: state.candidates.len() };
     let mut left: Vec<&TaskId> = tasks.iter().collect();
@@ -157,6 +159,7 @@ fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId]) {
     }
 }
 
+/// Gives each task up to `standbys` standby replicas, in processes that do not have the task yet.
 fn assign_standby(state: &mut StreamsAssignorState, tasks: &[TaskId], standbys: usize) {
     let total = state.counts.iter().sum::<usize>() + tasks.len() * standbys;
     let mut quota = MemberTaskQuota { tasks: total, members: state.candidates.len() };

@@ -155,6 +155,8 @@ impl GroupShard {
         Ok(())
     }
 
+    /// Handles the heartbeat of a member that joins or stays: writes the group's changes, responds
+    /// after their commit, and restarts the member's timers. Returns the topics to create.
     fn try_streams_heartbeat(
         &mut self,
         cx: &mut Ctx,
@@ -225,6 +227,8 @@ impl GroupShard {
         })
     }
 
+    /// The response with the group's statuses, and with the tasks and the endpoints if they have
+    /// changed.
     fn streams_heartbeat_response(
         &self,
         settings: &ResolvedStreamsConfig,
@@ -287,6 +291,8 @@ impl GroupShard {
         }
     }
 
+    /// Handles the heartbeat of a member that leaves for good, or of a static member that leaves
+    /// temporarily.
     fn on_streams_leave(
         &mut self,
         cx: &mut Ctx,

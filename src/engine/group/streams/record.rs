@@ -474,6 +474,7 @@ pub(in crate::group) mod tests {
             validated_topology_epoch: 0,
             configs: BTreeMap::from([pair()]),
         };
+
         let records = [
             (StreamsGroupRecord::Epoch(Some(epoch.clone())), StreamsGroupRecord::Epoch(None)),
             (
@@ -501,6 +502,7 @@ pub(in crate::group) mod tests {
                 StreamsGroupRecord::Topology(None),
             ),
         ];
+
         for record in records.into_iter().flat_map(|(record, end)| [record, end]) {
             let record = GroupRecord::Streams { group: Arc::clone(&group), record };
             let read = GroupRecord::decode(&record.encode_key(), record.encode_value().as_deref());

@@ -232,9 +232,8 @@ impl<'a> StreamsGroupUpdater<'a> {
         &mut self,
         heartbeat: &StreamsHeartbeat,
     ) -> Result<Option<Arc<str>>, GroupCoordinatorError> {
-        let (Some(instance), new) = (&heartbeat.instance, &heartbeat.member) else {
-            return Ok(None);
-        };
+        let Some(instance) = &heartbeat.instance else { return Ok(None) };
+        let new = &heartbeat.member;
         let Some(old) =
             self.image.static_member_id(instance).filter(|holder| *holder != new).cloned()
         else {

@@ -357,7 +357,8 @@ fn a_loading_coordinator_accepts_heartbeats() {
             assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
             assert!(cluster.shards().any(|shard| !shard.is_active()), "it still loads");
             cluster.advance(1_000);
-            return assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
+            assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
+            return;
         }
         assert!(
             cluster.run_next(cluster.now.plus_millis(60_000)),

@@ -176,10 +176,8 @@ impl PartitionLog {
 
         // All batches are checked before the first is written.
         let mut end_offset = if starts_within { first.header.base_offset } else { self.end_offset };
-        let mut epoch = self
-            .epochs
-            .epoch_at(self.end_offset - 1)
-            .filter(|_| self.start_offset < self.end_offset);
+        let has_records = self.start_offset < self.end_offset;
+        let mut epoch = if has_records { self.epochs.epoch_at(self.end_offset - 1) } else { None };
         for batch in batches {
             let header = &batch.header;
             if header.base_offset < end_offset {

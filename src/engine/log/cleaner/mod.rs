@@ -201,10 +201,10 @@ impl PartitionLog {
             .iter()
             .filter(|segment| self.segments.end_offset_of(segment) > self.first_dirty_offset());
         let deadlines = dirty.flat_map(|segment| {
-            let old_enough = segment
-                .retention_timestamp()
-                .filter(|_| min_lag_ms > 0)
-                .map(|at| after(at, min_lag_ms));
+            let old_enough = match segment.retention_timestamp() {
+                Some(at) if min_lag_ms > 0 => Some(after(at, min_lag_ms)),
+                _ => None,
+            };
             let overdue =
                 segment.first_record_time_ms().map(|at| after(at, max_lag_ms).saturating_add(1));
             old_enough.into_iter().chain(overdue)
@@ -453,17 +453,19 @@ impl CleaningPass {
     /// after this batch.
     fn add_to_offset_map(&mut self, batch: &Batch) -> bool {
         let header = &batch.header;
-        if let Some(last) =
-            self.last_markers.as_mut().filter(|_| EndTxnMarker::is_marker_batch(header))
+        if let Some(last) = &mut self.last_markers
+            && EndTxnMarker::is_marker_batch(header)
         {
             last.insert(header.producer_id, header.base_offset);
         }
 
         if !header.is_control() && !self.is_aborted_batch(header) {
             for record in records::iter_records(batch).into_iter().flatten().map_while(Result::ok) {
-                let Some(key) = record.key.filter(|_| record.offset >= self.first_dirty) else {
+                let Some(key) = record.key else { continue };
+                if record.offset < self.first_dirty {
                     continue;
-                };
+                }
+
                 let key = self.offset_map_key(&key);
                 match self.offset_map.get_mut(key) {
                     Some(last) => *last = record.offset,

@@ -154,7 +154,10 @@ impl ShareInFlightRecords {
             match max_count.map(|max_count| max_count - count) {
                 Some(..=0) => break,
                 Some(left) if left <= length => return Some(first + left - 1),
-                _ => (count, until) = (count + length, Some(first + length - 1)),
+                _ => {
+                    count += length;
+                    until = Some(first + length - 1);
+                }
             }
         }
         until

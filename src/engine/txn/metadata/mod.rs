@@ -406,6 +406,8 @@ impl TransactionMetadata {
         }
     }
 
+    /// Decides an EndTxn of transaction version 2 (KIP-890). Each end raises the epoch, so a retry
+    /// has the previous epoch, or the previous producer id after an overflow.
     fn end_txn_v2(
         &self,
         end: EndTxnParams,

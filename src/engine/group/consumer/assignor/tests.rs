@@ -126,10 +126,14 @@ fn assert_valid(
         |topic: &TopicId| members.iter().any(|candidate| candidate.topics.contains(topic));
     let expected = all_partitions(counts).filter(|(topic, _)| is_subscribed(topic)).count();
     assert_eq!(owners.len(), expected, "all of them");
+    if !even {
+        return;
+    }
+
     let load = |candidate: &ConsumerGroupAssignorMember| {
         found[&candidate.member].values().map(BTreeSet::len).sum::<usize>()
     };
-    for a in members.iter().filter(|_| even) {
+    for a in members {
         for b in members.iter().filter(|b| b.topics == a.topics) {
             assert!(load(a) <= load(b) + 1);
         }
@@ -146,8 +150,12 @@ fn random_groups_get_complete_balanced_and_stable_assignments() {
         let is_mixed = rng.next_below(2) == 0;
         let mut members: Vec<ConsumerGroupAssignorMember> = (0..=rng.next_below(6))
             .map(|number| {
-                let topics: Vec<u8> =
-                    (1..=3).filter(|_| !is_mixed || rng.next_below(2) == 0).collect();
+                let mut topics: Vec<u8> = Vec::new();
+                for topic in 1..=3 {
+                    if !is_mixed || rng.next_below(2) == 0 {
+                        topics.push(topic);
+                    }
+                }
                 candidate(&format!("m{number}"), &topics, &[(1, &[0, 1, 2]), (2, &[8])])
             })
             .collect();
