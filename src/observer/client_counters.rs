@@ -530,9 +530,10 @@ impl ConnectionTrafficCounters {
                     .iter()
                     .map(|delivered| delivered.last_offset + 1 - delivered.first_offset)
                     .sum();
-                let Some(records) = partition.records.as_ref().filter(|_| acquired > 0) else {
+                let Some(records) = &partition.records else { continue };
+                if acquired <= 0 {
                     continue;
-                };
+                }
 
                 let timestamp_ms = records
                     .first_chunk::<HEADER_SIZE>()
@@ -576,7 +577,9 @@ impl ConnectionTrafficCounters {
                 None => self.followers.remove(&id),
             };
 
-            if let Some(state) = image.partition(id).filter(|_| before != follower) {
+            if before != follower
+                && let Some(state) = image.partition(id)
+            {
                 self.read_replicas.push(ReadReplicaChange {
                     partition: id,
                     leader_epoch: state.leader_epoch,

@@ -1,4 +1,10 @@
-//! The observed state of a cluster and its history: the same code builds the views of every host.
+//! The observed state of a cluster and its history: causes, rules, messages and recordings. The
+//! same code builds the views of every host.
+//!
+//! `observation/` has a part for the state of each subject, and readers that build the views from
+//! them. `observation/diagnosis/` finds causes without reading the injected faults. `meter.rs`
+//! measures every rate, `client_errors.rs` counts the errors in responses, and `pipelines/` derives
+//! the graph of applications and topics.
 //!
 //! Not here: the types of the views (`view`), drawing (`tui`), and the sources of the data
 //! (`cluster`).

@@ -181,9 +181,9 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
 
     fn range(&self, from: usize, to: usize) -> impl Iterator<Item = T> {
         let older = self.ring.range(from.min(self.ring.len())..to.min(self.ring.len()));
-        older
-            .copied()
-            .chain(self.newest.filter(|_| from <= self.ring.len() && self.ring.len() < to))
+        let includes_newest = (from..to).contains(&self.ring.len());
+        let newest = if includes_newest { self.newest } else { None };
+        older.copied().chain(newest)
     }
 
     /// The newest `count` samples, oldest first; fewer at the start.

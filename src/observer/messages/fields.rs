@@ -42,6 +42,8 @@ pub(super) fn message_detail(id: u64, body: &CapturedMessageBody) -> NetworkMess
     NetworkMessageDetail { id, fields, left_out, bytes: frame, meaning }
 }
 
+/// The rows for the fields of a frame, in order. The fields of batches follow the field with their
+/// bytes.
 fn frame_fields(frame: &[u8], tree: &FrameFieldTree) -> Vec<NetworkMessageField> {
     let mut fields = Vec::new();
     let mut api = None;
@@ -50,15 +52,19 @@ fn frame_fields(frame: &[u8], tree: &FrameFieldTree) -> Vec<NetworkMessageField>
         if node.name == "RequestApiKey" {
             api = value.parse().ok().and_then(ApiKey::from_key);
         }
+
+        let name = match node.index {
+            Some(index) => format!("{} {index}", node.name),
+            None => node.name.to_owned(),
+        };
         fields.push(NetworkMessageField {
-            name: node
-                .index
-                .map_or_else(|| node.name.to_owned(), |index| format!("{} {index}", node.name)),
+            name,
             note: explain_field_value(node.name, &value, api),
             value: truncate_value(&value),
             depth: node.depth,
             range: Some(node.range.clone()),
         });
+
         if node.kind == FieldType::Records
             && let Some(content) = &node.content
         {

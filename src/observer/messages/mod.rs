@@ -335,8 +335,11 @@ impl MessageCaptureRing {
         // A full ring may have evicted messages of that second, so the window starts at its oldest
         // message.
         let second_ago = Instant(now.0.saturating_sub(Instant::from_millis(1_000).0));
-        let oldest = self.entries.front().filter(|_| self.entries.len() == CAPTURED_MESSAGES_MAX);
-        let window_start = oldest.map_or(second_ago, |entry| entry.sent.max(second_ago));
+        let is_full = self.entries.len() == CAPTURED_MESSAGES_MAX;
+        let window_start = match self.entries.front() {
+            Some(oldest) if is_full => oldest.sent.max(second_ago),
+            _ => second_ago,
+        };
         let over_ms =
             u64::try_from(now.duration_since(window_start).as_millis()).unwrap_or(u64::MAX);
 

@@ -10,10 +10,12 @@ use std::sync::Arc;
 /// The most partitions that are listed for a message.
 const PARTITIONS_MAX: usize = 64;
 
-/// `None` for every other message, and for a fetch response without records.
+/// Whether a message carries records, acknowledges them or is a follower's fetch, and for which
+/// partitions. `None` for every other message, and for a fetch response without records.
 pub(super) fn classify(body: &CapturedMessageBody) -> Option<RecordTraffic> {
     use RecordTrafficKind::{Acknowledgement, Fetch, Records};
     let unlisted = |kind| Some(RecordTraffic { kind, partitions: Arc::default() });
+
     match body {
         CapturedMessageBody::Peer(message) => match &message.body {
             PeerMessageBody::Request(PeerRequest::ReplicaFetch(_)) => unlisted(Fetch),

@@ -67,6 +67,7 @@ fn summarize_header(outline: &CapturedMessageHeader) -> NetworkMessageSummary {
     }
 }
 
+/// The summary of a client's request or of its response, from the first fields of its frame.
 fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary {
     let (header, is_response) = match body {
         CapturedMessageBody::Request(header, _) => (header, false),
@@ -78,7 +79,7 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
     let api = header.api.name();
     let (frame, tree) = encode_with_field_tree(body, SUMMARY_FIELDS);
     let found = CapturedMessageSummary::from_frame(&frame, tree.as_ref());
-    let error = found.error.filter(|_| is_response);
+    let error = if is_response { found.error } else { None };
 
     // Heartbeats and fetches without records flow all the time, so the console hides them unless
     // they fail.
@@ -121,6 +122,8 @@ struct CapturedMessageSummary {
 }
 
 impl CapturedMessageSummary {
+    /// Finds the first error of a message, the size of its records, and its subject, such as
+    /// `orders-0 @5`.
     fn from_frame(frame: &[u8], tree: Option<&FrameFieldTree>) -> CapturedMessageSummary {
         let mut found = CapturedMessageSummary::default();
         let mut topic = None;
@@ -140,13 +143,17 @@ impl CapturedMessageSummary {
                         .map(ErrorCode::name);
                 }
                 "Name" | "Topic" | "TopicName" if node.kind == FieldType::String => {
-                    _ = topic.get_or_insert_with(text)
+                    topic.get_or_insert_with(text);
                 }
-                "Index" | "Partition" | "PartitionIndex" => _ = partition.get_or_insert_with(text),
+                "Index" | "Partition" | "PartitionIndex" => {
+                    partition.get_or_insert_with(text);
+                }
                 "FetchOffset" | "BaseOffset" | "CommittedOffset" => {
-                    _ = offset.get_or_insert_with(text)
+                    offset.get_or_insert_with(text);
                 }
-                "GroupId" => _ = group.get_or_insert_with(text),
+                "GroupId" => {
+                    group.get_or_insert_with(text);
+                }
                 "Records" => {
                     found.records += node.content.as_ref().map_or(0, ExactSizeIterator::len)
                 }
@@ -187,6 +194,7 @@ pub(super) fn encode_with_field_tree(
     };
     let Some(bytes) = bytes.map(|frame| frame.to_bytes()) else { return (Vec::new(), None) };
     let frame = bytes.get(4..).unwrap_or_default().to_vec();
+
     let tree = match body {
         CapturedMessageBody::Response(header, _) => {
             field_tree::from_response(header.api, header.version, &frame, max_fields)
@@ -204,17 +212,25 @@ pub(super) fn peer_api_name(message: &PeerMessage) -> &'static str {
     }
 }
 
+/// What a message between brokers says.
+struct PeerMessageDescription {
+    text: String,
+    /// The name of a response's error.
+    error: Option<&'static str>,
+    /// Such messages flow all the time in a healthy cluster.
+    is_routine: bool,
+}
+
+/// The summary of a message between brokers. An error replaces its text, and is never routine.
 fn summarize_peer_message(message: &PeerMessage) -> NetworkMessageSummary {
     let api = peer_api_name(message);
     let is_response = matches!(message.body, PeerMessageBody::Response(_));
-    let (summary, error, is_routine) = match &message.body {
-        PeerMessageBody::Request(request) => {
-            let (summary, is_routine) = describe_peer_request(request, api);
-            (summary, None, is_routine)
-        }
+    let PeerMessageDescription { text, error, is_routine } = match &message.body {
+        PeerMessageBody::Request(request) => describe_peer_request(request, api),
         PeerMessageBody::Response(response) => describe_peer_response(response, api),
     };
-    let summary = error.map_or(summary, |error| format!("{api} {error}"));
+
+    let summary = error.map_or(text, |error| format!("{api} {error}"));
     NetworkMessageSummary {
         api,
         version: None,
@@ -228,8 +244,8 @@ fn summarize_peer_message(message: &PeerMessage) -> NetworkMessageSummary {
     }
 }
 
-fn describe_peer_request(request: &PeerRequest, api: &str) -> (String, bool) {
-    match request {
+fn describe_peer_request(request: &PeerRequest, api: &str) -> PeerMessageDescription {
+    let (text, is_routine) = match request {
         PeerRequest::ReplicaFetch(fetch) => match fetch.partitions.first() {
             Some(first) if fetch.partitions.len() == 1 => {
                 (format!("Fetch @{}", first.fetch_offset), true)
@@ -248,20 +264,21 @@ fn describe_peer_request(request: &PeerRequest, api: &str) -> (String, bool) {
             (format!("{} leads, epoch {}", begin.leader, begin.epoch), false)
         }
         _ => (api.to_owned(), false),
-    }
+    };
+
+    PeerMessageDescription { text, error: None, is_routine }
 }
 
 fn format_record_count(records: i64) -> String {
     format!("{records} record{}", if records == 1 { "" } else { "s" })
 }
 
-fn describe_peer_response(
-    response: &PeerResponse,
-    api: &str,
-) -> (String, Option<&'static str>, bool) {
+/// What a broker's response says. Empty fetches and ordinary heartbeats are routine.
+fn describe_peer_response(response: &PeerResponse, api: &str) -> PeerMessageDescription {
     let named =
         |error: ErrorCode| Some(error).filter(|error| !error.is_none()).map(ErrorCode::name);
-    match response {
+
+    let (text, error, is_routine) = match response {
         PeerResponse::ReplicaFetch(body) => {
             let batches = body.partitions.iter().flat_map(|partition| &partition.batches);
             let records: i64 =
@@ -291,5 +308,7 @@ fn describe_peer_response(
         }
         PeerResponse::AlterPartition(body) => (format!("{api} answer"), named(body.error), false),
         _ => (format!("{api} answer"), None, false),
-    }
+    };
+
+    PeerMessageDescription { text, error, is_routine }
 }

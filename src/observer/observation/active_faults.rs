@@ -146,7 +146,7 @@ impl ObservedFaults {
         timeline: &mut ObservedTimeline,
     ) -> CausalEventId {
         let is_ongoing = !faults.is_empty();
-        let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
+        let broker = if let [only] = brokers { Some(*only) } else { None };
         let kind = fault_event_kind(category);
         let event = timeline.record_host_event(HostEventDescription {
             kind,

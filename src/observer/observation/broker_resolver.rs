@@ -54,20 +54,18 @@ impl<'a> BrokerResolver<'a> {
                 None => Ok(ids.clone()),
             },
             BrokerSelector::LeaderOf(partition) => {
-                let known = self
-                    .partitions
-                    .find(partition)
-                    .ok_or_else(|| format!("there is no partition {partition}"))?;
-                known
-                    .reachable_leader(self.liveness)
-                    .map(|leader| vec![leader])
-                    .ok_or_else(|| format!("{partition} has no leader"))
+                let Some(known) = self.partitions.find(partition) else {
+                    return Err(format!("there is no partition {partition}"));
+                };
+                match known.reachable_leader(self.liveness) {
+                    Some(leader) => Ok(vec![leader]),
+                    None => Err(format!("{partition} has no leader")),
+                }
             }
-            BrokerSelector::Controller => self
-                .controller
-                .active()
-                .map(|broker| vec![broker])
-                .ok_or_else(|| "there is no controller now".to_owned()),
+            BrokerSelector::Controller => match self.controller.active() {
+                Some(broker) => Ok(vec![broker]),
+                None => Err("there is no controller now".to_owned()),
+            },
             BrokerSelector::CoordinatorOf(name) => {
                 self.find_coordinator(name).map(|broker| vec![broker])
             }

@@ -157,6 +157,7 @@ impl<'a> HealthReader<'a> {
         })
     }
 
+    /// The partitions that a broker still acts as the leader of, although another one is elected.
     fn stale_leaderships(&self, broker: &ObservedBroker) -> Vec<&'a ObservedPartition> {
         let is_replaced = |partition: &&ObservedPartition| {
             partition.state.leader.is_some_and(|leader| leader != broker.id)
@@ -286,26 +287,27 @@ impl<'a> HealthReader<'a> {
         }
     }
 
+    /// The acknowledged records that the ledger has found lost; `None` if there are none.
     fn lost_records(&self) -> Option<LostRecords> {
         let report = self.ledger.loss_report().filter(|report| report.counts.lost > 0)?;
         let loss = report.lost.as_ref()?;
+
+        let count = if self.diverged_records() > loss.count {
+            Measured::AtLeast(loss.count)
+        } else {
+            Measured::Current(loss.count)
+        };
         let recent_from_ms = self.time.at_ms.saturating_sub(RECENT_LOSS_MS);
+        let mut recent = self.events.of_kind_since(TimelineEventKind::RecordsLost, recent_from_ms);
+
         Some(LostRecords {
-            count: if self.diverged_records() > loss.count {
-                Measured::AtLeast(loss.count)
-            } else {
-                Measured::Current(loss.count)
-            },
+            count,
             name: PartitionName::new(&loss.partition.topic, loss.partition.partition),
             by_topic: self.ledger.lost_by_topic(),
             first_offset: loss.first_offset,
             last_offset: loss.last_offset,
             rule: self.describe_loss_cause(loss),
-            is_recent: self
-                .events
-                .of_kind_since(TimelineEventKind::RecordsLost, recent_from_ms)
-                .next()
-                .is_some(),
+            is_recent: recent.next().is_some(),
         })
     }
 

@@ -102,6 +102,7 @@ impl ObservedMetadata {
             });
             let config =
                 self.image.configs.get(&ConfigResource::Topic(name.clone())).into_iter().flatten();
+
             Some(TopicCommand::Create {
                 name: name.clone(),
                 partitions: None,

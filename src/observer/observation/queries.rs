@@ -152,12 +152,9 @@ impl ClusterPredicateValueSource for Observer {
     fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64> {
         let totals = self.partitions.health_counts();
         // After a gap in the events, the counts of records are unknown.
-        let counts = || {
-            self.ledger
-                .report()
-                .filter(|_| self.rules.unknown_since_ms().is_none())
-                .map(|report| report.counts)
-        };
+        let has_gap = self.rules.unknown_since_ms().is_some();
+        let report = if has_gap { None } else { self.ledger.report() };
+        let counts = || report.map(|report| report.counts);
 
         Some(match metric {
             ClusterMetric::Alive => self.brokers.serving_count() as u64,
@@ -171,16 +168,9 @@ impl ClusterPredicateValueSource for Observer {
             }
             ClusterMetric::Acked => counts()?.acked,
             ClusterMetric::Readable => counts()?.readable,
-            ClusterMetric::Lost => {
-                self.ledger
-                    .loss_report()
-                    .filter(|_| self.rules.unknown_since_ms().is_none())?
-                    .counts
-                    .lost
-            }
-            ClusterMetric::LostWithAcks(acks) => {
-                counts().and(self.ledger.report())?.lost_with(acks)
-            }
+            ClusterMetric::Lost if has_gap => return None,
+            ClusterMetric::Lost => self.ledger.loss_report()?.counts.lost,
+            ClusterMetric::LostWithAcks(acks) => report?.lost_with(acks),
             ClusterMetric::Duplicated => counts()?.duplicated,
             ClusterMetric::Reordered => counts()?.reordered,
         })
@@ -231,10 +221,11 @@ impl ClusterPredicateValueSource for Observer {
         };
 
         let clients = ClientReader::new(self);
-        let stats =
+        let mut stats =
             self.coordinators.groups().predicate_stats(group, &clients.group_lookups(), end)?;
-        let is_awaited = self.host.is_attached() && self.group_lag(group).is_pending();
-        let mut stats = GroupPredicateValues { lag: stats.lag.filter(|_| !is_awaited), ..stats };
+        if self.host.is_attached() && self.group_lag(group).is_pending() {
+            stats.lag = None;
+        }
 
         self.coordinators
             .groups()
@@ -269,6 +260,7 @@ impl CommandCompletionSource for Observer {
             };
             CompletionCandidate { text: broker.id.to_string(), note, is_rejected: false }
         };
+
         self.brokers
             .iter()
             .filter(|broker| !(broker.is_controller_only && self.host.is_attached()))

@@ -95,7 +95,7 @@ impl<'a> ReportReader<'a> {
             partitions: partitions.map(|partition| self.partition_report(partition)).collect(),
             groups: groups.map(|group| self.group_report(&group)).collect(),
             ledger: self.ledger.report().map(|report| report.counts),
-            failovers: Some(self.elections.counts()).filter(|_| !self.image.brokers.is_empty()),
+            failovers: (!self.image.brokers.is_empty()).then(|| self.elections.counts()),
         }
     }
 
@@ -150,6 +150,7 @@ impl<'a> ReportReader<'a> {
         }
     }
 
+    /// A partition with the offsets and the size of each replica, as far as they are reported.
     fn partition_report(&self, partition: &ObservedPartition) -> PartitionReport {
         let row = partition.row(self.liveness);
         let replica = |broker: &BrokerId| {

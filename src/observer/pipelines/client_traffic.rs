@@ -192,6 +192,8 @@ impl ObservedClient {
             .map(|(_, broker)| *broker)
     }
 
+    /// Adds the report of one of the client's connections: its traffic, its delays, and the
+    /// followers that it reads from.
     fn apply_counts(&mut self, counts: &ConnectionTrafficReport, at_ms: u64) {
         let ConnectionIdentity { software, group, .. } = &*counts.identity;
         self.seen_ms = at_ms;

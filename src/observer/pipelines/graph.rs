@@ -490,9 +490,9 @@ impl<'a> PipelineGraphBuilder<'a> {
         // id alone may belong to another program.
         let read_for =
             groups.iter().filter(|group| self.is_group_reader(client, group)).cloned().collect();
-        if let Some(name) = only(&read_for).filter(|_| {
-            !key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id)
-        }) {
+        if let Some(name) = only(&read_for)
+            && (!key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id))
+        {
             return PipelineApplicationIdentity::from_known_name(&name);
         }
 
@@ -693,6 +693,8 @@ impl<'a> PipelineApplicationBuilder<'a> {
         *written_ms = (*written_ms).max(stream.last_transfer_ms().unwrap_or(0));
     }
 
+    /// The application, with the rate of each topic that it reads and the age of the records on
+    /// each edge.
     fn finish(self, name: Arc<str>, input: &PipelineGraphInput) -> PipelineApplication {
         let PipelineApplicationBuilder { inputs, written_ms, .. } = self;
         let is_counted = input.flows.counted_since_ms().is_some();
@@ -780,8 +782,11 @@ fn accumulate_rate_history(
 
 /// The age of a record at a moment, by its timestamp; `None` if the timestamp is not plausible.
 fn age_from_timestamp_ms(now: ClusterTime, at_ms: u64, timestamp_ms: i64) -> Option<u64> {
+    if timestamp_ms <= 0 {
+        return None;
+    }
     let wall_ms = now.wall_ms - i64::try_from(now.at_ms.saturating_sub(at_ms)).ok()?;
-    u64::try_from(wall_ms - timestamp_ms).ok().filter(|_| timestamp_ms > 0)
+    u64::try_from(wall_ms - timestamp_ms).ok()
 }
 
 /// The application with the longest delay that reads fewer records than are written.

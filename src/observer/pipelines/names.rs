@@ -100,9 +100,10 @@ pub(crate) fn parse_connect_client_id(client_id: &str) -> Option<(&str, &'static
 pub(crate) fn application_of_transactional_id(id: &str) -> Option<DetectedApplication> {
     let (name, rest) = split_at_uuid(id)?;
     let number = rest.strip_prefix('-')?;
-    is_number(number)
-        .then(|| application_if_nonempty(name, ApplicationFramework::Streams))
-        .flatten()
+    if !is_number(number) {
+        return None;
+    }
+    application_if_nonempty(name, ApplicationFramework::Streams)
 }
 
 /// The application in a transactional id: `enrich-1` and `enrich-2` belong to `enrich`. Flink
@@ -130,20 +131,18 @@ pub(crate) fn application_of_group<'a>(
             kind: ApplicationFramework::Spark,
         };
     }
-    let by_clients = client_ids.clone().find_map(application_of_client);
-    let of_kind = |kind| DetectedApplication { name: group.to_owned(), kind };
-    match by_clients {
-        Some(found)
-            if found.kind == ApplicationFramework::Connect
-                && group == format!("connect-{}", found.name) =>
-        {
-            found
-        }
-        _ if client_ids.clone().any(|id| streams_instance_prefix(id).is_some()) => {
-            of_kind(ApplicationFramework::Streams)
-        }
-        _ => of_kind(ApplicationFramework::Clients),
+
+    if let Some(found) = client_ids.clone().find_map(application_of_client)
+        && found.kind == ApplicationFramework::Connect
+        && group == format!("connect-{}", found.name)
+    {
+        return found;
     }
+
+    let is_streams = client_ids.clone().any(|id| streams_instance_prefix(id).is_some());
+    let kind =
+        if is_streams { ApplicationFramework::Streams } else { ApplicationFramework::Clients };
+    DetectedApplication { name: group.to_owned(), kind }
 }
 
 /// Whether a client id is one of Flink's, which commits in a group without being a member:

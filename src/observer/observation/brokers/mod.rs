@@ -408,8 +408,11 @@ impl ObservedBrokers {
     /// Finds the brokers whose frames from or to clients do not arrive.
     pub(crate) fn judge_client_links(&mut self, errors: &ClientErrorLog, now_ms: u64) {
         for node in self.nodes.values() {
-            let undelivered_since_ms =
-                errors.undelivered_since_ms(node.id).filter(|_| node.state.is_responsive());
+            let undelivered_since_ms = if node.state.is_responsive() {
+                errors.undelivered_since_ms(node.id)
+            } else {
+                None
+            };
             self.io.judge_client_link(node.id, undelivered_since_ms, now_ms);
         }
     }

@@ -128,8 +128,12 @@ impl<'a> QuorumReader<'a> {
         voters: &[BrokerId],
     ) -> QuorumReachability {
         // An observer needs the leader alone: it does not vote.
-        let leader = self.controller.active().filter(|_| !voters.contains(&broker.id));
-        let needed = leader.as_ref().map_or(voters, std::slice::from_ref);
+        let leader = self.controller.active();
+        let needed = match &leader {
+            Some(leader) if !voters.contains(&broker.id) => std::slice::from_ref(leader),
+            _ => voters,
+        };
+
         match &broker.state {
             BrokerState::Suspended => QuorumReachability::Suspended,
             BrokerState::Unknown => QuorumReachability::Unknown,
@@ -162,6 +166,8 @@ impl<'a> QuorumReader<'a> {
             .then_some(VoterShortage { voters: voters.len(), missing })
     }
 
+    /// A node's role and metadata log as it has last reported them, and the voters that it cannot
+    /// reach.
     fn quorum_member_view(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumMemberView {
         let cut_from = voters
             .iter()
@@ -179,7 +185,7 @@ impl<'a> QuorumReader<'a> {
         let leader = self.controller.active().and_then(|leader| self.quorum_node_status(leader));
         let fetched =
             leader.and_then(|leader| leader.followers.iter().find(|(id, ..)| *id == broker.id));
-        let timer = known.timer.filter(|_| broker.is_in_quorum());
+        let timer = if broker.is_in_quorum() { known.timer } else { None };
         QuorumMemberView {
             state: to_quorum_state(known.role),
             epoch: known.epoch,
@@ -216,8 +222,8 @@ impl<'a> QuorumReader<'a> {
             for replica in
                 replicas.iter_mut().filter(|replica| replica.state != QuorumState::Unknown)
             {
-                replica.cut_at =
-                    divergence_offset(replica, &leader).filter(|_| replica.broker != leader.broker);
+                let is_leader = replica.broker == leader.broker;
+                replica.cut_at = if is_leader { None } else { divergence_offset(replica, &leader) };
                 let shared = replica.cut_at.unwrap_or(replica.log_end);
                 replica.behind = u64::try_from(leader.log_end - shared).ok();
             }
@@ -328,6 +334,7 @@ impl<'a> QuorumReader<'a> {
         votes.into_iter().map(|(candidate, _)| ballot(candidate)).collect()
     }
 
+    /// Each voter's answer to a candidate so far, with the reason for a refusal or for silence.
     fn ongoing_election_votes(
         &self,
         candidate: BrokerId,
@@ -458,6 +465,8 @@ impl<'a> QuorumReader<'a> {
         entries
     }
 
+    /// The requests between the quorum's nodes that wait for a response, ordered by kind and
+    /// sender.
     fn in_flight_quorum_requests(&self) -> Vec<InFlightQuorumRequestView> {
         let mut messages = Vec::new();
         for broker in self.brokers.iter().filter(|broker| broker.is_in_quorum()) {

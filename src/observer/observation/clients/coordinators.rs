@@ -249,9 +249,10 @@ pub(crate) struct ObservedTransactionalId {
 impl ObservedTransactionalId {
     /// How long its transaction has been open, in milliseconds; `None` if that is unknown.
     fn open_ms(&self, wall_ms: i64) -> Option<u64> {
-        u64::try_from(wall_ms.saturating_sub(self.started_at_ms))
-            .ok()
-            .filter(|_| self.started_at_ms >= 0)
+        if self.started_at_ms < 0 {
+            return None;
+        }
+        u64::try_from(wall_ms.saturating_sub(self.started_at_ms)).ok()
     }
 
     fn to_transaction_row(&self, coordinator: BrokerId, wall_ms: i64) -> TransactionRow {
@@ -327,13 +328,11 @@ impl CoordinatorSnapshots {
                 started_at_ms: transaction.state.started_at_ms,
                 timeout_ms: u64::try_from(transaction.state.timeout_ms).unwrap_or(0),
                 partitions: transaction.state.partitions.len(),
-                open_in: transaction
-                    .state
-                    .partitions
-                    .iter()
-                    .filter(|_| transaction.is_open())
-                    .cloned()
-                    .collect(),
+                open_in: if transaction.is_open() {
+                    transaction.state.partitions.iter().cloned().collect()
+                } else {
+                    Vec::new()
+                },
             });
         replace_if_changed(&mut self.transactions, snapshot.broker, transactions.collect());
     }

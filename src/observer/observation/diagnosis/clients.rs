@@ -178,6 +178,8 @@ impl Diagnoser<'_> {
         ))
     }
 
+    /// The cause and the advice for an error that a client has received. It is certain if the
+    /// client is the only suspect.
     pub(in crate::observation) fn diagnose_client_error(
         &self,
         error: &ClientError,

@@ -50,6 +50,7 @@ impl Diagnoser<'_> {
         ))
     }
 
+    /// The diagnosis for a node that is down or suspended; `None` for any other.
     fn diagnose_broker_process(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
         if !known.state.is_dead() && known.state != BrokerState::Suspended {
             return None;

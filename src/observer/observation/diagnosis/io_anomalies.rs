@@ -232,7 +232,9 @@ impl BrokerIoAnomalyDetector {
                 });
                 known.kind = kind;
             }
-            None => _ = self.anomalies.remove(&device),
+            None => {
+                self.anomalies.remove(&device);
+            }
         }
     }
 

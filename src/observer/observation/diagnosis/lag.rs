@@ -258,6 +258,8 @@ impl Diagnoser<'_> {
         }
     }
 
+    /// Why a group falls behind: the first cause that is observed directly, or else one that is
+    /// inferred from its partitions. It is certain if no other suspect remains.
     fn diagnose_growing_lag(&self, group: &LaggingGroup) -> ClusterProblemDiagnosis {
         let known = self
             .client_link_cause(group)
@@ -323,11 +325,10 @@ impl Diagnoser<'_> {
     fn leaderless_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         let is_leaderless = |trend: &&PartitionLagTrend| {
             let partition = self.partitions.by_name(&trend.name.topic, trend.name.partition);
-            let since_ms = partition
-                .filter(|_| self.leader_of(trend).is_none())
-                .map(|one| one.severity_since_ms);
+            let Some(partition) = partition else { return false };
             trend.lag > 0
-                && since_ms.is_some_and(|since_ms| self.time.at_ms >= since_ms + COMMIT_DELAY_MS)
+                && self.leader_of(trend).is_none()
+                && self.time.at_ms >= partition.severity_since_ms + COMMIT_DELAY_MS
         };
         let mut leaderless = group.partitions.iter().filter(is_leaderless);
         let partition = leaderless.next()?.name.clone();
@@ -368,6 +369,8 @@ impl Diagnoser<'_> {
         Some(LagCause { cause: link.cause, suspects: link.suspects, summary: link.summary })
     }
 
+    /// The cause of a lag if the group has no coordinator, rebalances often, or has been
+    /// rebalancing for long.
     fn rebalance_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         let detail = &group.detail;
         let now_ms = self.time.at_ms;
@@ -486,7 +489,8 @@ impl Diagnoser<'_> {
             .iter()
             .filter(|trend| trend.is_advancing)
             .peekable();
-        if let (1, Some(Some(broker))) = (leaders.len(), leaders.first().copied())
+        if leaders.len() == 1
+            && let Some(Some(broker)) = leaders.first().copied()
             && cause != DiagnosisCause::HotPartition
             && others.peek().is_some()
             && others.all(|trend| self.leader_of(trend) != Some(broker))
@@ -532,6 +536,8 @@ fn hot_partition_cause(group: &LaggingGroup) -> Option<LagCause> {
     })
 }
 
+/// The cause that remains if no other applies: members that commit nothing, or less than is
+/// written.
 fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
     let readers = group.suspect_consumers();
     let subject = match &readers[..] {
@@ -575,6 +581,7 @@ fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
 fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
     let members = group.detail.members.len();
     let partitions = group.partitions.len();
+
     Some(match cause {
         DiagnosisCause::Rebalances | DiagnosisCause::NoMember => {
             format!(

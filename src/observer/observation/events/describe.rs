@@ -23,6 +23,9 @@ use kafkarium_view::{
     BrokerState, NodeName, PartitionName, TimelineEventKind as TimelineKind, shorten_member_ids,
 };
 
+/// The minimum time between two entries for the same failed login, in milliseconds.
+const LOGIN_FAILURE_INTERVAL_MS: u64 = 60_000;
+
 /// The entry for the state of a broker's process; `None` if another event describes it better.
 pub(crate) fn describe_process_state(
     node: NodeName,
@@ -94,6 +97,7 @@ impl Observer {
         if !self.host.is_attached() {
             self.rules.check_event(event, &mut self.timeline);
         }
+
         let cause = event.cause.or_else(|| self.infer_cause(&event.kind));
         let event_ref = EventIdAndTime { at_ms, event: event.id };
         let line = match &event.kind {
@@ -136,26 +140,16 @@ impl Observer {
             | EventKind::LogRepaired { .. }
             | EventKind::LeadsWithLoss { .. } => self.on_log_damage(event),
             EventKind::LogDirChanged { partition, from, to } => {
-                self.partitions.get(*partition).map(|partition| {
-                    let broker = event.id.broker;
-                    let name = &partition.name;
-                    let text = format!(
-                        "{name} moved from log directory {from} to {to} on broker {broker}"
-                    );
-                    EventDescription::new(TimelineKind::TopicChanged, text)
-                        .with_partition(partition.id, partition.name.clone())
-                })
+                let broker = event.id.broker;
+                let what = format!("moved from log directory {from} to {to} on broker {broker}");
+                self.describe_partition_change(*partition, &what)
             }
             EventKind::LogCleaned { partition, stats, .. } => {
                 self.describe_compaction(event.id.broker, *partition, stats)
             }
             EventKind::ReassignmentDone { partition, replicas } => {
-                self.partitions.get(*partition).map(|partition| {
-                    let text =
-                        format!("{} moved to {}", partition.name, format_broker_ids(replicas));
-                    EventDescription::new(TimelineKind::TopicChanged, text)
-                        .with_partition(partition.id, partition.name.clone())
-                })
+                let what = format!("moved to {}", format_broker_ids(replicas));
+                self.describe_partition_change(*partition, &what)
             }
             EventKind::KafkaDiffers { partition, difference } => {
                 self.describe_difference(*partition, *difference)
@@ -175,6 +169,7 @@ impl Observer {
             }
             kind => self.on_broker_event(event.id, at_ms, kind),
         };
+
         self.record_event(event, cause, line);
     }
 
@@ -190,6 +185,7 @@ impl Observer {
             self.timeline.events_mut().link_cause(event.id, cause);
             return;
         };
+
         let new = NewClusterEvent {
             event: event.id,
             cause,
@@ -203,6 +199,15 @@ impl Observer {
         self.timeline.events_mut().add_with_source(new, Some(&event.kind));
     }
 
+    /// The line with a partition's name and `what` has happened to it; `None` if it is unknown.
+    fn describe_partition_change(&self, id: PartitionId, what: &str) -> Option<EventDescription> {
+        let partition = self.partitions.get(id)?;
+        let text = format!("{} {what}", partition.name);
+        let line = EventDescription::new(TimelineKind::TopicChanged, text);
+        Some(line.with_partition(partition.id, partition.name.clone()))
+    }
+
+    /// The line for a case in which Kafka would behave differently; `None` for internal partitions.
     fn describe_difference(
         &self,
         id: PartitionId,
@@ -235,6 +240,7 @@ impl Observer {
                  after a restart. Here it is recognized as a duplicate"
             ),
         };
+
         Some(
             EventDescription::new(TimelineKind::KafkaDiffers, text)
                 .with_partition(id, name.clone()),
@@ -249,10 +255,8 @@ impl Observer {
         at_ms: u64,
         text: String,
     ) -> Option<EventDescription> {
-        let mut recent = self
-            .timeline
-            .events()
-            .of_kind_since(TimelineKind::Access, at_ms.saturating_sub(60_000));
+        let since_ms = at_ms.saturating_sub(LOGIN_FAILURE_INTERVAL_MS);
+        let mut recent = self.timeline.events().of_kind_since(TimelineKind::Access, since_ms);
         let is_repeated = recent.any(|entry| entry.text() == text);
         (!is_repeated)
             .then(|| EventDescription::new(TimelineKind::Access, text).with_broker(broker))
@@ -299,6 +303,7 @@ impl Observer {
                     ..disk_loss(*from, *until, *is_certain)
                 };
                 self.brokers.disk_losses_mut().record(*partition, loss);
+
                 let are = if *is_certain { "are" } else { "may be" };
                 let text = format!(
                     "leads with what is left, no other replica is complete: {} {are} lost",
@@ -343,23 +348,17 @@ impl Observer {
         partition: PartitionId,
         done: &CleanerStats,
     ) -> Option<EventDescription> {
-        let partition = self.partitions.get(partition)?;
         let number =
             |count: u64| i64::try_from(count).map_or_else(|_| count.to_string(), format_thousands);
         let before = number(done.records_before);
         let after = number(done.records_after);
-        let text =
-            format!("{} compacted on broker {broker}: {before} records to {after}", partition.name);
-        let about = Some((partition.id, partition.name.clone()));
-        Some(
-            EventDescription {
-                partition: about,
-                ..EventDescription::new(TimelineKind::TopicChanged, text)
-            }
-            .with_broker(broker),
-        )
+
+        let what = format!("compacted on broker {broker}: {before} records to {after}");
+        Some(self.describe_partition_change(partition, &what)?.with_broker(broker))
     }
 
+    /// Records an event of a group's coordinator. Only the start and the end of a rebalance have a
+    /// line.
     fn on_group_event(
         &mut self,
         event: CausalEventId,
@@ -395,6 +394,8 @@ impl Observer {
         })
     }
 
+    /// Records an event about a broker, the quorum, a topic or a client, and returns its line if it
+    /// has one.
     fn on_broker_event(
         &mut self,
         event: CausalEventId,
@@ -498,6 +499,8 @@ impl Observer {
         }
     }
 
+    /// Applies the controller's election to a partition, and returns its line. The first leader of
+    /// a new partition has none.
     fn on_leader_elected(
         &mut self,
         mark: EventIdAndTime,
@@ -525,7 +528,9 @@ impl Observer {
         let committed =
             self.metadata.image().partition(id).filter(|state| state.leader_epoch < epoch).cloned();
         let deposed = self.update_partition(id, |partition| {
-            if let Some(committed) = committed.filter(|_| epoch <= partition.state.leader_epoch) {
+            if let Some(committed) = committed
+                && epoch <= partition.state.leader_epoch
+            {
                 partition.revert_to_committed(committed);
             }
             partition.record_election(mark, leader, epoch, reason, has_died);
@@ -588,6 +593,7 @@ impl Observer {
         Some(EventDescription { partition: Some((id, name)), ..line })
     }
 
+    /// Records the new ISR of a partition. The line is about the first broker that left or joined.
     fn on_isr_changed(
         &mut self,
         mark: EventIdAndTime,
@@ -601,10 +607,12 @@ impl Observer {
         });
         self.elections.count_isr_change(before.as_deref(), isr, shrunk);
         let before = before?;
+
         let name = self.partitions.get(id)?.name.clone();
         let kind = if shrunk { TimelineKind::IsrShrunk } else { TimelineKind::IsrExpanded };
         let text =
             format!("{name} ISR {} → {}", format_broker_ids(&before), format_broker_ids(isr));
+
         let changed = if shrunk {
             before.iter().find(|broker| !isr.contains(broker))
         } else {
@@ -628,6 +636,7 @@ impl Observer {
         if records <= 0 {
             return None;
         }
+
         self.brokers.record_truncation(broker, records.unsigned_abs());
         let text = format!(
             "{name} on {broker} truncated {} that no other replica had",
@@ -644,9 +653,11 @@ impl Observer {
         let Some(loss) = self.ledger.loss_report().and_then(|report| report.lost.as_ref()) else {
             return;
         };
+
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
         let named = partition.map(|partition| (partition.id, partition.name.clone()));
         let cause = partition.and_then(|partition| partition.election).map(|(mark, _)| mark.event);
+
         let count = i64::try_from(loss.count).unwrap_or(i64::MAX);
         // The count is that of all partitions, and the offsets are those of the first one.
         let is_only_partition = loss.count <= loss.last_offset.abs_diff(loss.first_offset) + 1;
@@ -658,6 +669,7 @@ impl Observer {
             loss.first_offset,
             loss.last_offset
         );
+
         let event = self.timeline.events_mut().allocate_host_event_id();
         let at_ms = self.timeline.now_ms();
         let kind = TimelineKind::RecordsLost;

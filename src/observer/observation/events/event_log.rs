@@ -11,6 +11,7 @@ impl ObservedTimeline {
         let mut events: Vec<_> = self.events().single_events().collect();
         // Events of the host arrive at once, and those of brokers a little later.
         events.sort_by_key(|event| (event.at_ms, event.arrival));
+
         let rows = events.into_iter().map(|event| {
             let of_partition = event.partition.as_ref().map(|name| &*name.topic);
             json!({

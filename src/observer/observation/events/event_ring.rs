@@ -121,7 +121,7 @@ impl NumberedEvent for ClusterEvent {
 }
 
 impl ClusterEvent {
-    /// In one line.
+    /// The line of text: that of the event, or a summary if the entry combines several.
     pub(crate) fn text(&self) -> String {
         let n = self.count;
         let partitions = PartitionCount {
@@ -129,6 +129,7 @@ impl ClusterEvent {
             internal: self.internal_count,
         };
         let partitions = partitions.shortened();
+
         match self.kind {
             _ if n == 1 => self.text.clone(),
             TimelineEventKind::LeaderElected => {
@@ -289,6 +290,7 @@ impl EventRing {
         new.cause = self.controller_decision_cause(&new);
         let partition = new.partition.as_ref().map(|(id, _)| *id);
         let single = self.new_entry(&new, source);
+
         let id = match self.find_merge_target(&new) {
             Some(id) => {
                 // An ISR can change twice within one entry.
@@ -303,6 +305,7 @@ impl EventRing {
             None => self.push(single),
         };
         self.counted.extend(partition.map(|partition| (id, partition)));
+
         if new.is_ongoing {
             Arc::make_mut(&mut self.ongoing).insert(id);
             if let Some(partition) = partition {
@@ -333,6 +336,7 @@ impl EventRing {
         }
     }
 
+    /// The entry for a single event, with the next id.
     fn new_entry(&self, new: &NewClusterEvent, source: Option<&EventKind>) -> ClusterEvent {
         use GroupCoordinatorEvent::{Rebalancing, Stable};
         let (topic, group) = match source {
@@ -344,6 +348,7 @@ impl EventRing {
             }
             _ => (None, None),
         };
+
         ClusterEvent {
             id: self.last_id + 1,
             event: new.event,
@@ -370,8 +375,10 @@ impl EventRing {
         }
     }
 
-    /// `is_repeated`: the entry has counted the partition of the event before.
+    /// Combines a single event with the entry `id`, and returns that id. `is_repeated`: the entry
+    /// has counted the partition of the event before.
     fn merge_into(&mut self, id: u64, single: ClusterEvent, is_repeated: bool) -> u64 {
+        // At the limit, the oldest entry that still has its single events loses them.
         if self.combined_count >= COMBINED_MAX
             && let Some(oldest) =
                 self.ring.iter().find(|entry| !entry.combined.is_empty()).map(|entry| entry.id)
@@ -379,13 +386,17 @@ impl EventRing {
         {
             self.combined_count -= std::mem::take(&mut oldest.combined).len();
         }
+
         let entry = Arc::make_mut(&mut self.ring)
             .by_number_mut(id)
             .expect("the entry was found in the ring");
+
+        // The entry becomes a summary, so its own event is kept as the first single one.
         if entry.count == 1 && entry.combined.is_empty() {
             entry.combined.push(entry.clone());
             self.combined_count += 1;
         }
+
         if !is_repeated {
             entry.count += 1;
             entry.internal_count += single.internal_count;
@@ -393,6 +404,7 @@ impl EventRing {
         } else if entry.count == 1 {
             entry.text.clone_from(&single.text);
         }
+
         entry.topic = None;
         entry.open += single.open;
         if !entry.combined.is_empty() {
@@ -420,15 +432,16 @@ impl EventRing {
     /// A broker names its previous event as the cause of the next one in a step. For decisions
     /// about several partitions that is not the cause: it is what made the controller decide.
     fn controller_decision_cause(&self, new: &NewClusterEvent) -> Option<CausalEventId> {
-        let event = new
-            .cause
-            .filter(|cause| is_controller_decision(new.kind) && cause.broker == new.event.broker);
-        let before = event.and_then(|event| self.entry_or_nearest_cause(event).ok().flatten());
-        match before.filter(|entry| is_controller_decision(entry.kind) && entry.at_ms == new.at_ms)
+        if let Some(cause) = new.cause
+            && is_controller_decision(new.kind)
+            && cause.broker == new.event.broker
+            && let Ok(Some(previous)) = self.entry_or_nearest_cause(cause)
+            && is_controller_decision(previous.kind)
+            && previous.at_ms == new.at_ms
         {
-            Some(entry) => entry.cause,
-            None => new.cause,
+            return previous.cause;
         }
+        new.cause
     }
 
     /// The entry that a new one is combined with.
@@ -436,7 +449,8 @@ impl EventRing {
         if !is_mergeable(new.kind) {
             return None;
         }
-        let is_one = |entry: &&ClusterEvent| {
+
+        let is_similar = |entry: &&ClusterEvent| {
             let distance_ms = entry.at_ms.abs_diff(new.at_ms);
             let is_same_repair =
                 new.kind == TimelineEventKind::IsrExpanded && distance_ms <= REPAIR_WINDOW_MS;
@@ -445,7 +459,8 @@ impl EventRing {
                 && (new.kind != TimelineEventKind::Truncated || entry.broker == new.broker)
                 && (!new.is_ongoing || entry.open > 0)
         };
-        self.ring.iter().rev().take(MERGE_CANDIDATES as usize).find(is_one).map(|entry| entry.id)
+        let mut candidates = self.ring.iter().rev().take(MERGE_CANDIDATES as usize);
+        candidates.find(is_similar).map(|entry| entry.id)
     }
 
     /// Ends the ongoing entry of a partition.
@@ -503,6 +518,7 @@ impl EventRing {
     /// The entries that follow from an event, directly or not, up to a time, oldest first.
     pub(crate) fn consequences_of(&self, from: CausalEventId, until_ms: u64) -> Vec<&ClusterEvent> {
         let Ok(Some(first)) = self.entry_or_nearest_cause(from) else { return Vec::new() };
+
         let mut known = BTreeSet::from([first.id]);
         let mut found = Vec::new();
         for entry in self.ring.events_after(first.id).filter(|entry| entry.at_ms <= until_ms) {
@@ -641,6 +657,7 @@ impl EventRing {
             shown.sort_by_key(|entry| entry.is_ongoing_at(now_ms));
             shown[dropped..].sort_by_key(|entry| entry.id);
         }
+
         let mut events: Vec<TimelineEvent> =
             shown[dropped..].iter().map(|entry| entry.to_timeline_event(now_ms)).collect();
         events.sort_by_key(|event| event.at_ms);

@@ -32,6 +32,7 @@ impl MetadataRecordTopicNames<'_> {
                 _ => None,
             })
         };
+
         known.or_else(beside).unwrap_or_else(|| {
             let id = id.0.simple().to_string();
             format!("topic {}…", &id[..6])
@@ -82,23 +83,7 @@ pub(crate) fn describe_record(
             format!("{}-{partition} {}", names.topic_name(*topic), describe_partition_state(state))
         }
         MetadataRecord::Config { resource, key, value } => {
-            let of = match resource {
-                ConfigResource::Cluster => "cluster".to_owned(),
-                ConfigResource::Broker(broker) => format!("broker {broker}"),
-                ConfigResource::Topic(name) => format!("topic {name}"),
-                ConfigResource::Group(name) => format!("group {name}"),
-                ConfigResource::ClientMetrics(name) => format!("client metrics {name}"),
-            };
-            let is_of_broker =
-                matches!(resource, ConfigResource::Cluster | ConfigResource::Broker(_));
-            match value {
-                // Written before secrets were kept out of the metadata.
-                Some(_) if is_of_broker && secrets::is_secret(key) => {
-                    format!("{of}: {key} = {}", secrets::HIDDEN_VALUE)
-                }
-                Some(value) => format!("{of}: {key} = {value}"),
-                None => format!("{of}: {key} back to its default"),
-            }
+            describe_config_change(resource, key, value.as_deref())
         }
         MetadataRecord::ProducerIds { broker, next, .. } => {
             format!("producer ids below {} given to broker {broker}", format_thousands(*next))
@@ -125,12 +110,34 @@ pub(crate) fn describe_record(
     }
 }
 
+/// The text for a setting that gets a value, or returns to its default. Secrets are hidden.
+fn describe_config_change(resource: &ConfigResource, key: &str, value: Option<&str>) -> String {
+    let owner = match resource {
+        ConfigResource::Cluster => "cluster".to_owned(),
+        ConfigResource::Broker(broker) => format!("broker {broker}"),
+        ConfigResource::Topic(name) => format!("topic {name}"),
+        ConfigResource::Group(name) => format!("group {name}"),
+        ConfigResource::ClientMetrics(name) => format!("client metrics {name}"),
+    };
+
+    let is_of_broker = matches!(resource, ConfigResource::Cluster | ConfigResource::Broker(_));
+    match value {
+        // Such a record was written before secrets were kept out of the metadata.
+        Some(_) if is_of_broker && secrets::is_secret(key) => {
+            format!("{owner}: {key} = {}", secrets::HIDDEN_VALUE)
+        }
+        Some(value) => format!("{owner}: {key} = {value}"),
+        None => format!("{owner}: {key} back to its default"),
+    }
+}
+
 fn describe_partition_state(state: &PartitionState) -> String {
     let leader = state
         .leader
         .map_or_else(|| "has no leader".to_owned(), |leader| format!("led by {leader}"));
     let mut text =
         format!("{leader}, epoch {}, ISR {}", state.leader_epoch, format_broker_ids(&state.isr));
+
     for (word, brokers) in
         [("ELR", &state.elr), ("adding", &state.adding), ("removing", &state.removing)]
     {

@@ -12,6 +12,8 @@ use kafkarium_view::{
 };
 
 impl Explainer<'_> {
+    /// Why a broker is in its present state and what follows from it, or its last outage if it has
+    /// recovered.
     pub(super) fn explain_broker(&self, id: BrokerId) -> Option<CausalExplanation> {
         let broker = self.brokers.get(id)?;
         if self.has_recovered(broker) {
@@ -31,7 +33,7 @@ impl Explainer<'_> {
         let mut explanation = self.build_explanation(question, from, None);
 
         let is_down = broker.state.is_dead() || broker.state == BrokerState::Suspended;
-        if let Some(event) = broker.state_event.filter(|_| is_down) {
+        if is_down && let Some(event) = broker.state_event {
             self.add_outage_steps(&mut explanation, broker, event);
         }
         explanation.steps.extend(self.expected_fence_step(id));
@@ -83,8 +85,10 @@ impl Explainer<'_> {
     ) {
         // A controlled shutdown has its effects before the process ends.
         let shutdown = broker.outage.as_ref().and_then(|outage| outage.start_event);
-        let start =
-            shutdown.filter(|_| broker.state == BrokerState::Stopped).unwrap_or(state_event);
+        let start = match shutdown {
+            Some(shutdown) if broker.state == BrokerState::Stopped => shutdown,
+            _ => state_event,
+        };
 
         // The fencing can have another cause: a later heartbeat, or an earlier fault.
         if let Ok(Some(event)) = self.events.entry_or_nearest_cause(start)

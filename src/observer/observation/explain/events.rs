@@ -78,6 +78,7 @@ impl Explainer<'_> {
         }
     }
 
+    /// Why the controller has fenced a broker, as text for an explanation.
     fn describe_fencing(&self, entry: &ClusterEvent, broker: BrokerId) -> String {
         let outage = self.brokers.get(broker).and_then(|broker| broker.outage.as_ref());
         let is_stopped = outage.is_some_and(|outage| {

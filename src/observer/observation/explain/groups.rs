@@ -58,6 +58,7 @@ impl Explainer<'_> {
         Some(self.build_explanation(question, self.last_election(&commit.partition), None))
     }
 
+    /// Why a group has no coordinator or has rebalanced, and what slows its members.
     fn explain_group_state(&self, group: &GroupDetail) -> Option<CausalExplanation> {
         let name = &group.name;
         let status = self.groups.group_status(name, &self.clients.group_lookups())?;
@@ -151,6 +152,8 @@ impl Explainer<'_> {
         Some(self.present_step(TimelineEventKind::Suspended, text))
     }
 
+    /// Why a group commits nothing in a partition: its position, the member that owns the
+    /// partition, and the problems of its leader.
     fn explain_stuck_group(&self, group: &GroupDetail, stuck: &StuckGroup) -> CausalExplanation {
         let StuckGroup { name, partition, stalled_ms, .. } = stuck;
         let mut explanation =

@@ -150,6 +150,7 @@ impl<'a> Explainer<'a> {
         Some(explanation)
     }
 
+    /// The explanation of a subject; `None` if it does not exist, or there is nothing to explain.
     fn explain_subject(&self, about: &ExplanationSubject) -> Option<CausalExplanation> {
         Some(match about {
             ExplanationSubject::Headline => self.explain_worst_problem()?,
@@ -250,6 +251,7 @@ impl<'a> Explainer<'a> {
             .or_else(|| self.explain_diagnoses())
     }
 
+    /// The explanation of a finding's problem, or else that of its subject.
     fn explain_finding(&self, finding: &Finding) -> Option<CausalExplanation> {
         let finding_step = |kind| self.present_step(kind, finding.sentences().join(" "));
 

@@ -384,6 +384,8 @@ impl Forecaster<'_> {
         }
     }
 
+    /// The effect of cutting links: on the quorum if there is one, or else on replication, or else
+    /// on clients.
     pub(super) fn predict_link_cut(&self, link: &LinkSelector) -> Option<PredictedCommandEffect> {
         let mut ends = link.from.iter().chain(&link.to).filter(|end| **end != CLIENTS);
         if let Some(unknown) = ends.find(|id| !self.brokers.contains(**id)) {

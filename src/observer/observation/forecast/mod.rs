@@ -145,11 +145,13 @@ impl<'a> Forecaster<'a> {
             Command::Broker(BrokerCommand::Remove { who: selector }) => {
                 self.predict_broker_removal(selector)
             }
+
             Command::Link(LinkFaultCommand::Cut { .. } | LinkFaultCommand::Hold { .. }) => {
                 match resolve_selector(command.clone(), |rack| self.resolver.resolve_brokers(rack))
                 {
                     Ok(Command::Link(resolved)) => self.predict_link_cut(resolved.link_selector()),
-                    other => rejection_effect(&other.err()?),
+                    Ok(_) => None,
+                    Err(reason) => rejection_effect(&reason),
                 }
             }
             Command::Disk(DiskFaultCommand::Slow { who, .. }) => {
@@ -158,6 +160,7 @@ impl<'a> Forecaster<'a> {
             Command::Disk(DiskFaultCommand::Full { who } | DiskFaultCommand::Fail { who }) => {
                 self.for_brokers(who, |brokers| self.predict_disk_failure(brokers))
             }
+
             Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { .. })) => {
                 predicted_effect(
                     CommandEffectSeverity::Severe,
@@ -167,6 +170,7 @@ impl<'a> Forecaster<'a> {
             Command::User(UserLoginFaultCommand::Scram(_)) => None,
             Command::Cert(_) | Command::User(_) => self.predict_security_command(command),
             Command::Heal => self.predict_heal(),
+
             expiring if expiring.may_expire_records() => self.predict_retention_change(expiring),
             Command::Topic(TopicCommand::Replicate { .. }) => self.predict_replica_moves(command),
             Command::Topic(topic) => self.predict_topic_command(topic),
@@ -177,9 +181,9 @@ impl<'a> Forecaster<'a> {
                 self.predict_preferred_election(partitions)
             }
             Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => {
-                let resolve = |one: &BrokerSelector| {
-                    one.ids()
-                        .map_or_else(|| self.resolver.resolve_brokers(one), |ids| Ok(ids.to_vec()))
+                let resolve = |selector: &BrokerSelector| match selector.ids() {
+                    Some(ids) => Ok(ids.to_vec()),
+                    None => self.resolver.resolve_brokers(selector),
                 };
                 match to.iter().map(resolve).collect::<Result<Vec<_>, _>>() {
                     Ok(ids) => self.predict_reassignment(partitions, &ids.concat()),
@@ -187,18 +191,14 @@ impl<'a> Forecaster<'a> {
                 }
             }
             Command::Reassign(ReassignCommand::Cancel { .. }) => {
-                match self.partitions.health_counts().moving {
-                    0 => predicted_effect(
-                        CommandEffectSeverity::Harmless,
-                        "No reassignment is in progress.",
-                    ),
-                    moving => predicted_effect(
-                        CommandEffectSeverity::Harmless,
-                        format!("{} under way.", format_move_count_phrase(moving as usize)),
-                    ),
-                }
+                let text = match self.partitions.health_counts().moving {
+                    0 => "No reassignment is in progress.".to_owned(),
+                    moving => format!("{} under way.", format_move_count_phrase(moving as usize)),
+                };
+                predicted_effect(CommandEffectSeverity::Harmless, text)
             }
             moving if moving.reassign_options().is_some() => self.predict_replica_moves(moving),
+
             Command::Group(group) => self.predict_group_command(group),
             Command::Transaction(TransactionCommand::Abort { name: Some(id), .. }) => {
                 self.predict_transaction_abort(id)
@@ -231,6 +231,7 @@ impl<'a> Forecaster<'a> {
         }
     }
 
+    /// The effect of a fault of certificates or logins, which needs a secured cluster.
     fn predict_security_command(&self, command: &Command) -> Option<PredictedCommandEffect> {
         if !self.setup.can.secure {
             return predicted_effect(
@@ -238,6 +239,7 @@ impl<'a> Forecaster<'a> {
                 "The cluster is not secured. Start it with --secure.",
             );
         }
+
         match command {
             Command::Cert(CertCommand::Expire { who: selector }) => match self
                 .resolver
@@ -412,11 +414,13 @@ impl<'a> Forecaster<'a> {
         }
     }
 
+    /// The effect of removing brokers, which is refused for a voter and for a broker with replicas.
     fn predict_broker_removal(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
         let down = match self.resolver.resolve_brokers(selector) {
             Ok(down) => down,
             Err(reason) => return rejection_effect(&reason),
         };
+
         if let Some(voter) =
             self.brokers.voters(self.image).into_iter().find(|voter| down.contains(voter))
         {
@@ -425,18 +429,17 @@ impl<'a> Forecaster<'a> {
                 format!("Broker {voter} votes in the metadata quorum."),
             );
         }
-        match down
-            .iter()
-            .map(|broker| self.partitions.broker_partition_counts(*broker).replicas as usize)
-            .sum()
-        {
+
+        let replica_count =
+            |broker: &BrokerId| self.partitions.broker_partition_counts(*broker).replicas as usize;
+        match down.iter().map(replica_count).sum() {
             0 => predicted_effect(
                 CommandEffectSeverity::Notice,
                 "It holds nothing; its id is free again.",
             ),
-            copies => predicted_effect(
+            count => predicted_effect(
                 CommandEffectSeverity::Refused,
-                format!("It holds {}: `reassign start` moves them.", format_replica_count(copies)),
+                format!("It holds {}: `reassign start` moves them.", format_replica_count(count)),
             ),
         }
     }

@@ -15,6 +15,7 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect, PredictedOutcome};
 
 impl Forecaster<'_> {
+    /// Why a command for topics would be refused, or what it would remove or reorder.
     pub(super) fn predict_topic_command(
         &self,
         command: &TopicCommand,
@@ -33,14 +34,13 @@ impl Forecaster<'_> {
                 // Brokers that are down count: they create their replicas when they are back.
                 let known = self.brokers.iter().filter(|node| !node.is_controller_only).count();
                 let requested = usize::try_from(*replicas).unwrap_or(0);
-                (requested > known).then(|| {
-                    predicted_effect(
-                        CommandEffectSeverity::Refused,
-                        format!(
-                            "{requested} replicas need {requested} brokers and there are {known}."
-                        ),
-                    )
-                })?
+                if requested <= known {
+                    return None;
+                }
+                predicted_effect(
+                    CommandEffectSeverity::Refused,
+                    format!("{requested} replicas need {requested} brokers and there are {known}."),
+                )
             }
             TopicCommand::Delete { names, if_exists } => super::deletion_effect(
                 names,
@@ -87,12 +87,13 @@ impl Forecaster<'_> {
                 let replica = known.replica_report(known.reachable_leader(self.liveness)?)?;
                 let until = before.or(known.high_watermark)?;
                 let removed = until.min(replica.log_end) - replica.log_start;
-                (removed > 0).then(|| {
-                    predicted_effect(
-                        CommandEffectSeverity::Severe,
-                        format!("This removes {removed} records of {partition}."),
-                    )
-                })?
+                if removed <= 0 {
+                    return None;
+                }
+                predicted_effect(
+                    CommandEffectSeverity::Severe,
+                    format!("This removes {removed} records of {partition}."),
+                )
             }
             _ => None,
         }
@@ -117,6 +118,8 @@ impl Forecaster<'_> {
         )
     }
 
+    /// Which replicas an unclean election would make leaders, and how many committed records it
+    /// would lose.
     pub(super) fn predict_unclean_election(
         &self,
         named: &[PartitionArg],
@@ -144,10 +147,8 @@ impl Forecaster<'_> {
             // leader, else the first replica that is up.
             let state = &partition.state;
             let has_running_replica = state.replicas.iter().any(|broker| self.is_up(*broker));
-            let last_known = state
-                .last_known_elr
-                .first()
-                .filter(|_| state.isr.is_empty() && state.elr.is_empty());
+            let has_no_eligible = state.isr.is_empty() && state.elr.is_empty();
+            let last_known = if has_no_eligible { state.last_known_elr.first() } else { None };
             let mut candidates =
                 last_known.into_iter().chain(&state.replicas).filter(|broker| self.is_up(**broker));
             let winner = candidates.find_map(|broker| partition.replica_report(*broker));
@@ -255,9 +256,11 @@ impl Forecaster<'_> {
                     .map(|replica| replica.size_bytes),
             }
         };
+
         let mut partitions: Vec<CurrentPartitionPlacement> =
             self.partitions.iter().map(placed).collect();
         partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
+
         let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
         ClusterReplicaPlacement {
             brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(),
@@ -276,6 +279,7 @@ impl Forecaster<'_> {
                 "With --dry-run it shows what would move.",
             );
         }
+
         let command = match resolve_selector(command.clone(), |selector| {
             self.resolver.resolve_brokers(selector)
         }) {
@@ -283,11 +287,13 @@ impl Forecaster<'_> {
             Err(reason) => return rejection_effect(&reason),
         };
         let (request, moving) = ReassignmentGoal::from_command(&command)?;
+
         let placement = self.cluster_placement();
         let plan = match placement.plan_moves(&request) {
             Ok(moves) => ReassignmentPlan::new(moves, moving).with_detected_obstacles(&placement),
             Err(error) => return rejection_effect(&error.to_string()),
         };
+
         let severity = if plan.new_replica_count() == 0 {
             CommandEffectSeverity::Harmless
         } else {
@@ -296,6 +302,7 @@ impl Forecaster<'_> {
         predicted_effect(severity, plan.summary().join(" "))
     }
 
+    /// How much a move of partitions to these brokers would copy.
     pub(super) fn predict_reassignment(
         &self,
         named: &[PartitionArg],

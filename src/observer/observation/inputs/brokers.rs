@@ -70,7 +70,7 @@ impl Observer {
         // Without another cause, the end of a start, stop or suspension is caused by its beginning.
         let previous_event = broker.state_event;
         let completes_previous = matches!(state, BrokerState::Running | BrokerState::Stopped);
-        let cause = cause.or(previous_event.filter(|_| completes_previous));
+        let cause = if completes_previous { cause.or(previous_event) } else { cause };
 
         self.brokers.set_process_state(
             id,

@@ -78,11 +78,10 @@ impl Observer {
         if transition.from == PartitionSeverity::Stalled {
             events.end_for_partition(TimelineEventKind::HighWatermarkStalled, id, now_ms);
         }
-        let Some(partition) =
-            self.partitions.get(id).filter(|_| transition.to == PartitionSeverity::Stalled)
-        else {
+        if transition.to != PartitionSeverity::Stalled {
             return;
-        };
+        }
+        let Some(partition) = self.partitions.get(id) else { return };
 
         let waits_for = partition.blocking_broker(transition.to, self.brokers.liveness());
         let text = match waits_for {

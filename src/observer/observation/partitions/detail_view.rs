@@ -119,6 +119,9 @@ impl<'a> PartitionDetailReader<'a> {
         let log = self.log_report(partition, replica.broker);
         let reported_epochs =
             || Some(partition.replica_report(replica.broker)?.epochs.as_ref()?.as_slice().into());
+        // An attached cluster does not report batches.
+        let batches = if self.is_attached { None } else { log.map(|log| Arc::clone(&log.batches)) };
+
         ReplicaLogView {
             broker: replica.broker,
             role: replica.role,
@@ -131,8 +134,7 @@ impl<'a> PartitionDetailReader<'a> {
             behind: replica.behind,
             diverges_at: partition.predicted_truncation(replica.broker),
             batches_from: log.map_or(0, |log| log.detail.from),
-            // An attached cluster does not report batches.
-            batches: log.filter(|_| !self.is_attached).map(|log| Arc::clone(&log.batches)),
+            batches,
             epochs: log
                 .map(|log| Arc::clone(&log.epochs))
                 .or_else(reported_epochs)

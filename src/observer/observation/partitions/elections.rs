@@ -147,8 +147,11 @@ impl ObservedElections {
                 0 => UNCLEAN_WITHOUT_LOSS_MS,
                 _ => UNCLEAN_LOSS_MS,
             };
-            let name =
-                partitions.get(*id).filter(|_| now_ms < known.at_ms + shown_ms)?.name.clone();
+            if now_ms >= known.at_ms + shown_ms {
+                return None;
+            }
+
+            let name = partitions.get(*id)?.name.clone();
             Some(UncleanElection { name, leader: known.leader, at_ms: known.at_ms, lost_offsets })
         });
 

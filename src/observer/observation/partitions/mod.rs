@@ -589,23 +589,22 @@ impl ObservedPartitions {
         self.map.get(self.names.get(name)?)
     }
 
+    /// The requested rows of the list of partitions, and the position of the selected one in the
+    /// whole list.
     fn flat_rows(
         &self,
         request: &ViewRequest,
         liveness: &LivenessByBroker,
     ) -> VisiblePartitionRows {
         let listing = &self.tally.listing;
-        let row = |(.., name): &PartitionRowKey| match listing
-            .folded
-            .get(&name.topic)
-            .filter(|_| name.is_all_of_topic())
-        {
-            Some(folded) => Some(collapsed_row(name, *folded)),
-            None => self
-                .names
-                .get(name)
-                .and_then(|id| self.map.get(id))
-                .map(|found| found.row(liveness)),
+        let row = |(.., name): &PartitionRowKey| {
+            if name.is_all_of_topic()
+                && let Some(folded) = listing.folded.get(&name.topic)
+            {
+                return Some(collapsed_row(name, *folded));
+            }
+            let id = self.names.get(name)?;
+            Some(self.map.get(id)?.row(liveness))
         };
         let rows: Vec<_> = listing
             .rows
@@ -775,9 +774,10 @@ impl ObservedPartitions {
         self.worst_first().find(|partition| {
             let state = &partition.state;
             let is_out_of_sync = state.replicas.contains(&broker) && !state.isr.contains(&broker);
-            let Some(leader) = partition.counted.leader.filter(|_| is_out_of_sync) else {
+            if !is_out_of_sync {
                 return false;
-            };
+            }
+            let Some(leader) = partition.counted.leader else { return false };
 
             // A leader may not have learned of its election yet. An attached cluster does not
             // report roles.

@@ -340,7 +340,9 @@ impl ObservedPartition {
     ) -> Option<ObservedReplicaUpdate> {
         let before = self.replica_report(broker);
         let mut report = ObservedReplica::from_report(broker, replica, before);
-        if let Some(before) = before.filter(|_| !self.state.isr.contains(&broker)) {
+        if let Some(before) = before
+            && !self.state.isr.contains(&broker)
+        {
             report.measure_progress(before, at_ms, poll_period_ms);
         }
         let is_same = before == Some(&report);
@@ -578,14 +580,15 @@ impl ObservedPartition {
             severity,
             is_under_replicated,
             leader,
-            records_per_s: leader.map_or(Rate::ZERO, |_| self.end_per_s),
-            watermark_per_s: leader.map_or(Rate::ZERO, |_| self.watermark_per_s),
+            records_per_s: if leader.is_some() { self.end_per_s } else { Rate::ZERO },
+            watermark_per_s: if leader.is_some() { self.watermark_per_s } else { Rate::ZERO },
             behind_max: replicas.iter().map(|replica| replica.lag).max().unwrap_or(0),
             bytes: self.size_bytes(),
             moving: self.reassignment_progress(),
-            below_min_isr: leader
-                .filter(|_| self.is_below_min_isr())
-                .map(|leader| self.uncommitted_offsets(leader)),
+            below_min_isr: match leader {
+                Some(leader) if self.is_below_min_isr() => Some(self.uncommitted_offsets(leader)),
+                _ => None,
+            },
             down_in_isr: self.state.isr.iter().filter(|broker| !is_up(liveness, **broker)).count(),
             replicas,
         }
@@ -653,7 +656,7 @@ impl ObservedPartition {
     /// The offset to which a replica will truncate its log. Nothing is predicted while the leader
     /// is down: the next one may have these records.
     pub(crate) fn predicted_truncation(&self, broker: BrokerId) -> Option<i64> {
-        self.counted.leader.and_then(|_| self.divergence_offset(broker))
+        if self.counted.leader.is_some() { self.divergence_offset(broker) } else { None }
     }
 
     /// How many records a replica will truncate.
@@ -691,6 +694,7 @@ impl ObservedPartition {
         last_leader.and_then(|leader| replica.common_end_with(leader)).unwrap_or(replica.log_end)
     }
 
+    /// The status that a replica is shown with. The state of its broker comes before its role.
     fn replica_status(
         &self,
         broker: BrokerId,
@@ -752,8 +756,12 @@ impl ObservedPartition {
 
         // Beside a leader, the last high watermark of its predecessor would pass for the present
         // one.
-        let high_watermark =
-            self.high_watermark.filter(|_| leader.is_none_or(|leader| self.has_taken_over(leader)));
+        let high_watermark = match leader {
+            Some(leader) if !self.has_taken_over(leader) => None,
+            _ => self.high_watermark,
+        };
+        let has_rate = leader.is_some() && high_watermark.is_some();
+        let is_stalled = severity == PartitionSeverity::Stalled;
 
         PartitionRow {
             name: self.name.clone(),
@@ -772,10 +780,8 @@ impl ObservedPartition {
                 .or_else(|| self.replica_reports.iter().map(|report| report.log_start).min())
                 .unwrap_or(0),
             high_watermark,
-            records_per_s: leader.and(high_watermark).map(|_| self.watermark_per_s),
-            stalled_since_ms: self
-                .stalled_since_ms
-                .filter(|_| severity == PartitionSeverity::Stalled),
+            records_per_s: has_rate.then_some(self.watermark_per_s),
+            stalled_since_ms: if is_stalled { self.stalled_since_ms } else { None },
             reason: self.stall_reason(liveness),
         }
     }
@@ -785,7 +791,7 @@ impl ObservedPartition {
         let severity = self.counted.severity;
         match (severity, self.blocking_broker(severity, liveness)) {
             (PartitionSeverity::NoLeader, waits_for) => match (self.state.leader, waits_for) {
-                (_, Some(broker)) if self.state.leader.is_none() => format!("waits for {broker}"),
+                (None, Some(broker)) => format!("waits for {broker}"),
                 (Some(leader), _)
                     if liveness_of(liveness, leader) == BrokerAvailability::Suspended =>
                 {
@@ -797,6 +803,7 @@ impl ObservedPartition {
                 }
                 (None, _) => "no replica is eligible".to_owned(),
             },
+
             (PartitionSeverity::Stalled, _) if self.state.isr.len() < self.min_isr as usize => {
                 format!("{} of {} in sync", self.state.isr.len(), self.min_isr)
             }

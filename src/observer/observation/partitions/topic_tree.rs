@@ -215,8 +215,10 @@ impl TopicTree {
             let start = window.total;
             window.total += 1 + if is_expanded { sums.len() } else { 0 };
             if window.selected_index.is_none() && selected.as_ref() == Some(key) {
-                let offset =
-                    selected_rank.filter(|_| is_expanded).map_or(0, |selected| selected - rank + 1);
+                let offset = match selected_rank {
+                    Some(selected) if is_expanded => selected - rank + 1,
+                    _ => 0,
+                };
                 window.selected_index = Some(start + offset);
             }
 

@@ -106,25 +106,21 @@ impl SortedTopicRows {
 
     fn sort_key(&self, name: &Arc<str>, topic: &TopicPartitionTotals) -> TopicRowKey {
         let name = Arc::clone(name);
-        match self.sort {
-            TopicSort::WorstFirst => (0, topic.severity(), is_internal(&name), name),
-            TopicSort::Name => (0, PartitionSeverity::Healthy, false, name),
-            TopicSort::Size => (u64::MAX - topic.bytes, PartitionSeverity::Healthy, false, name),
-            TopicSort::Partitions => {
-                (u64::MAX - u64::from(topic.partitions), PartitionSeverity::Healthy, false, name)
-            }
+        let descending = |value: u64| u64::MAX - value;
+        let number = match self.sort {
+            TopicSort::WorstFirst => return (0, topic.severity(), is_internal(&name), name),
+            TopicSort::Name => 0,
+            TopicSort::Size => descending(topic.bytes),
+            TopicSort::Partitions => descending(u64::from(topic.partitions)),
             TopicSort::Records | TopicSort::Lag | TopicSort::Replicas | TopicSort::MinIsr => {
                 // An unknown value comes after 0.
-                let rank = self.values.get(&name).map_or(0, |value| value.saturating_add(1));
-                (u64::MAX - rank, PartitionSeverity::Healthy, false, name)
+                descending(self.values.get(&name).map_or(0, |value| value.saturating_add(1)))
             }
-            TopicSort::Rate => (
-                u64::MAX - topic.records_per_s.thousandths(),
-                PartitionSeverity::Healthy,
-                false,
-                name,
-            ),
-        }
+            TopicSort::Rate => descending(topic.records_per_s.thousandths()),
+        };
+
+        // Only the name decides between equal numbers.
+        (number, PartitionSeverity::Healthy, false, name)
     }
 
     fn matches_filter(&self, name: &str) -> bool {

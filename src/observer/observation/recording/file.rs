@@ -103,6 +103,7 @@ impl ClusterStateRecording {
         let mut packer = zstd::Encoder::new(file, ZSTD_LEVEL)?;
         packer.include_checksum(true)?;
         let mut content = BufWriter::new(LimitedWriter { to: packer, left: CONTENT_MAX });
+
         let head =
             RecordingHeader { program: env!("CARGO_PKG_VERSION").to_owned(), frames: frames.len() };
         let mut to = rmp_serde::Serializer::new(&mut content).with_struct_map();
@@ -112,6 +113,7 @@ impl ClusterStateRecording {
             self.present.serialize(&mut to)
         });
         written.map_err(io::Error::other)?;
+
         content.into_inner().map_err(io::IntoInnerError::into_error)?.to.finish()
     }
 
@@ -124,6 +126,7 @@ impl ClusterStateRecording {
         // that.
         let mut bytes = Vec::new();
         file.by_ref().take(MAGIC.len() as u64 + 1).read_to_end(&mut bytes)?;
+
         let Some((mark, rest)) = bytes.split_at_checked(MAGIC.len()) else {
             let is_prefix = !bytes.is_empty() && MAGIC.starts_with(&bytes);
             return Err(if is_prefix {
@@ -138,17 +141,18 @@ impl ClusterStateRecording {
                 || RecordingFileError::Damaged("it was sent as text on its way here".to_owned());
             return Err(if was_text { damaged() } else { RecordingFileError::NotARecording });
         }
-        match rest.split_first() {
-            None => Err(RecordingFileError::Truncated),
-            Some((version, _)) if !(1..=VERSION).contains(version) => {
-                Err(RecordingFileError::NewerFormat(*version))
+
+        let Some(&version) = rest.first() else { return Err(RecordingFileError::Truncated) };
+        if !(1..=VERSION).contains(&version) {
+            return Err(RecordingFileError::NewerFormat(version));
+        }
+
+        match read_whole(bytes.as_slice().chain(file), FileSizeLimit::RECORDING) {
+            Ok(whole) => decode(&whole[bytes.len()..]),
+            Err(error) if error.kind() == ErrorKind::FileTooLarge => {
+                Err(RecordingFileError::TooLarge)
             }
-            Some(_) => match read_whole(bytes.as_slice().chain(file), FileSizeLimit::RECORDING) {
-                Err(error) if error.kind() == ErrorKind::FileTooLarge => {
-                    Err(RecordingFileError::TooLarge)
-                }
-                whole => decode(&whole?[bytes.len()..]),
-            },
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -165,10 +169,13 @@ fn deserializer<R: Read>(content: R) -> rmp_serde::Deserializer<ReadReader<R>> {
     deserializer
 }
 
+/// Reads the compressed part of a file, checks that nothing follows it, and migrates the events of
+/// earlier versions.
 fn decode(packed: &[u8]) -> Result<ClusterStateRecording, RecordingFileError> {
     let unpacker = zstd::Decoder::with_buffer(packed)?.single_frame();
     let mut content = BufReader::new(unpacker.take(CONTENT_MAX));
     let mut from = deserializer(&mut content);
+
     let read = with_read_deduplication(|| {
         let head = RecordingHeader::deserialize(&mut from)?;
         let frames = (0..head.frames).map(|_| Observer::deserialize(&mut from).map(Arc::new));
@@ -181,15 +188,17 @@ fn decode(packed: &[u8]) -> Result<ClusterStateRecording, RecordingFileError> {
         }
         other => RecordingFileError::Damaged(other.to_string()),
     })?;
+
     // The checksum comes at the end.
-    let more =
+    let unread_bytes =
         io::copy(&mut content, &mut io::sink()).map_err(|error| to_recording_error(&error))?;
-    let follows = content.into_inner().into_inner().finish();
-    if more > 0 || !follows.is_empty() {
+    let after_frame = content.into_inner().into_inner().finish();
+    if unread_bytes > 0 || !after_frame.is_empty() {
         return Err(RecordingFileError::Damaged(
             "there is more in it than there should be".to_owned(),
         ));
     }
+
     recording
         .present
         .timeline

@@ -101,10 +101,12 @@ fn image_unshared_bytes(image: &Arc<MetadataImage>, other: &Arc<MetadataImage>) 
     if Arc::ptr_eq(image, other) {
         return 0;
     }
+
     let entries = image.topics.len()
         + image.topic_ids.len()
         + image.configs.len() * 4
         + image.brokers.len() * 8;
+
     let is_own = |(id, topic): &(&_, &Arc<TopicImage>)| {
         !other.topics.get(*id).is_some_and(|known| Arc::ptr_eq(known, topic))
     };

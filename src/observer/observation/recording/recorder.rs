@@ -18,7 +18,7 @@ pub const FRAME_INTERVAL_MS: u64 = 250;
 
 /// After this time fewer states are kept, in milliseconds.
 pub const FULL_DETAIL_MS: u64 = 60_000;
-/// ... one this often, in milliseconds, besides those that first show an event.
+/// How often an older state is kept, in milliseconds, besides those that first show an event.
 pub const OLD_FRAME_INTERVAL_MS: u64 = 1_000;
 
 /// The limits of a recording.
@@ -183,6 +183,7 @@ impl ClusterStateRecorder {
                 return;
             };
             self.aged_ms = frame.at_ms;
+
             let before = index.checked_sub(1).and_then(|index| self.frames.get(index));
             let is_spare =
                 before.is_some_and(|before| frame.at_ms < before.at_ms + OLD_FRAME_INTERVAL_MS);
@@ -200,12 +201,14 @@ impl ClusterStateRecorder {
     fn remove_frame(&mut self, index: usize) {
         let Some(removed) = self.frames.remove(index) else { return };
         self.memory_bytes -= removed.bytes;
+
         let before = index.checked_sub(1).and_then(|index| self.frames.get(index));
         let Some(next) = self.frames.get(index) else { return };
         let bytes = match before {
             Some(before) => next.observer.unshared_bytes(&before.observer),
             None => next.observer.unshared_bytes(&next.observer.empty_clone()),
         };
+
         let next = &mut self.frames[index];
         self.memory_bytes = self.memory_bytes - next.bytes + bytes;
         next.bytes = bytes;
@@ -221,6 +224,7 @@ impl ClusterStateRecorder {
             self.memory_bytes = 0;
             return;
         }
+
         let old = self.frames.len() / 2;
         let spare =
             |from: usize| (from..old).find(|index| !self.frames[*index].is_first_after_event);
@@ -243,6 +247,7 @@ impl ClusterStateRecorder {
         let index = self.frames.partition_point(|frame| frame.at_ms <= at_ms).saturating_sub(1);
         let frame = self.frames.get(index)?;
         let recorded = self.range_around(Some(index));
+
         let mut past = match self.last_viewed.take() {
             Some((at_ms, past)) if at_ms == frame.at_ms => past,
             _ => Observer::clone(&frame.observer),
@@ -266,22 +271,24 @@ impl ClusterStateRecorder {
         let at = |index: usize| self.frames.get(index).map(|frame| frame.at_ms);
         let position = index.unwrap_or(self.frames.len());
         let before = position.checked_sub(1).and_then(|index| self.frames.get(index));
-        let shows = |event_id: u64| {
-            let shown = self.frames.partition_point(|frame| frame.last_event_id < event_id);
-            Some((event_id, at(shown)?))
+
+        // Events before the start of the recording are not in it.
+        let event_before = match before.map(|frame| frame.last_event_id) {
+            Some(event_id) if event_id > first.last_event_id => {
+                let shown = self.frames.partition_point(|frame| frame.last_event_id < event_id);
+                at(shown).map(|at_ms| (event_id, at_ms))
+            }
+            _ => None,
         };
         let newest_known = index.map_or(u64::MAX, |index| self.frames[index].last_event_id);
         let later = self.frames.partition_point(|frame| frame.last_event_id <= newest_known);
+
         Some(RecordedTimeRange {
             first_ms: first.at_ms,
             last_ms: last.at_ms,
             previous_ms: before.map(|before| before.at_ms),
             next_ms: index.and_then(|index| at(index + 1)),
-            // Events before the start of the recording are not in it.
-            event_before: before
-                .map(|before| before.last_event_id)
-                .filter(|event_id| *event_id > first.last_event_id)
-                .and_then(shows),
+            event_before,
             event_after: self.frames.get(later).map(|frame| (frame.last_event_id, frame.at_ms)),
         })
     }

@@ -77,6 +77,8 @@ pub(crate) fn deserialize<'de, 'a, D: Deserializer<'de>>(
     Ok((0..).zip(Vec::deserialize(deserializer)?).map(fault).collect())
 }
 
+/// Derives the kind and the label of a fault from the glyph and the text that an earlier version
+/// has stored. Its position in the list becomes its id.
 fn migrate_fault(index: u64, stored: &StoredDescription) -> StoredIdentity {
     let words: Vec<&str> = stored.text.split(' ').collect();
     let kind = match (stored.kind, words.as_slice()) {

@@ -104,6 +104,7 @@ struct StoredState<'a> {
 }
 
 impl<'a> StoredState<'a> {
+    /// Borrows the values to store from the parts of an observer.
     fn new(observer: &'a Observer) -> StoredState<'a> {
         // Without `..`, a new part does not compile until it is stored or left out here.
         let Observer {

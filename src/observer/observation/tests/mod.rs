@@ -184,11 +184,10 @@ impl FakeHost {
                 epochs: Vec::new(),
                 isr: state.isr.clone(),
                 maximal_isr: state.isr.clone(),
-                stalled_since: self
-                    .stalled
-                    .get(&partition)
-                    .filter(|_| leads)
-                    .map(|at| Instant::from_millis(*at)),
+                stalled_since: match self.stalled.get(&partition) {
+                    Some(at) if leads => Some(Instant::from_millis(*at)),
+                    _ => None,
+                },
             });
         }
         let quorum = QuorumNodeStatus {

@@ -25,11 +25,11 @@ impl ObservedGroup {
     /// Compares its committed offsets with the high watermarks.
     pub(super) fn check_commits_ahead(&mut self, at_ms: u64, context: &dyn ObservedGroupLookups) {
         let current_end = |topic: &str, number| {
-            context
-                .high_watermark(topic, number)
-                .filter(|_| context.has_current_high_watermark(topic, number))
+            let end = context.high_watermark(topic, number)?;
+            context.has_current_high_watermark(topic, number).then_some(end)
         };
         let furthest = self.commits_beyond(current_end);
+
         self.ahead = furthest.map(|CommitBeyondLogEnd { partition, committed, .. }| {
             // A group that keeps committing does not start the wait again, as long as the log has
             // not reached its earlier commit.

@@ -3,7 +3,7 @@
 //!
 //! Invariant: every lag in time and every commit rate on any screen comes from these histories.
 
-use super::arrivals::Arrival;
+use super::arrivals::{Arrival, Arrivals};
 use super::commits::{CommitHistory, commit_timeout_ms};
 use super::{
     OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES,
@@ -511,6 +511,8 @@ impl ObservedGroup {
             .sum()
     }
 
+    /// The group's lag in a partition, with the recent rates of writes and commits; `None` without
+    /// a sample.
     fn lag_trend(&self, key: &TopicAndPartition) -> Option<PartitionLagTrend> {
         let history = self.histories.get(key)?;
         let recent = history.newest_samples(COMMITS_SAMPLES);
@@ -670,15 +672,18 @@ impl ObservedGroup {
     /// Notes when the waiting records have arrived. It needs the histories as they were before
     /// these samples.
     fn sample_arrivals(&mut self, at_ms: u64, samples: &[(TopicAndPartition, LagSample)]) {
-        let follows_closely =
-            at_ms <= std::mem::replace(&mut self.sampled_at_ms, at_ms) + ARRIVAL_GAP_MS;
+        let follows_closely = at_ms <= self.sampled_at_ms + ARRIVAL_GAP_MS;
+        self.sampled_at_ms = at_ms;
         let mut before = std::mem::take(&mut self.arrivals);
 
         for (partition, sample) in samples.iter().filter(|(_, sample)| sample.lag > 0) {
             let previous =
                 self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
-            let mut arrivals =
-                before.remove(partition).filter(|_| previous.is_some()).unwrap_or_default();
+            let mut arrivals = match before.remove(partition) {
+                Some(arrivals) if previous.is_some() => arrivals,
+                _ => Arrivals::default(),
+            };
+
             let is_observed = follows_closely && previous.is_some() && !self.had_last_known_end;
             let oldest = self.share_starts.get(partition).copied().unwrap_or(sample.position());
             arrivals.sample(oldest, Arrival { at_ms, end: sample.end, is_observed });

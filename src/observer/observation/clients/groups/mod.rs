@@ -256,7 +256,10 @@ pub fn group_predicate_stats(
     let total_lag: Option<u64> = each_committed_offset(snapshot)
         .map(|(topic, partition, offset)| Some(lag(offset, high_watermark(topic, partition)?)))
         .sum();
-    let lag = total_lag.filter(|_| !committed.is_empty()).and_then(|lag| i64::try_from(lag).ok());
+    let lag = match total_lag {
+        Some(lag) if !committed.is_empty() => i64::try_from(lag).ok(),
+        _ => None,
+    };
 
     let generation = (snapshot.generation >= 0).then_some(snapshot.generation);
     let members = snapshot.members.len();
@@ -696,9 +699,10 @@ impl ObservedGroup {
                     .iter()
                     .map(|trend| trend.committed_per_min)
                     .reduce(|sum, rate| sum + rate);
-                waiting.commits_per_s = per_minute
-                    .filter(|_| self.knows_commit_rate())
-                    .map(|records| Rate::mean(records, 60_000));
+                waiting.commits_per_s = match per_minute {
+                    Some(records) if self.knows_commit_rate() => Some(Rate::mean(records, 60_000)),
+                    _ => None,
+                };
                 waiting.behind_ms = self.oldest_measured_ms(&trends, now_ms);
             }
         }
@@ -863,6 +867,8 @@ impl ObservedGroup {
         }
     }
 
+    /// The view of the group with its members, partitions and rebalances. The history of each
+    /// partition's lag has up to `samples` values.
     fn detail(&self, samples: usize, context: &dyn ObservedGroupLookups) -> GroupDetail {
         let mut members: Vec<GroupMember> =
             self.snapshot.members.iter().map(to_group_member).collect();
@@ -896,10 +902,11 @@ impl ObservedGroup {
                 stalled_ms: self.overdue_ms(&(Arc::clone(&name.topic), name.partition)),
                 lag_history: self.partition_lag_history(&name, samples),
                 committed,
-                end: end.map(i64::unsigned_abs).map_or(
-                    Measured::Unknown,
-                    if is_current { Measured::Current } else { Measured::AtLeast },
-                ),
+                end: match end {
+                    Some(end) if is_current => Measured::Current(end.unsigned_abs()),
+                    Some(end) => Measured::AtLeast(end.unsigned_abs()),
+                    None => Measured::Unknown,
+                },
                 name,
             }
         };
@@ -955,6 +962,7 @@ fn partition_owners(snapshot: &GroupSnapshot) -> BTreeMap<TopicAndPartition, Arc
         .collect()
 }
 
+/// The view of a member as its coordinator knows it, without the metrics of its client.
 fn to_group_member(snapshot: &GroupMemberSnapshot) -> GroupMember {
     let names = |partitions: &[(String, i32)]| -> Vec<PartitionName> {
         let mut names: Vec<_> =

@@ -201,10 +201,11 @@ impl ObservedGroup {
         self.lag.and(self.lag_history.newest_samples(1).pop())
     }
 
-    /// The first description that applies.
+    /// How the group's lag develops: the first description that applies.
     fn trend(&self, now_ms: u64) -> GroupLagTrend {
         let has_no_consumer =
             self.state == GroupState::Empty && !self.commits_without_members(now_ms);
+
         match self.subscribed_lag() {
             _ if self.is_idle(now_ms) => GroupLagTrend::Idle,
             _ if self.deleted_unread > 0 => GroupLagTrend::RecordsDeleted,
@@ -219,20 +220,24 @@ impl ObservedGroup {
                 GroupLagTrend::AwaitsCommit
             }
             Some(0) => GroupLagTrend::KeepsUp,
-            Some(_) => match self.behind_ms {
-                None => GroupLagTrend::Unknown,
-                Some(ms) if ms <= self.usual_delay_ms() => GroupLagTrend::KeepsUp,
-                Some(..FIRST_COMMIT_TIMEOUT_MS) if self.commit_interval_ms.is_none() => {
-                    GroupLagTrend::AwaitsCommit
-                }
-                Some(_) => {
-                    match self.lag_history.newest_samples((COMMIT_DELAY_MS / SAMPLE_MS) as usize)[..]
-                    {
-                        [earlier, .., now] if now < earlier => GroupLagTrend::CatchesUp,
-                        _ => GroupLagTrend::Behind,
-                    }
-                }
-            },
+            Some(_) => self.trend_with_lag(),
+        }
+    }
+
+    /// The trend of a group that consumes and has a lag, by the time that it is behind.
+    fn trend_with_lag(&self) -> GroupLagTrend {
+        let Some(behind_ms) = self.behind_ms else { return GroupLagTrend::Unknown };
+        if behind_ms <= self.usual_delay_ms() {
+            return GroupLagTrend::KeepsUp;
+        }
+        if behind_ms < FIRST_COMMIT_TIMEOUT_MS && self.commit_interval_ms.is_none() {
+            return GroupLagTrend::AwaitsCommit;
+        }
+
+        let recent = self.lag_history.newest_samples((COMMIT_DELAY_MS / SAMPLE_MS) as usize);
+        match recent[..] {
+            [earlier, .., now] if now < earlier => GroupLagTrend::CatchesUp,
+            _ => GroupLagTrend::Behind,
         }
     }
 
