@@ -1,6 +1,7 @@
-//! Clients as pure state machines: producer, consumer, group member and admin calls, without
-//! sockets and clocks. A driver passes responses and the time to a client, and sends the requests
-//! that it returns. The same clients run over TCP (`net/driver.rs`) and in the simulator.
+//! Clients as pure state machines, without sockets and clocks: producer, consumer, group member,
+//! admin calls, and copies between clusters (`copying/`). A driver passes responses and the time to
+//! a client, and sends the requests that it returns. The same clients run over TCP
+//! (`net/driver.rs`) and in the simulator.
 //!
 //! Not here: API versions. A client uses the newest version without topic ids; the driver converts
 //! to a version that both sides support.

@@ -195,6 +195,7 @@ impl SaslClient {
                 if let Some(reason) = field(challenge, "e") {
                     return Err(SaslError::Rejected(reason.to_owned()));
                 }
+
                 let signature =
                     field(challenge, "v").and_then(|text| BASE64_STANDARD.decode(text).ok());
                 let signature =

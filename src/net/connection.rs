@@ -770,6 +770,8 @@ impl ConnectionWriteHalf<'_> {
             .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))
     }
 
+    /// Writes a request in the newest version that both sides support, unless it is diverted. A
+    /// request that cannot be encoded fails alone; an error is one of the socket.
     async fn send(&mut self, queued: UnsentClientRequest) -> io::Result<()> {
         if let Some(broker) = &self.diverts_to
             && needs_zookeeper(&queued.request)
@@ -897,6 +899,8 @@ impl ConnectionWriteHalf<'_> {
     }
 }
 
+/// Passes each response to its request or to the login, by its correlation id. It ends when the
+/// connection fails or the driver is gone.
 async fn read_responses(
     mut reader: Box<dyn AsyncRead + Send + Unpin>,
     in_flight: &InFlightRequests,

@@ -131,6 +131,8 @@ fn broker_check_result(
     ConnectionCheckStep { step, broker: Some(address.to_string()), ok, text }
 }
 
+/// Connects to a broker step by step: name, TCP, TLS and login. Adds each step that works to
+/// `checks`, and returns the error of the first that fails.
 async fn run_steps(
     address: &BrokerAddress,
     config: &ConnectionConfig,
@@ -266,6 +268,7 @@ fn record_step(
     checks.push(ConnectionCheckStep { step, broker: None, ok, text });
 }
 
+/// Checks that the cluster supports the APIs for reading and writing, and describes its release.
 fn check_api_versions(transport: &mut TcpTransport) -> Result<String, String> {
     // Brokers reject a request without a client name (KIP-511).
     let request = ApiVersionsRequest::default()

@@ -103,7 +103,7 @@ impl<M: Client> TcpClientDriver<M> {
 
     /// A driver with this connection configuration. It does not connect yet.
     pub fn from_config(client: M, config: ConnectionConfig) -> TcpClientDriver<M> {
-        let (event_sender, event) = mpsc::unbounded_channel();
+        let (event_sender, event_receiver) = mpsc::unbounded_channel();
         TcpClientDriver {
             client,
             config: Arc::new(config),
@@ -115,7 +115,7 @@ impl<M: Client> TcpClientDriver<M> {
             started_at: Instant::now(),
             rotation: AddressRotation::default(),
             last_connection_id: 0,
-            event_receiver: event,
+            event_receiver,
             event_sender,
             last_failure: None,
             was_unreachable: false,
@@ -192,9 +192,11 @@ impl<M: Client> TcpClientDriver<M> {
     fn record_missing_response(&mut self) {
         let now = Instant::now();
         // No response is read while the caller blocks, for example on a full pipe.
-        if now - std::mem::replace(&mut self.last_step_at, now) > STALL_TIMEOUT / 2 {
+        if now - self.last_step_at > STALL_TIMEOUT / 2 {
             self.running_since = now;
         }
+        self.last_step_at = now;
+
         let missing = self.deadlines.values().find_map(|request| {
             let activity = Duration::from_millis(
                 self.connections.get(&request.destination)?.activity.last_activity_ms(),
@@ -252,7 +254,8 @@ impl<M: Client> TcpClientDriver<M> {
         }
         if has_failed {
             // The machine can continue with the error at once.
-            return tokio::task::yield_now().await;
+            tokio::task::yield_now().await;
+            return;
         }
 
         let mut until = Instant::now() + limit;
@@ -368,6 +371,8 @@ impl<M: Client> TcpClientDriver<M> {
         true
     }
 
+    /// Starts the task of a connection to the first reachable address. Requests can be queued at
+    /// once, and the task reports the opening and the end as events.
     fn connect(&mut self, destination: ConnectionTarget, addresses: Vec<BrokerAddress>) {
         self.last_connection_id += 1;
         let connection_id = self.last_connection_id;
@@ -465,6 +470,7 @@ impl<M: Client> TcpClientDriver<M> {
             .insert(call, DivertedRequest { sent_at: deadline.sent_at, wait_reason, task });
     }
 
+    /// Applies what the task of a connection reports, and passes results on to the client.
     fn handle_event(&mut self, event: ClientTransportEvent) {
         match event {
             ClientTransportEvent::Opened { destination, versions } => {
@@ -476,44 +482,47 @@ impl<M: Client> TcpClientDriver<M> {
             ClientTransportEvent::Diverted { call, request, broker } => {
                 self.divert_request(call, *request, broker)
             }
-            ClientTransportEvent::Completed { call, result }
-                if self.diverted.contains_key(&call) =>
-            {
-                self.diverted.remove(&call);
-                self.client.on_result(self.now_ms(), call, result);
-            }
-            ClientTransportEvent::Completed { call, result } => {
-                self.auth_backoff = None;
-                if let Some(RequestDeadline { destination, sent_at, .. }) =
-                    self.deadlines.remove(&call)
-                {
-                    if let ClientRequestResult::Response(response) = &result
-                        && let Some(error) = stall::describe_error(response)
-                    {
-                        self.record_error(sent_at, error);
-                    }
-                    if let Some(connection) = self.connections.get_mut(&destination) {
-                        connection.in_flight.retain(|waiting| *waiting != call);
-                    }
-                    let now_ms = self.now_ms();
-                    self.client.on_result(now_ms, call, result);
-                }
-            }
+            ClientTransportEvent::Completed { call, result } => self.complete_request(call, result),
             ClientTransportEvent::Closed { destination, connection_id, error, was_open } => {
                 if error.kind == ClientRequestErrorKind::Authentication {
                     self.auth_backoff =
                         Some((Instant::now() + AUTH_FAILURE_BACKOFF, error.clone()));
                 }
-                if self
-                    .connections
-                    .get(&destination)
-                    .is_some_and(|connection| connection.connection_id == connection_id)
+
+                // A newer connection to the same destination stays open.
+                if let Some(connection) = self.connections.get(&destination)
+                    && connection.connection_id == connection_id
                 {
                     self.was_unreachable = !was_open;
                     self.close_connection(&destination, error);
                 }
             }
         }
+    }
+
+    /// Passes the result of a request to the client, unless the request has already ended.
+    fn complete_request(&mut self, call: u64, result: ClientRequestResult) {
+        let was_diverted = self.diverted.remove(&call).is_some();
+        if was_diverted {
+            self.client.on_result(self.now_ms(), call, result);
+            return;
+        }
+
+        self.auth_backoff = None;
+        let Some(RequestDeadline { destination, sent_at, .. }) = self.deadlines.remove(&call)
+        else {
+            return;
+        };
+        if let ClientRequestResult::Response(response) = &result
+            && let Some(error) = stall::describe_error(response)
+        {
+            self.record_error(sent_at, error);
+        }
+
+        if let Some(connection) = self.connections.get_mut(&destination) {
+            connection.in_flight.retain(|waiting| *waiting != call);
+        }
+        self.client.on_result(self.now_ms(), call, result);
     }
 
     fn close_connection(&mut self, destination: &ConnectionTarget, error: ClientRequestError) {

@@ -3,7 +3,9 @@
 //!
 //! [`TcpClientDriver`] runs a state machine of `client/`, and
 //! [`TcpTransport`](tcp_transport::TcpTransport) runs the commands of `admin/`. [`client_config`]
-//! reads the settings of a connection from the files of Kafka's clients.
+//! reads the settings of a connection from the files of Kafka's clients. `cluster_identity.rs`
+//! refuses brokers of another cluster, `stall.rs` reports what a client waits for, and
+//! `zookeeper.rs` limits the requests that can block a broker.
 //!
 //! Not here: which requests a client sends.
 #![forbid(unsafe_code)]

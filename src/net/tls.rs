@@ -401,21 +401,16 @@ pub(crate) fn explain_tls_error(error: &Error, host: &str) -> Option<String> {
                  ssl.endpoint.identification.algorithm= checks the authority alone"
             )
         }
-        Error::InvalidCertificate(
-            error @ (CertificateError::NotValidForName
-            | CertificateError::NotValidForNameContext { .. }),
-        ) => {
-            let has = match error {
-                CertificateError::NotValidForNameContext { presented, .. }
-                    if !presented.is_empty() =>
-                {
-                    // Each is in quotes, after its type.
-                    let names = presented.iter().map(|name| name.split('"').nth(1).unwrap_or(name));
-                    format!(", but for {}", names.collect::<Vec<_>>().join(", "))
-                }
-                _ => String::new(),
-            };
-            format!("its certificate is not for {host}{has}")
+        Error::InvalidCertificate(CertificateError::NotValidForNameContext {
+            presented, ..
+        }) => {
+            // Each name is in quotes, after its type.
+            let names = presented.iter().map(|name| name.split('"').nth(1).unwrap_or(name));
+            let names = names.collect::<Vec<_>>().join(", ");
+            format!("its certificate is not for {host}, but for {names}")
+        }
+        Error::InvalidCertificate(CertificateError::NotValidForName) => {
+            format!("its certificate is not for {host}")
         }
         Error::InvalidCertificate(
             CertificateError::Expired | CertificateError::ExpiredContext { .. },
@@ -424,6 +419,7 @@ pub(crate) fn explain_tls_error(error: &Error, host: &str) -> Option<String> {
             CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. },
         ) => "its certificate is not valid yet: one of the clocks may be wrong".to_owned(),
         Error::InvalidCertificate(error) => return x509::explain_unsupported_certificate(error),
+
         Error::InvalidMessage(_) => "it does not speak TLS there".to_owned(),
         Error::AlertReceived(alert) => match alert {
             AlertDescription::CertificateRequired => {

@@ -136,25 +136,29 @@ fn join_and_heartbeat(
         let mut transport = match TcpTransport::from_config(access.clone()) {
             Ok(transport) => transport,
             Err(error) => {
-                return shared
-                    .set_status(TopicLockStatus::Ended(member.membership, error.to_string()));
+                shared.set_status(TopicLockStatus::Ended(member.membership, error.to_string()));
+                return;
             }
         };
 
         let on_held = |membership| shared.set_status(TopicLockStatus::Held(membership));
         match member.run_membership(&mut transport, on_held, |pause| shared.wait_for_release(pause))
         {
-            Ok(end) => return shared.set_status(end),
+            Ok(end) => {
+                shared.set_status(end);
+                return;
+            }
             // A member with a claim keeps trying: the coordinator may have moved.
             Err(_) if member.is_held => {}
             Err(failure)
                 if (failure.is_retriable || failure.no_response.is_some())
                     && began.elapsed() < ACQUIRE_TIMEOUT => {}
             Err(failure) => {
-                return shared.set_status(TopicLockStatus::Ended(
+                shared.set_status(TopicLockStatus::Ended(
                     member.membership,
                     failure.into_message(&transport),
                 ));
+                return;
             }
         }
 

@@ -297,6 +297,8 @@ impl WriteAheadJournal {
         }
     }
 
+    /// When the next flush or sync is due under the present load, or when to look at the load
+    /// again. `None` if all writes are flushed.
     fn next_flush_or_sync(
         &mut self,
         options: &StoreOptions,
@@ -371,19 +373,23 @@ impl WriteAheadJournal {
         shared: &DiskStoreShared,
         now: Instant,
     ) -> io::Result<Option<FlushThreadTask>> {
-        match self
-            .earliest_task(options, shared, now)
-            .filter(|(at, _)| *at <= now)
-            .map(|(_, due)| due)
-        {
-            Some(FlushThreadTaskKind::Flush) => {
+        let Some((due_at, kind)) = self.earliest_task(options, shared, now) else {
+            return Ok(None);
+        };
+        if due_at > now {
+            return Ok(None);
+        }
+
+        match kind {
+            FlushThreadTaskKind::Flush => {
                 Ok(self.take_next_flush(options, shared)?.map(FlushThreadTask::Flush))
             }
-            Some(FlushThreadTaskKind::Sync) => {
+            FlushThreadTaskKind::Sync => {
                 if self.first_unsynced_segment().is_none() {
                     // Clients read much and write little.
                     self.rotate(options, shared)?;
                 }
+
                 let evicts = self.full_bytes > options.cached_bytes;
                 Ok(self.first_unsynced_segment().map(|SealedJournalSegment { segment, .. }| {
                     FlushThreadTask::Sync {
@@ -393,13 +399,14 @@ impl WriteAheadJournal {
                     }
                 }))
             }
-            Some(FlushThreadTaskKind::Remove) => {
-                Ok(self.next_removal(options, shared, now).map(|(_, kept)| {
-                    self.has_large_spare &= kept > 0;
-                    FlushThreadTask::Remove(self.spare_files.split_off(kept))
-                }))
+            FlushThreadTaskKind::Remove => {
+                let Some((_, kept)) = self.next_removal(options, shared, now) else {
+                    return Ok(None);
+                };
+                self.has_large_spare &= kept > 0;
+                Ok(Some(FlushThreadTask::Remove(self.spare_files.split_off(kept))))
             }
-            Some(FlushThreadTaskKind::Nothing) | None => Ok(None),
+            FlushThreadTaskKind::Nothing => Ok(None),
         }
     }
 

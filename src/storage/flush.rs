@@ -120,6 +120,7 @@ impl StorageFlushChanges {
         changes
     }
 
+    /// Merges an operation into the changes of this flush. `rows` has the logs as they are stored.
     fn add(&mut self, op: StorageOp, rows: &BTreeMap<LogId, StoredLogMetadata>) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {

@@ -5,11 +5,13 @@
 //! the end of the process and, after a sync, a power failure) → flush to the database (`flush.rs`,
 //! `redb/mod.rs`), each second or, on a busy broker, later. A broker's thread has a
 //! [`BrokerStore`]; its background threads are in `storage_thread.rs` and `flush_thread.rs`, and
-//! `memory.rs` is the store without files.
+//! `memory.rs` is the store without files. The recovery at a start and the reserve of a full disk
+//! are here too.
 //!
 //! Invariants: persisted data survives every end of the process, and synced data every power
 //! failure. After a restart both are a prefix of what was written. The broker's thread never waits
-//! for a write.
+//! for a write. No other crate opens a store's files, and every change of a data folder goes
+//! through `files.rs`.
 //!
 //! Not here: what is written and why (the engine), and the active faults
 //! (`live/fault_injection.rs`).

@@ -164,7 +164,8 @@ impl JournalThread {
 
     fn start_due_reclaim(&mut self, now: Instant) {
         if !reclaim::is_worthwhile(&self.database, &self.shared) {
-            return self.progress.unused_since = None;
+            self.progress.unused_since = None;
+            return;
         }
         // Further deletions may follow, or a load that needs the space.
         let delay = if self.shared.disk_space.is_full() {
@@ -245,6 +246,7 @@ impl JournalThread {
         other.is_none_or(|job| self.handle_job(job))
     }
 
+    /// Runs a job of the storage thread. Returns false if the thread has to end.
     fn handle_job(&mut self, job: JournalJob) -> bool {
         match job {
             JournalJob::Group { ops, seq, sync } => return self.append_queued_ops(ops, seq, sync),
@@ -261,7 +263,8 @@ impl JournalThread {
                 self.shared.notify_capacity_available(&self.notify);
             }
             JournalJob::FlushAbandoned => {
-                (self.progress.busy_since, self.progress.is_flush_abandoned) = (None, true)
+                self.progress.busy_since = None;
+                self.progress.is_flush_abandoned = true;
             }
             JournalJob::SpaceFreed => self.progress.busy_since = None,
             JournalJob::CorruptTail => {
@@ -327,10 +330,12 @@ impl JournalThread {
                 if let Err(error) = journal.sync(FsyncScope::Everything, &self.shared) {
                     self.mark_disk_failed(&format!("journal: {error}"));
                 }
-                return journal.remove_unused_files();
+                journal.remove_unused_files();
+                return;
             }
             if journal.is_empty() {
-                return journal.remove_unused_files();
+                journal.remove_unused_files();
+                return;
             }
 
             let next = journal.take_next_flush(&self.options, &self.shared);

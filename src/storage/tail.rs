@@ -430,6 +430,8 @@ impl LogStoreCache {
         }
     }
 
+    /// Replaces the batches in a range of offsets: in the cache as far as they are hot, and in the
+    /// overlay before that.
     fn replace_batches(
         &mut self,
         log: LogId,

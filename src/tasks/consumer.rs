@@ -106,7 +106,8 @@ impl BackgroundConsumerTask {
     /// Without `rate`, it reads as fast as at its start.
     pub(super) fn set_faults(&self, is_paused: bool, rate: Option<RecordRate>) {
         self.control.send_modify(|control| {
-            (control.is_paused, control.rate) = (is_paused, rate.or(self.initial_rate))
+            control.is_paused = is_paused;
+            control.rate = rate.or(self.initial_rate);
         });
     }
 
@@ -122,6 +123,8 @@ impl BackgroundConsumerTask {
     }
 }
 
+/// Drives a consumer until it is done or its handle is dropped. Between the steps it applies the
+/// desired state, and publishes its generation.
 async fn run_consumer(
     shared: Arc<WorkloadShared>,
     reader: RateLimitedConsumer,

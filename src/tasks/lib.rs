@@ -1,5 +1,6 @@
 //! [`WorkloadTasks`]: the handle of the clients that run on sockets. Each is a state machine,
-//! driven by a task of a small runtime that the host provides.
+//! driven by a task of a small runtime that the host provides. `jobs.rs` runs the jobs that write
+//! and read records, for the shell too. `transfer/` has the commands `copy` and `resend`.
 //!
 //! Invariant: each task ends when it is stopped or the handle is dropped.
 #![forbid(unsafe_code)]

@@ -87,7 +87,8 @@ impl EmptyFetches {
     /// the readable log does. See [`is_conclusively_empty`].
     pub fn on_empty(&mut self, now_ms: u64, unread: Range<i64>, is_conclusive: bool) {
         if unread.is_empty() {
-            return self.clear();
+            self.clear();
+            return;
         }
 
         self.series.take_if(|series| series.offset != unread.start);

@@ -34,7 +34,8 @@ impl Consumer {
 
         let is_redirected = part.preferred_read_replica.is_some();
         if !part.records.is_empty() || !part.error.is_none() || is_redirected {
-            return position.empty_fetches.clear();
+            position.empty_fetches.clear();
+            return;
         }
 
         let end =
@@ -93,6 +94,8 @@ impl Consumer {
         Request::ListOffsets(request.with_topics(topics))
     }
 
+    /// Handles the first local offsets of partitions whose fetches stay empty. A position at the
+    /// start of a gap moves to its end.
     pub(super) fn on_local_starts(
         &mut self,
         requested: Vec<TopicPartition>,

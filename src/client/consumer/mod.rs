@@ -386,6 +386,8 @@ impl Consumer {
         self.last_metadata_broker.map_or(DestinationBroker::Any, DestinationBroker::Broker)
     }
 
+    /// Applies new metadata: notices topics that were recreated, reports missing topics and
+    /// partitions, and starts to read new partitions.
     fn on_metadata(&mut self, now_ms: u64, response: &Response) {
         let known: Vec<(String, Option<uuid::Uuid>)> = self
             .topics
@@ -509,6 +511,8 @@ impl Consumer {
         }
     }
 
+    /// Sets the positions that were looked up, and schedules a retry for the others. A partition
+    /// that was assigned again after the request, as `assignments` shows, is left alone.
     fn on_list_offsets(
         &mut self,
         now_ms: u64,
@@ -521,38 +525,8 @@ impl Consumer {
                 for part in &topic.partitions {
                     let partition = TopicPartition::new(&topic.name.0, part.partition_index);
                     self.detect_stale_metadata(&partition, ErrorCode::from_code(part.error_code));
-                    let Some(position) = self.positions.get_mut(&partition) else { continue };
-                    if part.error_code == 0 && position.assignment <= assignments {
-                        let offset = part.offset.max(0);
-                        position.next = Some(match position.start {
-                            StartOffset::BeforeEnd(records) => (offset - records).max(0),
-                            StartOffset::LastRecords(count) => {
-                                let search = LastRecordsSearch::new(0..offset, count);
-                                self.continue_last_records_search(partition, search);
-                                continue;
-                            }
-                            // The search has asked for an offset that was deleted.
-                            StartOffset::Earliest if self.searches.contains_key(&partition) => {
-                                let Some(mut search) = self.searches.remove(&partition) else {
-                                    continue;
-                                };
-                                search.set_log_start(offset);
-                                self.continue_last_records_search(partition, search);
-                                continue;
-                            }
-                            // No record is that new: starts at the end.
-                            StartOffset::Timestamp(_) if part.offset < 0 => {
-                                position.start = StartOffset::Latest;
-                                continue;
-                            }
-                            // The offset was out of range, but not beyond the end: it is older than
-                            // the first record.
-                            StartOffset::Offset(requested) if requested < offset => {
-                                position.start = StartOffset::Earliest;
-                                continue;
-                            }
-                            _ => offset,
-                        });
+                    if part.error_code == 0 {
+                        self.apply_listed_offset(partition, part.offset, assignments);
                     }
                 }
             }
@@ -572,12 +546,49 @@ impl Consumer {
         }
     }
 
+    /// Derives a partition's position from the offset that ListOffsets has returned for its start,
+    /// or prepares the next lookup. `listed` is negative if no record matches.
+    fn apply_listed_offset(&mut self, partition: TopicPartition, listed: i64, assignments: u64) {
+        let Some(position) = self.positions.get_mut(&partition) else { return };
+        if position.assignment > assignments {
+            return;
+        }
+
+        let offset = listed.max(0);
+        match position.start {
+            StartOffset::BeforeEnd(records) => position.next = Some((offset - records).max(0)),
+            StartOffset::LastRecords(count) => {
+                let search = LastRecordsSearch::new(0..offset, count);
+                self.continue_last_records_search(partition, search);
+            }
+            StartOffset::Earliest => match self.searches.remove(&partition) {
+                // The search has asked for an offset that was deleted.
+                Some(mut search) => {
+                    search.set_log_start(offset);
+                    self.continue_last_records_search(partition, search);
+                }
+                None => position.next = Some(offset),
+            },
+            // No record is that new, so the partition starts at its end.
+            StartOffset::Timestamp(_) if listed < 0 => position.start = StartOffset::Latest,
+            // The offset was out of range, but not beyond the end: it is older than the first
+            // record.
+            StartOffset::Offset(requested) if requested < offset => {
+                position.start = StartOffset::Earliest
+            }
+            _ => position.next = Some(offset),
+        }
+    }
+
+    /// Sends a Fetch to each broker that has none in flight, with its partitions that have a valid
+    /// position and wait for no backoff or throttle.
     fn send_fetches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader: BTreeMap<BrokerId, Vec<FetchTopic>> = BTreeMap::new();
         let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
         let mut reading_remote = BTreeSet::new();
         let first = self.sizer.first_partition_to_fetch();
         let max_bytes = i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX);
+
         // The partitions take turns at the start of the request, so that none is starved.
         let later =
             self.positions.range::<TopicPartition, _>((Bound::Included(first), Bound::Unbounded));
@@ -673,6 +684,8 @@ impl Consumer {
         self.sizer.on_response(latency_ms, bytes, served.as_ref());
     }
 
+    /// Takes the records or handles the error of each partition whose position is still the
+    /// `requested` offset.
     fn on_fetch_response(
         &mut self,
         now_ms: u64,
@@ -740,6 +753,8 @@ impl Consumer {
         }
     }
 
+    /// Handles a partition's error: follows the hint at a new leader, resets a position that is out
+    /// of range, and reports what a retry cannot solve.
     fn on_fetch_error(
         &mut self,
         now_ms: u64,
@@ -748,9 +763,10 @@ impl Consumer {
         error: ErrorCode,
     ) {
         let hinted = part.current_leader.and_then(|hint| Some((hint.broker?, hint.epoch)));
-        let is_known = hinted.is_some_and(|(leader, epoch)| {
-            self.metadata.apply_leader_hint(partition, leader, epoch)
-        });
+        let is_known = match hinted {
+            Some((leader, epoch)) => self.metadata.apply_leader_hint(partition, leader, epoch),
+            None => false,
+        };
         self.needs_metadata |= !is_known;
         self.detect_stale_metadata(partition, error);
 
@@ -794,6 +810,8 @@ impl Consumer {
         }
     }
 
+    /// Queues the visible records or batches of a fetched partition for the application, and moves
+    /// its position past them.
     fn collect_records(
         &mut self,
         now_ms: u64,
@@ -886,8 +904,10 @@ impl Client for Consumer {
         output
     }
 
+    /// Passes a response to the handler for its request. A failed request is repeated later.
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
+
         match (pending, result) {
             (ConsumerRequestKind::Metadata, ClientRequestResult::Response(response)) => {
                 self.on_metadata(now_ms, &response)
@@ -931,10 +951,13 @@ impl Client for Consumer {
                 self.fetching_from.remove(&leader);
                 self.clear_preferred_replica(leader);
                 self.sizer.on_timeout();
+
                 // Leaders that fail in turn do not delay a request that already waits.
-                if !std::mem::replace(&mut self.needs_metadata, true) {
+                if !self.needs_metadata {
+                    self.needs_metadata = true;
                     self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
                 }
+
                 for (partition, position) in &mut self.positions {
                     if self.metadata.leader(partition) == Some(leader) {
                         position.not_before_ms = now_ms + RETRY_BACKOFF_MS;

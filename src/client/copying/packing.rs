@@ -124,6 +124,8 @@ impl<'a> CopyBatchPacker<'a> {
         (SMALL_BYTES..=self.bytes_max).contains(&batch.size())
     }
 
+    /// Adds a record to the open batch, and remembers its source offset. A batch that is full or
+    /// has another compression is closed first.
     fn push_record(
         &mut self,
         compression: Compression,
@@ -136,6 +138,7 @@ impl<'a> CopyBatchPacker<'a> {
             .map(|(name, value)| name.len() + bytes(value) + 10)
             .sum::<usize>();
         let size = bytes(&record.key) + bytes(&record.value) + headers + OVERHEAD_BYTES;
+
         let is_full = self.open.as_ref().is_some_and(|open| {
             open.compression != compression
                 || open.builder.uncompressed_size() + size > JOINED_BYTES.min(self.bytes_max)

@@ -96,9 +96,12 @@ impl GroupMember {
         {
             self.finish_revocation();
         }
+
         if now_ms < self.not_before_ms {
-            return output.wake_at(self.not_before_ms);
+            output.wake_at(self.not_before_ms);
+            return;
         }
+
         match &self.classic.phase {
             ClientClassicRebalancePhase::Joining => self.send_unless_in_flight(
                 output,
@@ -166,6 +169,7 @@ impl GroupMember {
         self.options.instance_id.as_deref().map(to_str_bytes)
     }
 
+    /// A JoinGroup that offers each assignor with the same subscription.
     fn build_join_request(&self) -> Request {
         let is_cooperative = self.options.is_cooperative();
         let owned = |partition: &TopicPartition| (partition.topic.clone(), partition.partition);
@@ -175,6 +179,11 @@ impl GroupMember {
             generation: self.generation,
         };
         let metadata = encode_subscription(&subscription);
+        let protocols = self.options.assignors.iter().map(|assignor| {
+            JoinGroupRequestProtocol::default()
+                .with_name(to_str_bytes(assignor.name()))
+                .with_metadata(metadata.clone())
+        });
 
         let milliseconds = |value: u32| i32::try_from(value).unwrap_or(i32::MAX);
         let reason = (!self.classic.rejoin_reason.is_empty())
@@ -187,17 +196,7 @@ impl GroupMember {
                 .with_member_id(to_str_bytes(&self.member_id))
                 .with_group_instance_id(self.wire_instance_id())
                 .with_protocol_type(to_str_bytes(PROTOCOL_TYPE))
-                .with_protocols(
-                    self.options
-                        .assignors
-                        .iter()
-                        .map(|assignor| {
-                            JoinGroupRequestProtocol::default()
-                                .with_name(to_str_bytes(assignor.name()))
-                                .with_metadata(metadata.clone())
-                        })
-                        .collect(),
-                )
+                .with_protocols(protocols.collect())
                 .with_reason(reason),
         )
     }
@@ -220,7 +219,8 @@ impl GroupMember {
             if !self.owned.is_empty() && self.may_have_missed_generation(&response) {
                 // It stays in this phase and joins again, because its request has claimed them.
                 self.classic.rejoin_reason = "it has missed a generation and lost its partitions";
-                return self.lose_partitions();
+                self.lose_partitions();
+                return;
             }
 
             self.generation = response.generation_id;
@@ -242,13 +242,16 @@ impl GroupMember {
             && response.generation_id > self.classic.joined_generation.saturating_add(1)
     }
 
+    /// Continues after a successful JoinGroup. The group's leader assigns the partitions first, and
+    /// the other members send SyncGroup at once.
     fn enter_sync_phase(&mut self, response: &JoinGroupResponse) {
         let name = response.protocol_name.as_deref().unwrap_or_default();
         let Some(assignor) = ClientSideAssignor::from_name(name) else {
-            return self.fail(ConsumerError::other(format!(
+            self.fail(ConsumerError::other(format!(
                 "{}: the assignor {name} is not known here",
                 self.options.group
             )));
+            return;
         };
 
         self.classic.assignor = Some(assignor);
@@ -341,11 +344,21 @@ impl GroupMember {
         if is_complete { age_ms } else { age_ms.min(MISSING_TOPIC_MS) }
     }
 
+    /// A SyncGroup, with the assignments of all members if this one has computed them.
     fn build_sync_request(&self) -> Request {
         let assigned = match &self.classic.phase {
             ClientClassicRebalancePhase::Syncing(assignments) => assignments.iter().collect(),
             _ => Vec::new(),
         };
+        let assignments = assigned.into_iter().map(|(member, partitions)| {
+            let partitions = partitions
+                .iter()
+                .map(|assigned| (assigned.topic.clone(), assigned.partition))
+                .collect();
+            SyncGroupRequestAssignment::default()
+                .with_member_id(to_str_bytes(member))
+                .with_assignment(encode_assignment(&partitions))
+        });
 
         Request::SyncGroup(
             SyncGroupRequest::default()
@@ -357,20 +370,7 @@ impl GroupMember {
                 .with_protocol_name(
                     self.classic.assignor.map(|assignor| to_str_bytes(assignor.name())),
                 )
-                .with_assignments(
-                    assigned
-                        .into_iter()
-                        .map(|(member, partitions)| {
-                            let partitions = partitions
-                                .iter()
-                                .map(|assigned| (assigned.topic.clone(), assigned.partition))
-                                .collect();
-                            SyncGroupRequestAssignment::default()
-                                .with_member_id(to_str_bytes(member))
-                                .with_assignment(encode_assignment(&partitions))
-                        })
-                        .collect(),
-                ),
+                .with_assignments(assignments.collect()),
         )
     }
 
@@ -480,7 +480,8 @@ impl GroupMember {
 
     fn send_classic_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         if now_ms < self.classic.heartbeat_at_ms {
-            return output.wake_at(self.classic.heartbeat_at_ms);
+            output.wake_at(self.classic.heartbeat_at_ms);
+            return;
         }
         let pending = GroupMemberRequestKind::Heartbeat { generation: self.generation };
         self.send_unless_in_flight(output, pending, |member| {
@@ -515,11 +516,12 @@ impl GroupMember {
     fn poll_watched_topics(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some(watched) = &self.classic.watched else { return };
         if now_ms < watched.check_at_ms {
-            return output.wake_at(watched.check_at_ms);
+            output.wake_at(watched.check_at_ms);
+            return;
         }
 
         if watched.partitions.is_none() {
-            return self.send_unless_in_flight(
+            self.send_unless_in_flight(
                 output,
                 GroupMemberRequestKind::DescribeGroup { generation: self.generation },
                 |member| {
@@ -528,6 +530,7 @@ impl GroupMember {
                     )
                 },
             );
+            return;
         }
 
         let pending = GroupMemberRequestKind::Watch { generation: self.generation };

@@ -240,6 +240,7 @@ impl GroupMember {
             GroupProtocolChoice::Classic => String::new(),
             GroupProtocolChoice::Consumer { member_id } => member_id.clone(),
         };
+
         GroupMember {
             options,
             calls: InFlightRequests::starting_after_id(0),
@@ -458,12 +459,15 @@ impl GroupMember {
         }
     }
 
+    /// Takes the next step of leaving the group: the last commit, and then the request to leave. At
+    /// `until_ms` it gives both up.
     fn advance_leave(&mut self, now_ms: u64, until_ms: u64, output: &mut ClientStateMachineOutput) {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
         let is_past_deadline = now_ms >= until_ms;
         if self.is_in_generation() && commits && !self.has_committed_all() && !is_past_deadline {
             output.wake_at(until_ms);
-            return self.commit_processed(now_ms, output);
+            self.commit_processed(now_ms, output);
+            return;
         }
 
         // A static member of the classic protocol does not leave, so that it keeps its partitions.

@@ -36,7 +36,8 @@ impl GroupMember {
             return;
         }
         if now_ms < self.not_before_ms {
-            return output.wake_at(self.not_before_ms);
+            output.wake_at(self.not_before_ms);
+            return;
         }
         if self
             .has_in_flight(|pending| matches!(pending, GroupMemberRequestKind::OffsetFetch { .. }))
@@ -83,6 +84,8 @@ impl GroupMember {
         );
     }
 
+    /// Reports the start positions of newly assigned partitions, from their committed offsets. A
+    /// response for an earlier generation is ignored.
     pub(super) fn on_offset_fetch_response(
         &mut self,
         now_ms: u64,
@@ -94,12 +97,11 @@ impl GroupMember {
             return;
         };
         let Some(group) = groups.into_iter().next() else { return };
-        if generation != self.generation
-            || !self.handle_response_status(
-                now_ms,
-                CoordinatorResponseStatus::from_code(group.error_code),
-            )
-        {
+        if generation != self.generation {
+            return;
+        }
+        let status = CoordinatorResponseStatus::from_code(group.error_code);
+        if !self.handle_response_status(now_ms, status) {
             return;
         }
 
@@ -110,6 +112,7 @@ impl GroupMember {
                 if !requested.contains(&partition) || !self.awaiting_offsets.contains(&partition) {
                     continue;
                 }
+
                 match CoordinatorResponseStatus::from_code(part.error_code) {
                     CoordinatorResponseStatus::Success => {
                         let position = OffsetAndEpoch {
@@ -122,6 +125,7 @@ impl GroupMember {
                             self.committed.insert(partition.clone(), position);
                         }
                         self.fetched_offsets.insert(partition.clone(), part.committed_offset);
+
                         // Records processed during the request may be committed already, and are
                         // not read again.
                         let own = self
@@ -181,7 +185,8 @@ impl GroupMember {
             return;
         }
         if now_ms < self.not_before_ms {
-            return output.wake_at(self.not_before_ms);
+            output.wake_at(self.not_before_ms);
+            return;
         }
         if self.has_in_flight(|pending| matches!(pending, GroupMemberRequestKind::Commit { .. })) {
             return;
@@ -242,6 +247,8 @@ impl GroupMember {
         )
     }
 
+    /// Records which of the sent `positions` are committed, and handles an error that concerns the
+    /// member. A response for an earlier generation is ignored.
     pub(super) fn on_commit_response(
         &mut self,
         now_ms: u64,

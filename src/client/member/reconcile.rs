@@ -73,7 +73,8 @@ impl GroupMember {
         }
 
         if now_ms < self.not_before_ms {
-            return output.wake_at(self.not_before_ms);
+            output.wake_at(self.not_before_ms);
+            return;
         }
         if !self.reconciling.is_revoking() {
             self.apply_target_assignment(now_ms, output);
@@ -89,6 +90,8 @@ impl GroupMember {
         self.send_consumer_heartbeat(now_ms, output);
     }
 
+    /// Takes the next step towards the coordinator's assignment: looks up unknown topic ids, then
+    /// revokes partitions, and only then adds the new ones.
     fn apply_target_assignment(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some(target) = &self.reconciling.target else { return };
         let mut assigned = BTreeSet::new();
@@ -146,7 +149,8 @@ impl GroupMember {
         let has_moved = !self.reconciling.is_revoking()
             && self.reconciling.reported.as_ref() != Some(&self.owned);
         if self.generation >= 0 && !has_moved && now_ms < self.reconciling.heartbeat_at_ms {
-            return output.wake_at(self.reconciling.heartbeat_at_ms);
+            output.wake_at(self.reconciling.heartbeat_at_ms);
+            return;
         }
         let Some(coordinator) = self.coordinator else { return };
 
@@ -173,6 +177,8 @@ impl GroupMember {
         self.owned.union(&self.revoking).cloned().collect()
     }
 
+    /// A ConsumerGroupHeartbeat. It has the subscription and the rebalance timeout only if it
+    /// `is_full`, and the `owned` partitions only if they are given.
     fn build_consumer_heartbeat(
         &self,
         epoch: i32,
@@ -215,6 +221,8 @@ impl GroupMember {
         Request::ConsumerGroupHeartbeat(request)
     }
 
+    /// Adopts the epoch, the interval and the assignment of a heartbeat's response, or handles its
+    /// error. `epoch` and `owned` are what the request has reported.
     pub(super) fn on_consumer_heartbeat_response(
         &mut self,
         now_ms: u64,
@@ -243,11 +251,12 @@ impl GroupMember {
                 response.error_message.map(|message| format!(": {message}")).unwrap_or_default();
             let message =
                 format!("{}: {}{message}", self.options.group, format_heartbeat_error(error));
-            return self.fail(ConsumerError {
+            self.fail(ConsumerError {
                 kind: ConsumerErrorKind::Broker(error),
                 resource: Some(self.options.group.clone()),
                 message,
             });
+            return;
         }
 
         if outcome != CoordinatorResponseStatus::Success {

@@ -374,6 +374,8 @@ impl Producer {
         );
     }
 
+    /// Moves waiting records to the queue of their partition: the requested one, that of their key,
+    /// or the next in turn. Records of a topic without metadata keep waiting.
     fn route_to_partitions(&mut self) {
         // The partitions of a topic are looked up once, and not for each record.
         let mut topics = BTreeMap::new();
@@ -413,6 +415,8 @@ impl Producer {
         }
     }
 
+    /// Fails the records that have passed their deadline, except batches in flight. An expired
+    /// batch may leave a gap in the sequence numbers, so the producer then takes a new epoch.
     fn expire_records(&mut self, now_ms: u64) {
         let timed_out = |queued: QueuedRecord, partition| {
             BatchDeliveryReport::unsent(

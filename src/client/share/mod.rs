@@ -339,7 +339,8 @@ impl ShareConsumer {
             return;
         }
         if now_ms < self.not_before_ms {
-            return output.wake_at(self.not_before_ms);
+            output.wake_at(self.not_before_ms);
+            return;
         }
         let key = StrBytes::from_string(self.options.group.clone());
         let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![key]);
@@ -357,7 +358,8 @@ impl ShareConsumer {
             return;
         }
         if now_ms < at_ms {
-            return output.wake_at(at_ms);
+            output.wake_at(at_ms);
+            return;
         }
         self.metadata_at_ms = None;
         let request = ClientMetadataCache::build_request(Some(&self.options.topics), false);
@@ -369,6 +371,8 @@ impl ShareConsumer {
         );
     }
 
+    /// Sends a ShareGroupHeartbeat if one is due. A member that leaves sends its last one after its
+    /// sessions have ended.
     fn send_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some(coordinator) = self.coordinator else { return };
         if self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Heartbeat(_))) {
@@ -386,7 +390,8 @@ impl ShareConsumer {
             return;
         }
         if now_ms < at_ms {
-            return output.wake_at(at_ms);
+            output.wake_at(at_ms);
+            return;
         }
 
         let topics = || self.options.topics.iter().map(|name| to_topic_name(name)).collect();
@@ -683,6 +688,7 @@ impl ShareConsumer {
         }
     }
 
+    /// Handles the response to the heartbeat that was sent with `epoch`; `None` if it failed.
     fn on_heartbeat_response(
         &mut self,
         now_ms: u64,

@@ -119,6 +119,8 @@ impl ShareConsumer {
         self.complete_acks(now_ms, invalidated, |_| ShareAckOutcome::Invalid);
     }
 
+    /// Delivers the offset ranges that a ShareFetch has acquired, and keeps them until they are
+    /// acknowledged. A range whose records are missing is reported as an error.
     fn collect_acquired_records(
         &mut self,
         now_ms: u64,
@@ -132,26 +134,26 @@ impl ShareConsumer {
         let lock_ms = u64::try_from(response.acquisition_lock_timeout_ms).unwrap_or(0);
         let locked_until_ms = requested_ms + lock_ms * 9 / 10;
 
-        for topic_id in &response.responses {
-            let Some(name) = self.metadata.topic_name_by_id(topic_id.topic_id).map(str::to_owned)
+        for topic in &response.responses {
+            let Some(name) = self.metadata.topic_name_by_id(topic.topic_id).map(str::to_owned)
             else {
                 continue;
             };
-            for range in &topic_id.partitions {
-                let partition = TopicPartition::new(&name, range.partition_index);
-                if range.error_code != 0 {
+            for fetched in &topic.partitions {
+                let partition = TopicPartition::new(&name, fetched.partition_index);
+                if fetched.error_code != 0 {
                     self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
                     if let Some(session) = self.sessions.get_mut(&broker) {
                         session.not_before_ms = now_ms + RETRY_BACKOFF_MS;
                     }
                 }
 
-                let batches = range
+                let batches = fetched
                     .records
                     .clone()
                     .and_then(|records| Batch::parse_all(&records).ok())
                     .unwrap_or_default();
-                for acquired in &range.acquired_records {
+                for acquired in &fetched.acquired_records {
                     let first = acquired.first_offset;
                     let last = acquired.last_offset;
                     let is_there = |offset: i64| {
@@ -168,15 +170,12 @@ impl ShareConsumer {
                         self.store_records(&partition, first..=last, &batches);
                     }
 
-                    let partition = partition.clone();
-                    let delivery_count = acquired.delivery_count;
-                    let topic_id = topic_id.topic_id;
                     let range = AcquiredOffsetRange {
-                        partition,
-                        topic_id,
+                        partition: partition.clone(),
+                        topic_id: topic.topic_id,
                         first,
                         last,
-                        delivery_count,
+                        delivery_count: acquired.delivery_count,
                         broker,
                         session,
                         requested_ms,

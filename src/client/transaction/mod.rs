@@ -343,6 +343,7 @@ impl TransactionalProducer {
         None
     }
 
+    /// Sends the next requests of the active transaction.
     fn advance_transaction(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some((coordinator, producer)) = self.ensure_initialized(now_ms, output) else { return };
         let active = self.active.as_mut().expect("a transaction is active");
@@ -357,9 +358,11 @@ impl TransactionalProducer {
         let is_written = active.parts.values().all(|part| part.is_written());
         if !is_written && !active.is_ending {
             if self.adds_partitions && !active.are_partitions_added {
-                return self.add_partitions_to_txn(now_ms, coordinator, producer, output);
+                self.add_partitions_to_txn(now_ms, coordinator, producer, output);
+                return;
             }
-            return self.send_batches(now_ms, output);
+            self.send_batches(now_ms, output);
+            return;
         }
         if active.awaits_offsets && !active.is_ending {
             return;
@@ -367,9 +370,11 @@ impl TransactionalProducer {
 
         if !active.are_offsets_committed && !active.is_ending {
             if self.adds_partitions && !active.is_group_added {
-                return self.add_offsets_to_txn(now_ms, coordinator, producer, output);
+                self.add_offsets_to_txn(now_ms, coordinator, producer, output);
+                return;
             }
-            return self.send_offsets(now_ms, producer, output);
+            self.send_offsets(now_ms, producer, output);
+            return;
         }
 
         active.is_ending = true;
@@ -378,7 +383,8 @@ impl TransactionalProducer {
             return;
         }
         if now_ms < self.not_before_ms {
-            return output.wake_at(self.not_before_ms);
+            output.wake_at(self.not_before_ms);
+            return;
         }
 
         let request = EndTxnRequest::default()
@@ -394,6 +400,7 @@ impl TransactionalProducer {
         );
     }
 
+    /// Sends each batch that is ready to its partition's leader, in a request of its own.
     fn send_batches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let active = self.active.as_mut().expect("a transaction is active");
         let mut ready = Vec::new();
@@ -453,7 +460,8 @@ impl TransactionalProducer {
             return;
         }
         if now_ms < self.not_before_ms {
-            return output.wake_at(self.not_before_ms);
+            output.wake_at(self.not_before_ms);
+            return;
         }
 
         let active = self.active.as_ref().expect("a transaction is active");
@@ -463,12 +471,13 @@ impl TransactionalProducer {
             let request = FindCoordinatorRequest::default()
                 .with_key_type(GROUP_COORDINATOR)
                 .with_coordinator_keys(vec![text(&offsets.group)]);
-            return self.send_request(
+            self.send_request(
                 output,
                 DestinationBroker::Any,
                 Request::FindCoordinator(request),
                 TransactionalProducerRequestKind::GroupCoordinator,
             );
+            return;
         };
 
         let mut topics: BTreeMap<&str, Vec<TxnOffsetCommitRequestPartition>> = BTreeMap::new();
@@ -508,6 +517,8 @@ impl TransactionalProducer {
         );
     }
 
+    /// Handles TxnOffsetCommit by its first error: the request is repeated, or the transaction is
+    /// aborted or fails.
     fn on_offset_commit_response(&mut self, now_ms: u64, response: &Response) {
         let Response::TxnOffsetCommit(response) = response else { return };
         let codes =
@@ -595,7 +606,10 @@ impl TransactionalProducer {
     ) {
         let Response::Produce(response) = response else { return };
         let found = response.responses.first().and_then(|topic| topic.partition_responses.first());
-        let Some(result) = found else { return self.schedule_write_retry(now_ms, partition) };
+        let Some(result) = found else {
+            self.schedule_write_retry(now_ms, partition);
+            return;
+        };
         let Some(part) = self.active.as_mut().and_then(|active| active.parts.get_mut(partition))
         else {
             return;
@@ -631,7 +645,8 @@ impl TransactionalProducer {
             let is_hinted =
                 leader >= 0 && self.metadata.apply_leader_hint(partition, BrokerId(leader), epoch);
             self.needs_metadata |= !is_hinted;
-            return self.schedule_write_retry(now_ms, partition);
+            self.schedule_write_retry(now_ms, partition);
+            return;
         }
 
         if matches!(error, ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId) {
@@ -662,6 +677,26 @@ impl TransactionalProducer {
         Some(broker)
     }
 
+    /// Reports the outcome of the transaction that the coordinator has ended, and adopts the
+    /// producer id and epoch of its response.
+    fn on_transaction_ended(&mut self, producer_id: i64, producer_epoch: i16) {
+        let Some(active) = &self.active else { return };
+        let outcome = if active.transaction.commits {
+            let offsets = active.parts.iter().map(|(partition, part)| {
+                let first = part.base_offsets.first().expect("it was written before it ended");
+                (partition.clone(), *first)
+            });
+            TransactionOutcome::Committed(offsets.collect())
+        } else {
+            TransactionOutcome::Aborted
+        };
+
+        // The response of version 1 has no new epoch: the producer requests one.
+        self.producer = (producer_id >= 0).then_some((producer_id, producer_epoch));
+        self.finish_with_outcome(outcome);
+    }
+
+    /// Handles a response according to the request that was `pending`.
     fn on_response(
         &mut self,
         now_ms: u64,
@@ -688,12 +723,16 @@ impl TransactionalProducer {
                     ErrorCode::None => {
                         self.producer = Some((given.producer_id.0, given.producer_epoch))
                     }
-                    error => _ = self.on_coordinator_error(now_ms, error),
+                    error => {
+                        self.on_coordinator_error(now_ms, error);
+                    }
                 }
             }
+
             (TransactionalProducerRequestKind::Produce(partition), response) => {
                 self.on_produce_response(now_ms, &partition, &response)
             }
+
             (
                 TransactionalProducerRequestKind::GroupCoordinator,
                 Response::FindCoordinator(response),
@@ -713,26 +752,11 @@ impl TransactionalProducer {
             (TransactionalProducerRequestKind::Offsets, response) => {
                 self.on_offset_commit_response(now_ms, &response)
             }
+
             (TransactionalProducerRequestKind::End, Response::EndTxn(response)) => {
                 match ErrorCode::from_code(response.error_code) {
                     ErrorCode::None => {
-                        let Some(active) = &self.active else { return };
-                        let offsets = active.parts.iter().map(|(partition, part)| {
-                            (
-                                partition.clone(),
-                                *part.base_offsets.first().expect("it was written before it ended"),
-                            )
-                        });
-                        let outcome = if active.transaction.commits {
-                            TransactionOutcome::Committed(offsets.collect())
-                        } else {
-                            TransactionOutcome::Aborted
-                        };
-
-                        // The response of version 1 has no new epoch: the producer requests one.
-                        let given = (response.producer_id.0, response.producer_epoch);
-                        self.producer = Some(given).filter(|(id, _)| *id >= 0);
-                        self.finish_with_outcome(outcome);
+                        self.on_transaction_ended(response.producer_id.0, response.producer_epoch);
                     }
                     error => {
                         if !self.on_coordinator_error(now_ms, error) {
@@ -746,6 +770,8 @@ impl TransactionalProducer {
         }
     }
 
+    /// Schedules the retry of a request without a response. Its coordinator or leader may have
+    /// changed, and is looked up again.
     fn on_request_failure(&mut self, now_ms: u64, pending: TransactionalProducerRequestKind) {
         match pending {
             TransactionalProducerRequestKind::Metadata => {

@@ -106,14 +106,11 @@ pub fn parse_client_identity(
                 .into_iter()
                 .find_map(|entry| Some((entry.key?, entry.chain)));
             let (encrypted, chain) = found.ok_or("it holds no key")?;
+
             let password =
                 key.or(store).ok_or("the key in it has a password, and none is given")?;
-            Ok(identity_with_public_key(
-                chain,
-                PrivateKeyDer::Pkcs8(
-                    decrypt_jks_key(&encrypted, password).map_err(key_error_message)?.into(),
-                ),
-            ))
+            let decrypted = decrypt_jks_key(&encrypted, password).map_err(key_error_message)?;
+            Ok(identity_with_public_key(chain, PrivateKeyDer::Pkcs8(decrypted.into())))
         }
         KeyStoreFormat::Pkcs12 => {
             let archive = open_pkcs12(bytes, store.or(key), key)?;

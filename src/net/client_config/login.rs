@@ -105,6 +105,8 @@ impl ClientProperties {
         Ok(SaslCredentialSource::Password { user, password, is_delegation_token })
     }
 
+    /// The source of OAUTHBEARER tokens that the settings and the JAAS options describe. An error
+    /// names the setting that is missing or invalid.
     fn token_provider(&self, jaas: Option<&JaasConfig>) -> Result<OAuthTokenProvider, String> {
         let option = |name: &str| jaas.and_then(|jaas| jaas.options.get(name)).cloned();
         let configured = jaas.iter().flat_map(|jaas| &jaas.options);

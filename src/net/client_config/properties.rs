@@ -141,6 +141,7 @@ fn split_key_value(line: &str) -> (&str, &str) {
     (&line[..end], rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start())
 }
 
+/// Resolves the backslash escapes of Java's properties. `line` is for the error message.
 fn unescape(text: &str, line: usize) -> Result<String, String> {
     let mut result = String::with_capacity(text.len());
     let mut units = Vec::new();

@@ -27,10 +27,13 @@ pub(crate) fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String>
     let mut principal_claim = "sub";
 
     for (option, value) in &jaas.options {
-        let (Some(option), value) = (option.strip_prefix(PREFIX), value.reveal()) else { continue };
+        let Some(option) = option.strip_prefix(PREFIX) else { continue };
+        let value = value.reveal();
         let no_number = || format!("{PREFIX}{option} is not a valid number");
         match option.split_once('_').unwrap_or((option, "")) {
-            ("StringClaim", name) => _ = claims.insert(name.to_owned(), json!(value)),
+            ("StringClaim", name) => {
+                claims.insert(name.to_owned(), json!(value));
+            }
             ("NumberClaim", name) => {
                 claims
                     .insert(name.to_owned(), json!(value.parse::<f64>().map_err(|_| no_number())?));

@@ -102,9 +102,11 @@ impl ParsedJournalSegment {
                 let covered =
                     Bytes::from(read_exact_at(&file, at + PREFIX_BYTES as u64, size as usize)?);
                 let is_intact = seed.crc(size, &covered) == crc;
-                let op = is_intact
-                    .then(|| op::parse_op(log, kind, covered.slice(FIXED_BYTES..), true))
-                    .flatten();
+                let op = if is_intact {
+                    op::parse_op(log, kind, covered.slice(FIXED_BYTES..), true)
+                } else {
+                    None
+                };
                 op.filter(|op| !matches!(op, StorageOp::Rewrite { .. }))
             };
 

@@ -233,17 +233,21 @@ impl ParsedJournalSegment {
 }
 
 impl JournalSegmentParser<'_> {
+    /// Reads a segment up to its end mark. After damaged bytes it continues at the next valid
+    /// frame, and records the operations that are missing.
     fn parse_frames(mut self, path: &Path, first_op: Option<WriteSeq>) -> ParsedJournalSegment {
         let mut at = SEGMENT_HEADER.min(self.bytes.len());
         let mut records = Vec::new();
         let mut damage = Vec::new();
         loop {
-            let frame = self.frame_at(at).or_else(|| self.parse_torn_end_mark(at)).or_else(|| {
-                let found = self.next_valid_frame(at)?;
-                damage.extend(self.skip_to_op(at, JournalSegmentParser::op_number(&found.1)));
-                at = found.0;
-                Some(found.1)
-            });
+            let mut frame = self.frame_at(at).or_else(|| self.parse_torn_end_mark(at));
+            if frame.is_none()
+                && let Some((valid_at, valid)) = self.next_valid_frame(at)
+            {
+                damage.extend(self.skip_to_op(at, JournalSegmentParser::op_number(&valid)));
+                at = valid_at;
+                frame = Some(valid);
+            }
 
             match frame {
                 Some(JournalFrame::Record(record, next)) => {
@@ -379,6 +383,8 @@ impl JournalSegmentParser<'_> {
         }
     }
 
+    /// The frame at a position; `None` if it is incomplete, its number is implausible, or its
+    /// checksum is wrong.
     fn parse_v2_frame(&self, at: usize) -> Option<JournalFrame> {
         let head = self.bytes.get(at..at.checked_add(END_MARK)?)?;
         let number = (&head[8..]).get_u64_le();

@@ -133,6 +133,8 @@ impl JournalReplayer {
         self.gaps.push(JournalGap { missing, reason });
     }
 
+    /// Applies a record of the journal, unless an earlier write to its log is missing. Then it
+    /// records the loss.
     fn replay_record(&mut self, record: JournalRecord) {
         let JournalRecord { number, previous, log, op, .. } = record;
         let last = self.last_op_by_log.insert(log, number).unwrap_or(0);
@@ -154,8 +156,13 @@ impl JournalReplayer {
         match &op {
             // Newer values of the broker always count; those of a log count only with its records.
             StorageOp::PutMeta { .. } | StorageOp::DeleteMeta { .. } if log == LogId::METADATA => {}
-            StorageOp::DeleteLog { .. } => _ = self.broken.remove(&log),
-            _ if self.broken.contains(&log) => return self.extend_loss_end(log, &op),
+            StorageOp::DeleteLog { .. } => {
+                self.broken.remove(&log);
+            }
+            _ if self.broken.contains(&log) => {
+                self.extend_loss_end(log, &op);
+                return;
+            }
             StorageOp::CreateLog { .. } if self.cache.log(log).is_some() => return,
             StorageOp::CreateLog { .. } => {}
             _ if self.cache.log(log).is_none() && !self.gaps.is_empty() => {
@@ -192,7 +199,8 @@ impl JournalReplayer {
             self.lost.values.get_or_insert_with(|| reason.to_owned());
         }
         if !self.broken.insert(log) {
-            return self.clear_loss_end(log);
+            self.clear_loss_end(log);
+            return;
         }
 
         let Some(found) = self.cache.log(log) else {

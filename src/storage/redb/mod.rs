@@ -273,6 +273,7 @@ impl LogDatabase {
         catch_redb_panic(|| self.load_metadata_unguarded())
     }
 
+    /// Checks the format, and reads the rows of the logs, the named values and the damaged ranges.
     fn load_metadata_unguarded(&self) -> Result<LogDatabaseMetadata> {
         let mut contents = LogDatabaseMetadata::default();
         let Some(database) = self.database() else { return Ok(contents) };
@@ -489,6 +490,7 @@ impl LogDatabase {
         }
     }
 
+    /// Writes the changes of a flush in one transaction, and updates `rows` to match.
     fn commit_without_repair(
         &self,
         changes: &StorageFlushChanges,

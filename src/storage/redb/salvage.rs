@@ -279,6 +279,8 @@ impl LogDatabase {
         Ok(())
     }
 
+    /// Copies the readable batches of a log to the `new` database in chunks, and records the other
+    /// ranges there as damaged.
     fn copy_log(
         &self,
         log: LogId,
@@ -344,7 +346,8 @@ fn first_readable_offset<V: redb::Value + 'static>(
         match found {
             Ok(found) => return Ok(found),
             Err(DatabaseError::Damaged(_)) => {
-                (from, step) = (from.saturating_add(step), step.saturating_mul(2))
+                from = from.saturating_add(step);
+                step = step.saturating_mul(2);
             }
             Err(error) => return Err(error),
         }

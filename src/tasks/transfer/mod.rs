@@ -84,6 +84,7 @@ pub fn find_largest_record(records: &[ProducerRecord]) -> LargestRecord {
 pub fn outcome_after_abort(error: Option<ErrorCode>, elapsed: Duration) -> CopyOrResendOutcome {
     let reason =
         error.map_or_else(|| "the transaction was aborted".to_owned(), |error| error.to_string());
+
     match error {
         // A timeout fences a producer in the same way as another producer with its id.
         Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch)
