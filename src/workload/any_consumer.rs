@@ -74,6 +74,7 @@ impl AnyConsumer {
         let topics = [topic.to_owned()];
         let GroupMembershipArgs { group, reset, instance_id, session_timeout, protocol } =
             membership;
+
         let Some(group) = group else {
             return AnyConsumer::Standalone(Box::new(Consumer::new(&topics, options)));
         };
@@ -85,11 +86,13 @@ impl AnyConsumer {
                 options.max_wait_ms,
             )));
         }
+
         let reset = match reset {
             AutoOffsetReset::Earliest => OffsetResetStrategy::Earliest,
             AutoOffsetReset::Latest => OffsetResetStrategy::Latest,
             AutoOffsetReset::None => OffsetResetStrategy::Fail,
         };
+
         let defaults = GroupMemberClientOptions::new(group, &topics);
         let assignors = match protocol {
             GroupProtocolArg::Cooperative => vec![ClientSideAssignor::CooperativeSticky],
@@ -101,6 +104,7 @@ impl AnyConsumer {
             }
             _ => GroupProtocolChoice::Consumer { member_id: member_id() },
         };
+
         let session_timeout_ms = u32::try_from(session_timeout.as_millis()).unwrap_or(u32::MAX);
         let member = GroupMemberClientOptions {
             protocol,
@@ -112,6 +116,7 @@ impl AnyConsumer {
             auto_commit_interval_ms: Some(COMMIT_INTERVAL_MS),
             ..defaults
         };
+
         AnyConsumer::Group(Box::new(GroupConsumer::new(
             member,
             ConsumerOptions { reset, ..options },
@@ -223,12 +228,10 @@ impl AnyConsumer {
         if !has_coordinator {
             return Some(JobFailure::NoCoordinator(group.to_owned()));
         }
+
         let AnyConsumer::Group(consumer) = self else { return None };
-        consumer
-            .member()
-            .owned_partitions_generation()
-            .is_none()
-            .then(|| JobFailure::Rebalancing(group.to_owned()))
+        let awaits_assignment = consumer.member().owned_partitions_generation().is_none();
+        awaits_assignment.then(|| JobFailure::Rebalancing(group.to_owned()))
     }
 
     /// Commits what was processed and leaves the group. It has left when

@@ -128,41 +128,47 @@ pub fn execute_produce(
             };
             Reply::success_with_data(format!("{name} {done}"), json!({ "load": name }))
         }
-        ProduceOrStopCommand::Records(produce) => {
-            if let Err(reason) = produce.check_limits() {
-                return Reply::failed(reason);
-            }
-            if let Err(reason) = produce.records.check_max_in_flight() {
-                return Reply::failed(reason);
-            }
-
-            let Some(rate) = produce.records.rate else {
-                return clients.produce_once(produce, is_new_topic);
-            };
-            if produce.within.is_some() {
-                let reason =
-                    "--within has no effect with --rate here: a load runs in the background";
-                return Reply::failed_with_exit_code(Reply::USAGE, reason);
-            }
-
-            let name = produce.workload_name();
-            let topic = &produce.topic;
-            if !clients.start_load(produce) {
-                return Reply::failed(format!(
-                    "a load {name} runs already: stop it, or choose another --name"
-                ));
-            }
-            let mut text =
-                format!("{name} writes {rate} to {topic}; `produce stop {name}` ends it");
-            if is_new_topic {
-                text += &format!(
-                    ". There is no topic {topic} yet: the first record creates it, if \
-                     auto.create.topics.enable is on."
-                );
-            }
-            Reply::success_with_data(text, json!({ "load": name, "topic": topic }))
-        }
+        ProduceOrStopCommand::Records(produce) => produce_records(clients, produce, is_new_topic),
     }
+}
+
+/// Writes records and waits for them, or with `--rate` starts a load in the background.
+fn produce_records(
+    clients: &mut dyn WorkloadLauncher,
+    produce: &ProduceRecordsCommandArgs,
+    is_new_topic: bool,
+) -> Reply {
+    if let Err(reason) = produce.check_limits() {
+        return Reply::failed(reason);
+    }
+    if let Err(reason) = produce.records.check_max_in_flight() {
+        return Reply::failed(reason);
+    }
+
+    let Some(rate) = produce.records.rate else {
+        return clients.produce_once(produce, is_new_topic);
+    };
+    if produce.within.is_some() {
+        let reason = "--within has no effect with --rate here: a load runs in the background";
+        return Reply::failed_with_exit_code(Reply::USAGE, reason);
+    }
+
+    let name = produce.workload_name();
+    let topic = &produce.topic;
+    if !clients.start_load(produce) {
+        return Reply::failed(format!(
+            "a load {name} runs already: stop it, or choose another --name"
+        ));
+    }
+
+    let mut text = format!("{name} writes {rate} to {topic}; `produce stop {name}` ends it");
+    if is_new_topic {
+        text += &format!(
+            ". There is no topic {topic} yet: the first record creates it, if \
+             auto.create.topics.enable is on."
+        );
+    }
+    Reply::success_with_data(text, json!({ "load": name, "topic": topic }))
 }
 
 /// Executes `consume …`, and the commands for background consumers. The host applies the faults
@@ -176,62 +182,82 @@ pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeComm
     if let Some(Err(reason)) = options.map(ConsumeOptions::validate) {
         return Reply::failed(reason);
     }
-    let (name, action, done) = match command {
-        ConsumeCommand::Join(join) if join.consume.condition.is_some() => {
-            return Reply::failed(
-                "--where has no effect with --name: a background consumer shows no records",
-            );
-        }
-        ConsumeCommand::Records(consume)
-            if consume.follow && consume.max.is_none() && consume.within.is_none() =>
-        {
-            return Reply::failed(
-                "--follow needs --max here: only `kafkarium consume` and the console's tail \
-                 follow without end",
-            );
-        }
-        ConsumeCommand::Records(consume) => return clients.consume_until_done(consume),
-        ConsumeCommand::Join(join) => {
-            if !clients.start_consumer(join) {
-                let name = &join.name;
-                return Reply::failed(format!(
-                    "a reader {name} runs already: stop it, or choose another --name"
-                ));
-            }
-            return Reply::success_with_data(
-                join.started_message(),
-                json!({ "reader": join.name, "topic": join.consume.topic }),
-            );
-        }
+
+    match command {
+        ConsumeCommand::Records(consume) => consume_records(clients, consume),
+        ConsumeCommand::Join(join) => start_background_consumer(clients, join),
         ConsumeCommand::Stop { name } => {
-            return ConsumeCommand::stopped_reply(
-                name.as_deref(),
-                &clients.stop_consumers(name.as_deref()),
-            );
+            let stopped = clients.stop_consumers(name.as_deref());
+            ConsumeCommand::stopped_reply(name.as_deref(), &stopped)
         }
-        ConsumeCommand::Kill { name } => (name, ConsumerControlAction::Kill, "is dead"),
+        ConsumeCommand::Kill { name } => {
+            control_consumer(clients, name, ConsumerControlAction::Kill)
+        }
         ConsumeCommand::Resume { name } => {
-            (name, ConsumerControlAction::RemoveRateLimit, "reads again")
-        }
-        ConsumeCommand::Pause { name } | ConsumeCommand::Slow { name, .. } => {
-            return match clients.consumer_group(name) {
-                Some(_) => consumer_fault_reply(command),
-                None => Reply::failed(format_unknown_consumer(name)),
-            };
+            control_consumer(clients, name, ConsumerControlAction::RemoveRateLimit)
         }
         ConsumeCommand::Acknowledge { name, with } => {
-            let done = match with {
-                AcknowledgeTypeArg::Accept => "accepts its records",
-                AcknowledgeTypeArg::Release => "releases its records",
-                AcknowledgeTypeArg::Reject => "rejects its records",
-            };
-            (name, ConsumerControlAction::Acknowledge(*with), done)
+            control_consumer(clients, name, ConsumerControlAction::Acknowledge(*with))
         }
-    };
-    if clients.control_consumer(name, action) {
-        return Reply::success_with_data(format!("{name} {done}"), json!({ "reader": name }));
+        ConsumeCommand::Pause { name } | ConsumeCommand::Slow { name, .. } => {
+            match clients.consumer_group(name) {
+                Some(_) => consumer_fault_reply(command),
+                None => Reply::failed(format_unknown_consumer(name)),
+            }
+        }
     }
-    Reply::failed(action.not_found_message(name))
+}
+
+/// Reads records for a reply, so the read needs an end.
+fn consume_records(clients: &mut dyn WorkloadLauncher, consume: &ConsumeOptions) -> Reply {
+    if consume.follow && consume.max.is_none() && consume.within.is_none() {
+        return Reply::failed(
+            "--follow needs --max here: only `kafkarium consume` and the console's tail follow \
+             without end",
+        );
+    }
+    clients.consume_until_done(consume)
+}
+
+fn start_background_consumer(
+    clients: &mut dyn WorkloadLauncher,
+    join: &BackgroundConsumerSpec,
+) -> Reply {
+    if join.consume.condition.is_some() {
+        return Reply::failed(
+            "--where has no effect with --name: a background consumer shows no records",
+        );
+    }
+
+    let name = &join.name;
+    if !clients.start_consumer(join) {
+        return Reply::failed(format!(
+            "a reader {name} runs already: stop it, or choose another --name"
+        ));
+    }
+
+    let data = json!({ "reader": name, "topic": join.consume.topic });
+    Reply::success_with_data(join.started_message(), data)
+}
+
+/// Applies an action to a background consumer, and reports its new state.
+fn control_consumer(
+    clients: &mut dyn WorkloadLauncher,
+    name: &str,
+    action: ConsumerControlAction,
+) -> Reply {
+    if !clients.control_consumer(name, action) {
+        return Reply::failed(action.not_found_message(name));
+    }
+
+    let done = match action {
+        ConsumerControlAction::Kill => "is dead",
+        ConsumerControlAction::RemoveRateLimit => "reads again",
+        ConsumerControlAction::Acknowledge(AcknowledgeTypeArg::Accept) => "accepts its records",
+        ConsumerControlAction::Acknowledge(AcknowledgeTypeArg::Release) => "releases its records",
+        ConsumerControlAction::Acknowledge(AcknowledgeTypeArg::Reject) => "rejects its records",
+    };
+    Reply::success_with_data(format!("{name} {done}"), json!({ "reader": name }))
 }
 
 /// The reply to `consume pause`, `consume slow` or `consume resume`.

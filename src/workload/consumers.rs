@@ -71,6 +71,7 @@ impl LedgerConsumer {
         for (partition, next, high_watermark) in self.consumer.positions() {
             self.positions.update_position(ledger, partition, next, high_watermark);
         }
+
         for error in self.consumer.take_errors() {
             log(format_args!("got {error}"));
             if error.kind == ConsumerErrorKind::CorruptBatch {
@@ -217,12 +218,14 @@ impl RateLimitedConsumer {
             }
         };
         self.last_polled_at = now;
+
         for event in self.consumer.take_group_events() {
             log(format_args!("{}: {event}", self.name));
         }
         for error in self.consumer.take_errors() {
             log(format_args!("{} got {error}", self.name));
         }
+
         if limit > 0 {
             let records = self.consumer.take_records(limit);
             for run in records.chunk_by(|one, next| one.partition == next.partition) {
@@ -230,10 +233,11 @@ impl RateLimitedConsumer {
                 ledger.processed.on_processed(&self.group, &run[0].partition, positions);
             }
             if let Some(audit) = &mut ledger.audit {
-                records.iter().for_each(|read| {
-                    audit.on_read(&self.group, &read.partition, read.record.offset, false)
-                });
+                for read in &records {
+                    audit.on_read(&self.group, &read.partition, read.record.offset, false);
+                }
             }
+
             self.processed_count += records.len() as u64;
             self.consumer.mark_processed();
         }

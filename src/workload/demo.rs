@@ -79,12 +79,14 @@ pub fn is_own_topic(
     if matching == 0 {
         return false;
     }
+
     let is_own_record = |record: &DisplayRecord| {
         let names_key =
             |(key, value): (&String, &String)| value.contains(&format!(r#""customer":"{key}""#));
         record.headers.iter().any(|(name, _)| name == TAG_HEADER)
             && record.key.as_ref().zip(record.value.as_ref()).is_some_and(names_key)
     };
+
     let records = read_records();
     if records.is_empty() {
         matching == TOPIC_CONFIGS.len()
@@ -142,6 +144,7 @@ fn create_topics_with_configs(extra: &[(&'static str, u64)]) -> Request {
             .with_replication_factor(-1)
             .with_configs(TOPIC_CONFIGS.iter().chain(extra).map(config).collect())
     };
+
     let topics = TOPICS.iter().map(topic).collect();
     Request::CreateTopics(
         CreateTopicsRequest::default().with_timeout_ms(10_000).with_topics(topics),
@@ -169,7 +172,8 @@ pub fn has_own_config(response: &Response) -> Option<bool> {
     Some(numbers.any(|config| TOPIC_CONFIGS.contains(&config)))
 }
 
-/// Record `number`, from 1.
+/// Record `number`, from 1: a click, an order or a payment, with its customer as the key. The
+/// number is also the seed of its random values.
 pub fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
     let mut rng = Prng::new(number);
     let customer = rng.next_below(CUSTOMERS);
@@ -180,6 +184,7 @@ pub fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
     );
     let order = 88_000 + number;
     let total = 500 + rng.next_below(40_000);
+
     let topic = topic_for_record(number);
     let value = match topic {
         "clicks" => {
@@ -204,6 +209,7 @@ pub fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
             )
         }
     };
+
     ProducerRecord {
         topic: topic.to_owned(),
         partition: None,
@@ -215,7 +221,7 @@ pub fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
 }
 
 fn topic_for_record(number: u64) -> &'static str {
-    // Scattered, so that a tick holds some of each.
+    // The factor scatters the topics, so that the records of one tick include some of each.
     let mut slot = number * 7 % SHARES.iter().map(|(_, share)| share).sum::<u64>();
     for (topic, share) in SHARES {
         match slot.checked_sub(share) {

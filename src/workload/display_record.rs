@@ -5,7 +5,7 @@ use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_command::{DisplayRecord, RawRecordFields};
 use std::fmt::Write;
 
-/// Bytes as people can read them: UTF-8, and what is none as `\xNN`.
+/// Bytes as people can read them: valid UTF-8 as it is, and any other byte as `\xNN`.
 fn escape_bytes(bytes: &Bytes) -> String {
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
@@ -22,9 +22,12 @@ pub fn to_display_record(read: &ConsumerRecord) -> DisplayRecord {
     let header = |(name, value): &(String, Option<Bytes>)| {
         (name.clone(), value.as_ref().map(escape_bytes).unwrap_or_default())
     };
+
+    // The original bytes are kept only if the text cannot restore them.
     let is_utf8 = |bytes: &Bytes| std::str::from_utf8(bytes).is_ok();
     let is_text = read.record.key.iter().chain(&read.record.value).all(is_utf8)
         && read.record.headers.iter().all(|(_, value)| value.as_ref().is_some_and(is_utf8));
+
     DisplayRecord {
         partition: read.partition.partition,
         offset: read.record.offset,

@@ -2,7 +2,9 @@
 //! records, and live tails.
 //!
 //! They are state machines. The simulator drives them, and the crate `tasks` runs them on sockets.
-//! The [`ledger`](kafkarium_view::ledger) tracks the records of loads.
+//! [`job`] has the one job that writes from a source and the one that reads into a sink, with their
+//! outcomes. [`scan`] merges the partitions of a topic for the console's viewer. The
+//! [`ledger`](kafkarium_view::ledger) tracks the records of loads.
 //!
 //! Invariants: the records in flight are bounded in number and in bytes, so a cluster that is down
 //! does not fill the memory. A load waits for its consumers, so that every record is tracked. While

@@ -98,6 +98,7 @@ impl LoadProducer {
             pins_topic_ids: is_demo,
             ..source.command().map(|produce| producer_options(&produce.records)).unwrap_or_default()
         };
+
         LoadProducer {
             name: name.to_owned(),
             client_id: format!("kafkarium-{name}"),
@@ -193,17 +194,21 @@ impl LoadProducer {
         if self.stopped_at.is_some() || now < self.next_send_at {
             return;
         }
+
         let elapsed = now.duration_since(self.last_polled_at);
         self.last_polled_at = now;
         if self.status.is_paused {
             self.next_send_at = now + self.tick;
             return;
         }
+
+        // The first record waits for the ledger's reader, which has to see every record.
         if self.last_number == 0 && now < self.start_deadline && positions < self.needed_positions {
             self.next_send_at = now.plus_millis(CHECK_INTERVAL_MS);
             return;
         }
-        self.missing_topics.retain(|_, stopped_at| *stopped_at > now);
+
+        self.missing_topics.retain(|_, retry_at| *retry_at > now);
         let due = self.pacer.take_due_count(elapsed, speed);
         self.next_send_at = now + self.pacer.next_delay(self.tick, speed);
         let due =
@@ -251,6 +256,7 @@ impl LoadProducer {
             self.status.skipped += 1;
             return false;
         }
+
         let tag = LedgerTag { load: self.id, number: self.last_number };
         record.headers.push((TAG_HEADER.to_owned(), Some(Bytes::from(tag.to_string()))));
         let topic = record.topic.clone();

@@ -81,6 +81,7 @@ impl WorkloadShareConsumer {
                 right.first,
             ))
         });
+
         for range in held {
             // A range stays unacknowledged after it is taken.
             let taken = self.taken.iter().filter(|taken| {
@@ -96,6 +97,7 @@ impl WorkloadShareConsumer {
             if left == 0 {
                 break;
             }
+
             let last = range.last.min(first.saturating_add(left - 1));
             let part = AcquiredOffsetRange { first, last, ..range };
             records.extend(self.consumer.take_records(&part));
@@ -109,9 +111,11 @@ impl WorkloadShareConsumer {
         for range in std::mem::take(&mut self.taken) {
             self.consumer.acknowledge(&range, self.ack_type);
         }
+
         let is_unconfirmed = |outcome: ShareAckOutcome| outcome != ShareAckOutcome::Stored;
         self.has_unconfirmed |=
             self.consumer.take_ack_results().iter().any(|settled| is_unconfirmed(settled.outcome));
+
         // The consumer also lists these ranges as unacknowledged, so this second list is only
         // emptied.
         self.consumer.take_acquired_ranges();

@@ -221,9 +221,8 @@ impl PartitionAckAudit {
                     self.present.push_back(fingerprint)
                 }
                 AckedBatchStatus::Missing => self.missing.push(fingerprint),
-                AckedBatchStatus::Expired => {
-                    self.missing.extend(was_missing.then_some(fingerprint))
-                }
+                AckedBatchStatus::Expired if was_missing => self.missing.push(fingerprint),
+                AckedBatchStatus::Expired => {}
             }
         }
     }
@@ -383,6 +382,7 @@ impl AckAudit {
             .map(|audit| audit.missing.len() + audit.missing_before.len())
             .sum();
         let mut excess = lost.saturating_sub(self.tracked_max / 2);
+
         for audit in self.partitions.values_mut() {
             let count = excess.min(audit.missing.len());
             excess -= count;
@@ -563,9 +563,10 @@ pub fn compacted_end(broker: &Broker, id: PartitionId) -> Option<i64> {
     let is_compacted =
         topic_config(image, &broker.config().cluster, &image.topics.get(&id.topic)?.name)
             .cleanup_compact;
-    match is_compacted {
-        true => Some(broker.replica_manager().partition_log(id)?.end_offset()),
-        false => Some(broker.leader_log_cleanup_progress(id)?.clean_end),
+    if is_compacted {
+        Some(broker.replica_manager().partition_log(id)?.end_offset())
+    } else {
+        Some(broker.leader_log_cleanup_progress(id)?.clean_end)
     }
 }
 

@@ -316,9 +316,12 @@ impl ControlSocketClient {
             recording: true,
             facts: false,
         })?;
-        match response.data.as_str().filter(|_| response.ok) {
-            Some(file) => BASE64_STANDARD.decode(file).map(Ok).map_err(io::Error::other),
-            None => Ok(Err(response)),
+
+        match response.data.as_str() {
+            Some(file) if response.ok => {
+                BASE64_STANDARD.decode(file).map(Ok).map_err(io::Error::other)
+            }
+            _ => Ok(Err(response)),
         }
     }
 

@@ -36,12 +36,14 @@ pub fn name_and_fields<'n>(
 ) -> (&'static str, Value) {
     use EventKind::*;
     let name = |partition: &PartitionId| partition_name(topic_name, partition);
+
     match kind {
         Started { was_clean } => ("started", json!({"was_clean": was_clean})),
         Registered { broker_epoch } => ("registered", json!({"broker_epoch": broker_epoch})),
         BrokerFenced { broker, .. } => ("broker_fenced", json!({"subject": broker})),
         BrokerUnfenced { broker } => ("broker_unfenced", json!({"subject": broker})),
         ShutdownBegan => ("shutdown_began", json!({})),
+
         QuorumRole { from, to, epoch, leader, reason } => (
             "quorum_role",
             json!({"from": role_name(*from), "to": role_name(*to), "epoch": epoch, "leader": leader, "why": reason}),
@@ -54,6 +56,7 @@ pub fn name_and_fields<'n>(
         SnapshotWritten { end_offset } => ("snapshot_written", json!({"end_offset": end_offset})),
         SnapshotLoaded { end_offset } => ("snapshot_loaded", json!({"end_offset": end_offset})),
         VotersChanged { voters } => ("voters_changed", json!({"voters": voters})),
+
         LeaderElected { partition, leader, leader_epoch, reason } => (
             "leader_elected",
             json!({
@@ -75,6 +78,7 @@ pub fn name_and_fields<'n>(
         ReassignmentDone { partition, replicas } => {
             ("reassignment_done", json!({"partition": name(partition), "replicas": replicas}))
         }
+
         BecameLeader { partition, leader_epoch: epoch, log_end, high_watermark: hw } => (
             "became_leader",
             json!({"partition": name(partition), "leader_epoch": epoch, "log_end": log_end, "high_watermark": hw}),
@@ -105,11 +109,13 @@ pub fn name_and_fields<'n>(
             "high_watermark",
             json!({"partition": name(partition), "leader_epoch": leader_epoch, "offset": offset}),
         ),
+
         Group(event) => group_event_json(event, name),
         Transaction(event) => txn_event_json(event, name),
         ClientThrottled { .. } | AuthenticationFailed { .. } | AuthorizationFailed { .. } => {
             client_restriction_json(kind)
         }
+
         StorageFailed { reason } => ("storage_failed", json!({"reason": reason})),
         StoreDamaged { .. } | LogDamaged { .. } | LogRepaired { .. } | LeadsWithLoss { .. } => {
             damage_event_json(kind, name)

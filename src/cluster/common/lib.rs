@@ -1,6 +1,10 @@
-//! What the hosts of a cluster share: [`execute`] runs commands on a live or simulated cluster,
-//! [`event_json`] names events, and the control socket serves any host. [`recorded`] shows a
-//! recording, which needs no host.
+//! What the hosts of a cluster share. The crate is `kafkarium-cluster`.
+//!
+//! [`execute`] has what each command does and replies, on a live or simulated cluster, and
+//! [`status`] has the one list of the problems that degrade a cluster. [`ack_audit`] checks that
+//! acknowledged records still exist, [`event_json`] names events, and the control socket serves
+//! any host. [`recorded`] plays a recording, which needs no host, and [`published_incident`] is the
+//! wire format of a class's incident.
 //!
 //! Not here: the hosts (`live`, `sim`, `attached`), and lessons (`player`).
 #![forbid(unsafe_code)]

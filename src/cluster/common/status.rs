@@ -442,16 +442,18 @@ fn format_fault_count(faults: u64) -> String {
 
 /// The progress of the reassignment; `None`: there is none.
 fn format_reassignment_progress(totals: &PartitionHealthCounts) -> Option<String> {
-    let copied = totals.moving_copied;
-    let total = totals.moving_bytes;
+    if totals.moving == 0 {
+        return None;
+    }
+
+    let partitions = format_counted_noun(totals.moving as usize, "partition");
     let verb = if totals.moving == 1 { "moves" } else { "move" };
     // Sizes are known later than moves.
-    let far = if total > 0 {
-        format!(": {} of {} copied", format_bytes(copied), format_bytes(total))
-    } else {
-        String::new()
-    };
-    (totals.moving > 0).then(|| {
-        format!("{} {verb}{far}", format_counted_noun(totals.moving as usize, "partition"))
-    })
+    if totals.moving_bytes == 0 {
+        return Some(format!("{partitions} {verb}"));
+    }
+
+    let copied = format_bytes(totals.moving_copied);
+    let total = format_bytes(totals.moving_bytes);
+    Some(format!("{partitions} {verb}: {copied} of {total} copied"))
 }

@@ -60,19 +60,20 @@ pub fn unplayable_reason(
     if let Some(setting) = lesson.settings.first() {
         return Some(format!("its brokers have {setting}"));
     }
-    let cannot = |command: &Command| {
-        let reason = match awaits_share_deliveries(command) {
-            true => "clients do not see the deliveries of a share group",
-            false => unsupported_reason(command, node_command)?,
+
+    for command in commands_of(lesson) {
+        let unsupported = if awaits_share_deliveries(command) {
+            Some("clients do not see the deliveries of a share group")
+        } else {
+            unsupported_reason(command, node_command)
         };
-        Some(format!("`{command}`: {reason}"))
-    };
-    let step = commands_of(lesson).find_map(cannot);
+        if let Some(reason) = unsupported {
+            return Some(format!("`{command}`: {reason}"));
+        }
+    }
+
     let needs = usize::from(lesson.brokers);
-    step.or_else(|| {
-        (needs != brokers)
-            .then(|| format!("it needs {needs} brokers, and the cluster has {brokers}"))
-    })
+    (needs != brokers).then(|| format!("it needs {needs} brokers, and the cluster has {brokers}"))
 }
 
 fn commands_of(lesson: &Lesson) -> impl Iterator<Item = &Command> {
@@ -135,6 +136,7 @@ impl AttachedLessonHost {
                           even internal ones";
             return Err(LessonRefusal::Unsuitable(reason.to_owned()));
         }
+
         for limit in &lesson.setting_limits {
             check_setting_limit(&cluster, limit).map_err(LessonRefusal::Unsuitable)?;
         }
@@ -171,6 +173,7 @@ impl AttachedLessonHost {
         if !self.cluster.check_expectation(&is_follower).holds {
             return None;
         }
+
         let comparison = match comparison {
             ComparisonOp::Equal | ComparisonOp::AtLeast => ComparisonOp::AtLeast,
             ComparisonOp::Greater => ComparisonOp::Greater,
@@ -186,7 +189,7 @@ impl AttachedLessonHost {
     }
 }
 
-/// The same, with timeouts for an attached cluster, and sessions that its brokers allow.
+/// Gives a command the timeouts for an attached cluster, and a session that its brokers allow.
 fn with_attached_timeouts(mut command: Command) -> Command {
     let consume = match &mut command {
         Command::Consume(ConsumeCommand::Join(join)) => Some(&mut join.consume),
@@ -217,7 +220,7 @@ fn is_exact_partition_count(predicate: &ClusterPredicate) -> bool {
     )
 }
 
-/// The same, for any number of records.
+/// Turns a condition on an exact, positive number of records into one on any positive number.
 fn with_any_record_count(predicate: &ClusterPredicate) -> ClusterPredicate {
     let mut predicate = predicate.clone();
     match &mut predicate {
@@ -232,7 +235,8 @@ fn with_any_record_count(predicate: &ClusterPredicate) -> ClusterPredicate {
             value,
             ..
         } if *comparison == ComparisonOp::Equal && *value > 0 => {
-            (*comparison, *value) = (ComparisonOp::Greater, 0)
+            *comparison = ComparisonOp::Greater;
+            *value = 0;
         }
         _ => {}
     }
@@ -279,10 +283,13 @@ fn with_sorted_isr(output: &str) -> String {
 }
 
 impl LessonHost for AttachedLessonHost {
+    /// Adapts a lesson's command to this cluster, and executes it. After a change of a topic it
+    /// waits until every broker knows of it.
     fn execute(&mut self, mut command: Command) -> Reply {
         if self.is_stopped() {
             return Reply::failed("the lesson has ended");
         }
+
         if let Command::Wait { predicate, .. } | Command::Expect { predicate } = &mut command
             && let Some(observable) = self.observable_predicate(predicate)
         {
@@ -311,7 +318,9 @@ impl LessonHost for AttachedLessonHost {
             _ => None,
         };
         let reply = self.cluster.execute_command(with_attached_timeouts(command));
-        if let Some((name, partitions)) = topic.filter(|_| reply.is_success()) {
+        if reply.is_success()
+            && let Some((name, partitions)) = topic
+        {
             self.cluster.wait_for_topic(&name, partitions, &self.cluster.responding_brokers());
         }
         reply
@@ -348,6 +357,7 @@ impl LessonHost for AttachedLessonHost {
         let LessonScriptAction::Command(command) = &line.action else {
             return is_same_output(output, expected);
         };
+
         let is_of_group = matches!(**command, Command::Group(_));
         let is_of_transaction = matches!(**command, Command::Transaction(_));
         let is_list = matches!(
@@ -363,10 +373,11 @@ impl LessonHost for AttachedLessonHost {
         // Real time decides how far a load is. The cluster chooses coordinators and producer ids.
         let has_own_numbers = self.has_load || is_of_group || is_of_transaction;
         // Such a state may be over before a client sees it.
-        let passes = is_of_group && TRANSIENT_STATES.iter().any(|state| expected.contains(state));
+        let is_transient =
+            is_of_group && TRANSIENT_STATES.iter().any(|state| expected.contains(state));
         // Each cluster has its own error messages.
         line.must_fail
-            || passes
+            || is_transient
             || is_same_output(&with_sorted_isr(output), &with_sorted_isr(expected))
             || (has_own_numbers && equals_ignoring_numbers(output, expected))
     }

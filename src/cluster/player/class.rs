@@ -112,6 +112,7 @@ impl ClassIncident {
         let publisher = Arc::new(IncidentPublisher(Mutex::new(published)));
         publisher.measure(cluster);
         cluster.set_interceptor(Arc::clone(&publisher) as _);
+
         let progress = Some(IncidentProgress::new(player.clone(), IncidentRole::Teacher));
         let page = Arc::new(Mutex::new(ClassPage { progress, ..ClassPage::default() }));
         let checker = RepairChecker {
@@ -120,6 +121,7 @@ impl ClassIncident {
             cluster: cluster.clone(),
             publisher: Arc::clone(&publisher),
         };
+
         let handle = Arc::downgrade(&page);
         let cluster = cluster.clone();
         thread::Builder::new().name("measurements".to_owned()).spawn(move || {
@@ -128,6 +130,7 @@ impl ClassIncident {
                 thread::sleep(REFRESH_INTERVAL);
             }
         })?;
+
         Ok(ClassIncident { page, checker: Some(checker) })
     }
 
@@ -142,6 +145,7 @@ impl ClassIncident {
         let cluster = cluster.clone();
         // If the cluster is known already, the first view has the page.
         refresh_student_page(&cluster, &handle);
+
         thread::Builder::new().name("incident".to_owned()).spawn(move || {
             while handle.strong_count() > 0 {
                 refresh_student_page(&cluster, &handle);
@@ -155,6 +159,7 @@ impl ClassIncident {
         Ok(ClassIncident { page, checker: None })
     }
 
+    /// Checks the repair on a thread of its own, which then updates the page and the students.
     fn start_check(&self, page: &mut ClassPage, checker: RepairChecker) {
         let shared = Arc::clone(&self.page);
         let check = move || {
@@ -162,10 +167,12 @@ impl ClassIncident {
                 .player
                 .check_repair(&checker.baseline, &mut LiveLessonHost::new(checker.cluster));
             lock(&checker.publisher.0).is_solved = result.is_ok();
+
             let mut page = lock(&shared);
             page.is_checking = false;
             page.update(|progress| progress.end_check(result));
         };
+
         // Without a thread the page stays as it is, and the teacher asks again.
         if thread::Builder::new().name("check".to_owned()).spawn(check).is_ok() {
             page.is_checking = true;
@@ -178,10 +185,12 @@ impl ClassIncident {
 fn refresh_student_page(cluster: &AttachedCluster, page: &Weak<Mutex<ClassPage>>) {
     let runs_incident = cluster.runs_incident();
     let published = cluster.fetch_incident();
+
     let Some(page) = page.upgrade() else { return };
     let mut page = lock(&page);
     page.is_starting = runs_incident && published.is_none();
     let Some(published) = published else { return };
+
     let is_known = |progress: &IncidentProgress| {
         let lesson = progress.player.lesson();
         (lesson.seed, &lesson.source) == (published.seed, &published.source)
@@ -194,6 +203,7 @@ fn refresh_student_page(cluster: &AttachedCluster, page: &Weak<Mutex<ClassPage>>
         page.progress = player.map(|player| IncidentProgress::new(player, IncidentRole::Student));
         page.has_changed = true;
     }
+
     if published.is_solved
         && page.progress.as_ref().is_some_and(|progress| progress.phase.conceals_cause())
     {

@@ -44,28 +44,15 @@ impl RecordHarm {
         let audit = &now.workload.audit;
         let gone = |state: &ClusterInventory| state.lost + state.workload.audit.deleted_with_topics;
         let deleted = now.log_starts.iter().map(|(partition, log_start)| {
-            audit.count_acked(
-                partition,
-                before.log_starts.get(partition).copied().unwrap_or(0)..*log_start,
-            )
+            let earlier_start = before.log_starts.get(partition).copied().unwrap_or(0);
+            audit.count_acked(partition, earlier_start..*log_start)
         });
-        let skipped = before.committed.iter().flat_map(|(group, offsets_before)| {
-            // Without a background consumer, the group's application is a job that a command runs.
-            let is_job = consumers_of(before, group).next().is_none();
-            now.committed.get(group).into_iter().flatten().map(move |(partition, committed)| {
-                let first = offsets_before
-                    .get(partition)
-                    .max(now.log_starts.get(partition))
-                    .copied()
-                    .unwrap_or(0);
-                audit.count_unread(group, partition, first..*committed, is_job)
-            })
-        });
+
         let if_checked = |check, count: u64| if checks.contains(&check) { count } else { 0 };
         RecordHarm {
             lost: if_checked(StandardCheck::Records, gone(now).saturating_sub(gone(before))),
             deleted: if_checked(StandardCheck::Retention, deleted.sum()),
-            skipped: if_checked(StandardCheck::Offsets, skipped.sum()),
+            skipped: if_checked(StandardCheck::Offsets, count_skipped_records(before, now)),
         }
     }
 
@@ -84,6 +71,7 @@ impl RecordHarm {
             (StandardCheck::Retention, self.deleted, "deleted"),
             (StandardCheck::Offsets, self.skipped, "skipped unread"),
         ];
+
         let found = kinds.into_iter().filter(|(_, count, _)| *count > 0);
         found.map(|(check, count, fate)| {
             let records = format_counted_noun(
@@ -93,6 +81,24 @@ impl RecordHarm {
             (check, format!("{records} {fate}"))
         })
     }
+}
+
+/// The records that groups have committed between two moments without processing them.
+fn count_skipped_records(before: &ClusterInventory, now: &ClusterInventory) -> u64 {
+    let mut skipped = 0;
+    for (group, offsets_before) in &before.committed {
+        let Some(offsets) = now.committed.get(group) else { continue };
+        // Without a background consumer, the group's application is a job that a command runs.
+        let is_job = consumers_of(before, group).next().is_none();
+
+        for (partition, committed) in offsets {
+            // Records below the log start offset count as deleted instead.
+            let first = offsets_before.get(partition).max(now.log_starts.get(partition));
+            let passed = first.copied().unwrap_or(0)..*committed;
+            skipped += now.workload.audit.count_unread(group, partition, passed, is_job);
+        }
+    }
+    skipped
 }
 
 /// What the business notices if a check fails.
@@ -151,23 +157,26 @@ pub(super) fn weakened_setting(
         LessonScriptAction::Command(command) => command.config_changes(),
         _ => None,
     });
-    let needed = Vec::from_iter(changes.flat_map(|(_, set, _)| set));
-    now.configs.iter().find_map(|(topic, config)| {
-        let mut pairs = protective_settings(before.configs.get(topic)?)
-            .into_iter()
-            .zip(protective_settings(config));
-        pairs.find_map(|((key, earlier), (_, value))| {
-            // The name of a broker's default ends in the topic's name.
-            let mut allowed = needed
-                .iter()
-                .filter(|setting| setting.key.ends_with(key))
-                .map(|setting| &setting.value)
-                .chain([&earlier]);
-            allowed
-                .all(|least| protection(&value) < protection(least))
-                .then(|| format!("{topic} has {key}={value}, and had {earlier}"))
-        })
-    })
+    let set_by_solutions = Vec::from_iter(changes.flat_map(|(_, set, _)| set));
+
+    for (topic, config) in &now.configs {
+        let Some(earlier_config) = before.configs.get(topic) else { continue };
+        let pairs =
+            protective_settings(earlier_config).into_iter().zip(protective_settings(config));
+
+        for ((key, earlier), (_, value)) in pairs {
+            let is_weaker_than = |other: &str| protection(&value) < protection(other);
+            // The name of a broker's default ends in the name of the topic's setting.
+            let mut of_solutions =
+                set_by_solutions.iter().filter(|setting| setting.key.ends_with(key));
+            if is_weaker_than(&earlier)
+                && of_solutions.all(|setting| is_weaker_than(&setting.value))
+            {
+                return Some(format!("{topic} has {key}={value}, and had {earlier}"));
+            }
+        }
+    }
+    None
 }
 
 /// The first application that no longer runs as it did, in a clause.
@@ -189,7 +198,10 @@ pub(super) fn missing_throughput(
     for _ in 0..WINDOWS_MAX {
         host.advance_time(WINDOW);
         let end = host.inventory();
-        shortfall = Some(throughput_shortfall(before, &start, &end)?);
+        shortfall = throughput_shortfall(before, &start, &end);
+        if shortfall.is_none() {
+            break;
+        }
         start = end;
     }
     shortfall
@@ -227,6 +239,7 @@ fn consumers_of<'a>(
         .filter(move |one| one.consume.membership.group.as_deref() == Some(group))
 }
 
+/// The first topic to which producers send less than before, or with weaker guarantees.
 fn missing_producers(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
     lasting_producers(before).find_map(|(producer, _)| {
         let earlier = offered_per_s(before, producer);
@@ -242,6 +255,7 @@ fn missing_producers(before: &ClusterInventory, now: &ClusterInventory) -> Optio
     })
 }
 
+/// The first group that no longer reads its topic, or no longer with `read_committed`.
 fn missing_consumers(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
     before.workload.consumers.iter().find_map(|earlier| {
         let group = earlier.consume.membership.group.as_deref()?;
@@ -256,17 +270,19 @@ fn missing_consumers(before: &ClusterInventory, now: &ClusterInventory) -> Optio
     })
 }
 
-/// Compares the acknowledged and committed records of a window with the earlier rates.
+/// Compares the acknowledged and committed records between `start` and `end` with the rates
+/// `before` the repair. Returns the first topic or group that falls short, in a clause.
 fn throughput_shortfall(
     before: &ClusterInventory,
     start: &ClusterInventory,
     end: &ClusterInventory,
 ) -> Option<String> {
-    lasting_producers(before).find_map(|(producer, _)| {
+    for (producer, _) in lasting_producers(before) {
         let topic = &producer.topic;
         let expected = offered_per_s(before, producer) * WINDOW.as_secs_f64();
         // A producer that sends less than a record in a window may send none.
         let is_low = |count: f64| count < (expected * THROUGHPUT_SHARE).floor();
+
         let acked = |state| {
             lasting_producers(state)
                 .filter(|(one, _)| one.topic == *topic)
@@ -277,17 +293,30 @@ fn throughput_shortfall(
         if is_low(written as f64) {
             return Some(format!("{topic} has acknowledged {written} of {expected:.0} records"));
         }
+
         let readers = before.workload.consumers.iter().filter(|one| one.consume.topic == *topic);
-        readers.filter_map(|one| one.consume.membership.group.as_ref()).find_map(|group| {
-            // A share group has no committed offsets.
-            let from = start.committed.get(group)?;
-            let to = end.committed.get(group).filter(|to| !to.is_empty())?;
-            let of_topic = to.iter().filter(|(partition, _)| partition.topic == *topic);
-            let read: i64 = of_topic
-                .map(|(partition, offset)| offset - from.get(partition).unwrap_or(&0))
-                .sum();
-            is_low(read as f64)
-                .then(|| format!("{group} has processed {read} of {expected:.0} new records"))
-        })
-    })
+        for group in readers.filter_map(|one| one.consume.membership.group.as_ref()) {
+            if let Some(read) = count_committed(group, topic, start, end)
+                && is_low(read as f64)
+            {
+                return Some(format!("{group} has processed {read} of {expected:.0} new records"));
+            }
+        }
+    }
+    None
+}
+
+/// How many records of a topic a group has committed between two moments. `None` if it has no
+/// committed offsets, like a share group.
+fn count_committed(
+    group: &str,
+    topic: &str,
+    start: &ClusterInventory,
+    end: &ClusterInventory,
+) -> Option<i64> {
+    let from = start.committed.get(group)?;
+    let to = end.committed.get(group).filter(|to| !to.is_empty())?;
+
+    let of_topic = to.iter().filter(|(partition, _)| partition.topic == *topic);
+    Some(of_topic.map(|(partition, offset)| offset - from.get(partition).unwrap_or(&0)).sum())
 }

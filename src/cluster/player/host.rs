@@ -73,33 +73,34 @@ pub fn lesson_racks(lesson: &Lesson) -> Racks {
 /// The simulated run in which a lesson starts.
 pub(crate) fn initial_sim_run(lesson: &Lesson) -> SimRun {
     let mut run = match &lesson.plan {
-        Some(plan) => {
-            FaultPlanFile::parse(plan).expect("a plan that was read with its demo").to_run()
-        }
-        None => SimRun::interactive_with_config(
-            lesson.seed,
-            NodeCounts {
-                brokers: lesson.brokers.into(),
-                dedicated_controllers: lesson.dedicated_controllers,
-            },
-            lesson.timing,
-            &lesson_racks(lesson),
-            |config| {
-                for setting in &lesson.settings {
-                    set_static_config(config, &setting.key, &setting.value)
-                        .expect("settings that were read with their demo");
-                }
-                // A lesson may show what happens with timeouts that contradict each other.
-                let _ = align_timeouts(config, |name| {
-                    lesson.settings.iter().any(|setting| setting.key == name)
-                });
-            },
-        ),
+        Some(plan) => FaultPlanFile::parse(plan).expect("the parser has checked the plan").to_run(),
+        None => interactive_run(lesson),
     };
+
     if lesson.is_secure {
         run.world.uses_tls = true;
     }
     run
+}
+
+/// A run without planned faults, on the brokers and with the settings of a lesson.
+fn interactive_run(lesson: &Lesson) -> SimRun {
+    let counts = NodeCounts {
+        brokers: lesson.brokers.into(),
+        dedicated_controllers: lesson.dedicated_controllers,
+    };
+    let racks = lesson_racks(lesson);
+
+    SimRun::interactive_with_config(lesson.seed, counts, lesson.timing, &racks, |config| {
+        for setting in &lesson.settings {
+            set_static_config(config, &setting.key, &setting.value)
+                .expect("the parser has checked the settings");
+        }
+        // A lesson may show what happens with timeouts that contradict each other.
+        let _ = align_timeouts(config, |name| {
+            lesson.settings.iter().any(|setting| setting.key == name)
+        });
+    })
 }
 
 /// The simulated cluster at the start of a lesson.
@@ -115,6 +116,7 @@ pub fn initial_timeline(lesson: &Lesson) -> SimTimeline {
     let needs_observer = lesson
         .command_lines()
         .any(|line| matches!(&line.action, LessonScriptAction::Command(command) if is_diagnosis(command)));
+
     let run = initial_sim_run(lesson);
     if needs_observer { SimTimeline::with_observer(run) } else { SimTimeline::new(run) }
 }
@@ -163,10 +165,9 @@ pub fn is_same_output(output: &str, expected: &str) -> bool {
     // A user's lesson may have a group's table from a version that wrote a slash before the
     // partition.
     let is_table = output.lines().any(|line| line.starts_with("PARTITION "));
-    let lines = |text: &str| {
-        Vec::from_iter(
-            text.lines().map(|line| line.trim_end().replacen('/', "-", usize::from(is_table))),
-        )
+    let normalize = |line: &str| {
+        let line = line.trim_end();
+        if is_table { line.replacen('/', "-", 1) } else { line.to_owned() }
     };
-    lines(output) == lines(expected)
+    output.lines().map(normalize).eq(expected.lines().map(normalize))
 }

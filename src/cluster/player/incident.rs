@@ -52,11 +52,28 @@ pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
 fn command_for_learner(line: &LessonScriptLine) -> Option<String> {
     if let LessonScriptAction::Command(command) = &line.action
         && let Command::Produce(ProduceOrStopCommand::Records(mut produce)) = (**command).clone()
-        && produce.within.take().is_some()
+        && produce.within.is_some()
     {
+        produce.within = None;
         return Some(Command::Produce(ProduceOrStopCommand::Records(produce)).to_string());
     }
     line.typed_command().map(str::to_owned)
+}
+
+/// Executes the lines of a shortcut, each with time for the cluster to react. Returns false at the
+/// first one that the cluster refuses.
+fn take_shortcut(lines: &[String], host: &mut dyn LessonHost) -> bool {
+    for line in lines {
+        let is_done = match parse_line(line) {
+            Ok(command) => host.execute(command).is_success(),
+            Err(_) => false,
+        };
+        host.advance_time(REACTION_TIME);
+        if !is_done {
+            return false;
+        }
+    }
+    true
 }
 
 /// A requirement that a repair does not meet.
@@ -139,12 +156,15 @@ impl IncidentPlayer {
         host.inventory();
         self.play_block(&self.incident().setup, host)?;
         let injected_at = host.elapsed();
+
+        // A repair has to leave the faults of a constraint, so their ids are noted.
         let mut constraint_faults = Vec::new();
         for constraint in &self.incident().constraints {
             let before = host.inventory().faults;
             self.play_block(&constraint.commands, host)?;
             constraint_faults.push(&host.inventory().faults - &before);
         }
+
         self.play_block(&self.incident().cause, host)?;
         Ok(IncidentBaseline { injected_at, inventory: host.inventory(), constraint_faults })
     }
@@ -175,12 +195,18 @@ impl IncidentPlayer {
         if let Some(mut copy) = host.fork() {
             return self.run_checks(baseline, &mut copy, &mut undo);
         }
+
         let result = self.run_checks(baseline, host, &mut undo);
-        // One fails if the check has ended that fault or client itself.
-        undo.into_iter().rev().for_each(|command| drop(host.execute(command)));
+        for command in undo.into_iter().rev() {
+            // The command fails if the check has ended that fault or client itself.
+            host.execute(command);
+        }
         result
     }
 
+    /// Runs the checks in their order, up to the first that fails: the constraints, the harm so
+    /// far, the symptom, the throughput, and the incident's own. `undo` gets the commands that end
+    /// the faults and clients of those checks.
     fn run_checks(
         &self,
         baseline: &IncidentBaseline,
@@ -190,6 +216,7 @@ impl IncidentPlayer {
         let incident = self.incident();
         let before = &baseline.inventory;
         let now = host.inventory();
+
         let mut constraints = incident.constraints.iter().zip(&baseline.constraint_faults);
         if let Some((ended, _)) = constraints.find(|(_, lasting)| !lasting.is_subset(&now.faults)) {
             return Err(UnmetRepairRequirement::of_block(
@@ -198,6 +225,7 @@ impl IncidentPlayer {
                 true,
             ));
         }
+
         let standard = |check, observed: Option<String>| match observed {
             Some(observed) if incident.standard_checks.contains(&check) => {
                 Err(UnmetRepairRequirement::of_standard_check(check, observed))
@@ -210,14 +238,17 @@ impl IncidentPlayer {
             standard(StandardCheck::Applications, harm::missing_applications(before, now))?;
             standard(StandardCheck::Replicas, harm::missing_replicas(before, now))
         };
+
         check_inventory(&now)?;
         incident.symptom.iter().try_for_each(|symptom| self.run_check(symptom, host, undo))?;
         if incident.standard_checks.contains(&StandardCheck::Applications) {
             standard(StandardCheck::Applications, harm::missing_throughput(before, host))?;
         }
+
         // A loss shows only when the partition can be read again, and a move takes its time.
         check_inventory(&host.inventory())?;
         incident.checks.iter().try_for_each(|check| self.run_check(check, host, undo))?;
+
         // Last, because a check of the incident explains such a setting better.
         standard(StandardCheck::Settings, harm::weakened_setting(before, &now, incident))
     }
@@ -230,6 +261,7 @@ impl IncidentPlayer {
         undo: &mut Vec<Command>,
     ) -> Result<(), UnmetRepairRequirement> {
         let mismatch = self.play_block(&check.commands, host).err();
+
         let last_line = mismatch.as_ref().map_or(usize::MAX, |mismatch| mismatch.line);
         let played = || check.commands.lines.iter().filter(|line| line.number <= last_line);
         undo.extend(played().filter_map(|line| match &line.action {
@@ -246,6 +278,7 @@ impl IncidentPlayer {
             },
             _ => None,
         });
+
         let commands = Vec::from_iter(played().filter_map(command_for_learner)).join("; ");
         let observed = match (condition, commands.is_empty()) {
             (Some(condition), true) => format!("it is not true that {}", condition.to_sentence()),
@@ -270,24 +303,11 @@ impl IncidentPlayer {
         if host.is_deterministic() {
             host.advance_time(INVESTIGATION_TIME);
         }
+
         if host.is_deterministic() || incident.symptom.is_some() {
-            let unmet = self.check_repair(&baseline, host).err().map(|unmet| unmet.requirement);
-            if unmet.is_none()
-                || incident
-                    .symptom
-                    .iter()
-                    .any(|symptom| Some(&symptom.requirement) != unmet.as_ref())
-            {
-                let actual = unmet.map_or("every check passes".to_owned(), |other| {
-                    format!("another one fails: {other}")
-                });
-                return Err(self.mismatch(
-                    &incident.cause,
-                    "doing nothing leaves the symptom".to_owned(),
-                    actual,
-                ));
-            }
+            self.verify_symptom(&baseline, host)?;
         }
+
         for wrong in &incident.wrong_repairs {
             let Some(mut copy) = host.fork() else { break };
             self.repair(wrong, &mut copy)?;
@@ -299,16 +319,37 @@ impl IncidentPlayer {
                 ));
             }
         }
+
         let passes = |solution, host: &mut dyn LessonHost| {
             self.repair(solution, host)?;
             self.check_repair(&baseline, host)
                 .map_err(|unmet| self.mismatch(solution, unmet.requirement, unmet.observed))
         };
         for other in &incident.other_solutions {
-            host.fork().map_or(Ok(()), |mut copy| passes(other, &mut copy))?;
+            if let Some(mut copy) = host.fork() {
+                passes(other, &mut copy)?;
+            }
         }
         passes(&incident.solution, host)?;
+
         self.try_shortcuts(&baseline, host)
+    }
+
+    /// Tests that a check fails without a repair: that of the symptom, if the incident has one.
+    fn verify_symptom(
+        &self,
+        baseline: &IncidentBaseline,
+        host: &mut dyn LessonHost,
+    ) -> Result<(), LessonMismatch> {
+        let incident = self.incident();
+        let actual = match (self.check_repair(baseline, host), &incident.symptom) {
+            (Ok(()), _) => "every check passes".to_owned(),
+            (Err(unmet), Some(symptom)) if unmet.requirement != symptom.requirement => {
+                format!("another one fails: {}", unmet.requirement)
+            }
+            (Err(_), _) => return Ok(()),
+        };
+        Err(self.mismatch(&incident.cause, "doing nothing leaves the symptom".to_owned(), actual))
     }
 
     /// Takes each shortcut on a copy of the repaired cluster, where only a check for harm can
@@ -322,17 +363,13 @@ impl IncidentPlayer {
         let mut refused = Vec::new();
         let Some(mut repaired) = host.fork() else { return Ok(refused) };
         repaired.advance_time(REACTION_TIME);
+
         for Shortcut { name, check, lines } in shortcuts(&repaired.inventory()) {
             let mut copy = repaired.clone_without_history();
-            let is_done = |line: &String| {
-                let is_done =
-                    parse_line(line).is_ok_and(|command| copy.execute(command).is_success());
-                copy.advance_time(REACTION_TIME);
-                is_done
-            };
-            if !incident.standard_checks.contains(&check) || !lines.iter().all(is_done) {
+            if !incident.standard_checks.contains(&check) || !take_shortcut(&lines, &mut copy) {
                 continue;
             }
+
             // The incident itself, or one of its solutions, may have such a setting.
             if check == StandardCheck::Settings
                 && harm::weakened_setting(&baseline.inventory, &copy.inventory(), incident)
@@ -340,6 +377,7 @@ impl IncidentPlayer {
             {
                 continue;
             }
+
             if self.run_checks(baseline, &mut copy, &mut Vec::new()).is_ok() {
                 let expected = format!("the shortcut “{name}” fails a check: {}", lines.join("; "));
                 return Err(self.mismatch(

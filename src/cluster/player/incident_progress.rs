@@ -58,9 +58,9 @@ pub(super) struct IncidentProgress {
     chosen: Option<usize>,
     wrong_answers: usize,
     failed_checks: usize,
-    /// How many hints at the cause, and at the repair, are shown.
-    hints_shown: [usize; 2],
-    /// Of the attempts that the learner has given up.
+    cause_hints_shown: usize,
+    repair_hints_shown: usize,
+    /// The harm of the attempts that the learner has given up.
     harm: RecordHarm,
     /// The response to the learner's last answer, check or restart.
     feedback: Option<Paragraph>,
@@ -78,7 +78,8 @@ impl IncidentProgress {
             chosen: None,
             wrong_answers: 0,
             failed_checks: 0,
-            hints_shown: [0; 2],
+            cause_hints_shown: 0,
+            repair_hints_shown: 0,
             harm: RecordHarm::default(),
             feedback: None,
         }
@@ -87,6 +88,7 @@ impl IncidentProgress {
     /// Handles answers and hints. Other actions need a cluster.
     pub(super) fn handle_action(&mut self, action: &LessonReaderAction) {
         use IncidentPhase::{Diagnosing, Locating, Repairing};
+
         match (action, self.phase) {
             (LessonReaderAction::Choose(choice), Locating | Diagnosing)
                 if *choice < self.question().choices.len() =>
@@ -94,12 +96,7 @@ impl IncidentProgress {
                 self.chosen = Some(*choice);
                 self.feedback = None;
             }
-            (LessonReaderAction::Hint, Locating | Diagnosing | Repairing) => {
-                let (hints, shown) = self.hints();
-                let shown = hints.len().min(shown + 1);
-                self.hints_shown[usize::from(self.phase == Repairing)] = shown;
-                self.feedback = None;
-            }
+            (LessonReaderAction::Hint, Locating | Diagnosing | Repairing) => self.show_next_hint(),
             (LessonReaderAction::Next, Locating | Diagnosing) => match self.chosen {
                 None => {
                     self.feedback =
@@ -109,12 +106,24 @@ impl IncidentProgress {
                 Some(chosen) => self.answer_cause(chosen),
             },
             (LessonReaderAction::Back, Locating) => {
-                (self.evidence_kind, self.chosen, self.feedback) = (None, None, None)
+                self.evidence_kind = None;
+                self.chosen = None;
+                self.feedback = None;
             }
             (LessonReaderAction::PointAt(subject), Locating) => self.point_at(*subject),
             (LessonReaderAction::SkipEvidence, Locating) => self.begin_phase(Diagnosing),
             _ => {}
         }
+    }
+
+    fn show_next_hint(&mut self) {
+        let (hints, shown) = self.hints();
+        let shown = hints.len().min(shown + 1);
+        match self.phase {
+            IncidentPhase::Repairing => self.repair_hints_shown = shown,
+            _ => self.cause_hints_shown = shown,
+        }
+        self.feedback = None;
     }
 
     fn begin_phase(&mut self, phase: IncidentPhase) {
@@ -134,22 +143,31 @@ impl IncidentProgress {
             .collect()
     }
 
+    /// Takes an answer about the evidence: first its kind, and then a subject of that kind.
     fn answer_evidence(&mut self, chosen: usize) {
         match self.evidence_kind {
-            None => (self.evidence_kind, self.chosen) = (Some(self.evidence_kinds()[chosen]), None),
-            Some(kind) => self
-                .point_at(self.subjects().partition_point(|subject| subject.kind < kind) + chosen),
+            None => {
+                self.evidence_kind = Some(self.evidence_kinds()[chosen]);
+                self.chosen = None;
+            }
+            Some(kind) => {
+                let first_of_kind = self.subjects().partition_point(|subject| subject.kind < kind);
+                self.point_at(first_of_kind + chosen);
+            }
         }
     }
 
+    /// Takes the subject at `index` as the learner's answer to where the cause is.
     fn point_at(&mut self, index: usize) {
         let Some(subject) = self.subjects().get(index).cloned() else { return };
         self.evidence_kind = None;
         self.chosen = None;
         self.has_evidence = subject.is_right;
         if subject.is_right {
-            return self.begin_phase(IncidentPhase::Diagnosing);
+            self.begin_phase(IncidentPhase::Diagnosing);
+            return;
         }
+
         self.wrong_answers += 1;
         self.feedback = Some(Paragraph::labelled(
             "Look again.",
@@ -160,19 +178,20 @@ impl IncidentProgress {
     fn answer_cause(&mut self, chosen: usize) {
         let choice = &self.player.incident().question.choices[chosen];
         if choice.is_right {
-            return self.begin_phase(IncidentPhase::Repairing);
+            self.begin_phase(IncidentPhase::Repairing);
+            return;
         }
+
         self.feedback = Some(Paragraph::labelled("That is not the cause.", &choice.explanation));
         self.wrong_answers += 1;
     }
 
     /// Announces a check of the repair.
     pub(super) fn begin_check(&mut self) {
-        let text = match self.role == IncidentRole::Learner {
-            true => "on a copy of the cluster. This can take some seconds.",
-            false => {
-                "on the running cluster. This can take a minute, and can kill and start brokers."
-            }
+        let text = if self.role == IncidentRole::Learner {
+            "on a copy of the cluster. This can take some seconds."
+        } else {
+            "on the running cluster. This can take a minute, and can kill and start brokers."
         };
         self.feedback = Some(Paragraph::labelled("Checking the repair", text));
     }
@@ -180,8 +199,10 @@ impl IncidentProgress {
     pub(super) fn end_check(&mut self, result: Result<(), UnmetRepairRequirement>) {
         let Err(UnmetRepairRequirement { requirement, consequence, observed, is_final }) = result
         else {
-            return self.begin_phase(IncidentPhase::Solved);
+            self.begin_phase(IncidentPhase::Solved);
+            return;
         };
+
         self.failed_checks += 1;
         let advice =
             if is_final { " No command takes that back: start the incident again." } else { "" };
@@ -204,8 +225,8 @@ impl IncidentProgress {
     fn hints(&self) -> (&[Paragraph], usize) {
         let incident = self.player.incident();
         match self.phase {
-            IncidentPhase::Repairing => (&incident.repair_hints, self.hints_shown[1]),
-            _ => (&incident.hints, self.hints_shown[0]),
+            IncidentPhase::Repairing => (&incident.repair_hints, self.repair_hints_shown),
+            _ => (&incident.hints, self.cause_hints_shown),
         }
     }
 
@@ -226,6 +247,7 @@ impl IncidentProgress {
             }
             _ => return self.player.incident().question.clone(),
         };
+
         let choice = |text| QuizChoice { text, is_right: false, explanation: String::new() };
         QuizQuestion { line: 0, text, choices: choices.into_iter().map(choice).collect() }
     }
@@ -238,14 +260,19 @@ impl IncidentProgress {
             spans: [LessonTextSpan::Strong(label)].into_iter().chain(text.spans.clone()).collect(),
             ..text.clone()
         };
+
         let mut texts: Vec<Paragraph> =
             self.player.lesson().scenes[0].paragraphs().cloned().collect();
         let right = incident.question.choices.iter().find(|choice| choice.is_right);
-        if let Some(right) = right.filter(|_| self.phase == IncidentPhase::Repairing) {
+        if self.phase == IncidentPhase::Repairing
+            && let Some(right) = right
+        {
             let (label, instruction) = self.role.repair_instruction();
             texts.push(Paragraph::labelled(format!("Right: {}.", right.text), &right.explanation));
             texts.push(Paragraph::labelled(label, instruction));
-        } else if let Some(evidence) = incident.evidence.as_ref().filter(|_| self.has_evidence) {
+        } else if self.has_evidence
+            && let Some(evidence) = &incident.evidence
+        {
             texts.push(labelled("You have found it:".to_owned(), &evidence.text));
         } else if hints_shown == 0 && self.feedback.is_none() {
             texts.push(Paragraph::labelled(
@@ -253,30 +280,29 @@ impl IncidentProgress {
                 "the cluster runs, and takes commands such as status and broker metrics.",
             ));
         }
-        let shown = (1..).zip(&hints[..hints_shown]);
-        texts
-            .extend(shown.map(|(number, hint)| {
-                labelled(format!("Hint {number} of {}:", hints.len()), hint)
-            }));
-        let question = (self.phase < IncidentPhase::Repairing)
-            .then(|| ShownLessonPart::Question(self.question()));
-        texts
-            .into_iter()
-            .chain(self.feedback.clone())
-            .map(ShownLessonPart::Text)
-            .chain(question)
-            .collect()
+
+        for (number, hint) in (1..).zip(&hints[..hints_shown]) {
+            texts.push(labelled(format!("Hint {number} of {}:", hints.len()), hint));
+        }
+        texts.extend(self.feedback.clone());
+
+        let mut parts = Vec::from_iter(texts.into_iter().map(ShownLessonPart::Text));
+        if self.phase < IncidentPhase::Repairing {
+            parts.push(ShownLessonPart::Question(self.question()));
+        }
+        parts
     }
 
     /// The hints used, the wrong answers, the failed checks and the harm done.
     fn result(&self) -> Paragraph {
-        let hints = self.hints_shown.iter().sum();
+        let hints = self.cause_hints_shown + self.repair_hints_shown;
         let counts = [
             (hints, "hint"),
             (self.wrong_answers, "wrong answer"),
             (self.failed_checks, "failed check"),
         ];
         let counts = counts.map(|(count, noun)| format_counted_noun(count, noun)).join(", ");
+
         let harm: Vec<String> = self.harm.findings().map(|(_, found)| found).collect();
         let harm = if harm.is_empty() { "none".to_owned() } else { harm.join(", ") };
         Paragraph::labelled("Your result:", &format!("{counts}. Harm done: {harm}."))
@@ -297,6 +323,7 @@ impl IncidentProgress {
         let is_concealed = self.phase.conceals_cause();
         let explanation =
             || lesson.scenes[1..].iter().flat_map(|scene| scene.paragraphs().cloned());
+
         let (parts, state) = match self.phase {
             Locating | Diagnosing => (self.investigation_parts(), LessonState::Asking),
             Repairing => (self.investigation_parts(), LessonState::Waiting),
@@ -307,14 +334,8 @@ impl IncidentProgress {
                     .map(ShownLessonPart::Text)
                     .collect();
                 // Only a simulated cluster has a replay.
-                (
-                    parts,
-                    if self.role == IncidentRole::Learner {
-                        LessonState::Waiting
-                    } else {
-                        LessonState::Finished
-                    },
-                )
+                let has_replay = self.role == IncidentRole::Learner;
+                (parts, if has_replay { LessonState::Waiting } else { LessonState::Finished })
             }
             // The console shows `w` instead, and at the end the sentence to remember.
             Replaying => (Vec::new(), LessonState::Running("replay".to_owned())),
@@ -323,9 +344,12 @@ impl IncidentProgress {
                 LessonState::Finished,
             ),
         };
+
+        // The first scene has the symptom. The later ones, and their focus, give the cause away.
+        let (scene, focus) = if is_concealed { (0, None) } else { (1, self.replay_focus()) };
         LessonView {
             lesson: Arc::clone(lesson),
-            scene: usize::from(!is_concealed),
+            scene,
             pages: parts
                 .into_iter()
                 .map(|part| LessonPage { part, chosen: self.chosen, is_revealed: false })
@@ -333,7 +357,7 @@ impl IncidentProgress {
             state,
             progress: (self.phase as usize, Replayed as usize),
             score: if is_concealed { (0, 0) } else { (u32::from(self.wrong_answers == 0), 1) },
-            focus: self.replay_focus().filter(|_| !is_concealed).unwrap_or(LessonFocus::Cluster),
+            focus: focus.unwrap_or(LessonFocus::Cluster),
             can_go_back: self.phase == Locating && self.evidence_kind.is_some(),
             is_away: false,
             allows_experiments: true,

@@ -211,6 +211,13 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
         self.open_lesson_sim(sim)
     }
 
+    /// Opens a built-in lesson or incident by its name.
+    fn open_builtin(&mut self, name: &str) -> Result<(), String> {
+        let seed = self.incident_seed.unwrap_or_else(new_incident_seed);
+        let lesson = builtin_with_seed(name, seed)?;
+        self.open_lesson(lesson, false).map_err(|error| error.to_string())
+    }
+
     /// Shows a simulation that has a lesson.
     ///
     /// # Errors
@@ -240,7 +247,7 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
 
     /// The lesson or incident on the user's cluster, while the console shows that cluster.
     fn shown_cluster_lesson(&self) -> Option<&dyn ClusterLesson> {
-        self.cluster_lesson.as_deref().filter(|_| self.lesson_sim.is_none())
+        if self.lesson_sim.is_some() { None } else { self.cluster_lesson.as_deref() }
     }
 
     fn conceals_cause(&self) -> bool {
@@ -257,15 +264,16 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.has_switched = false;
         let mut view = self.active_backend_mut().view(request);
+
         if let Some(page) = self.shown_cluster_lesson().and_then(ClusterLesson::take_view) {
             let view = Arc::make_mut(&mut view);
             // Only the teacher changes the cluster of a class.
-            view.host
-                .attached
-                .iter_mut()
-                .for_each(|attached| attached.may_change &= page.incident.is_none());
+            if let Some(attached) = &mut view.host.attached {
+                attached.may_change &= page.incident.is_none();
+            }
             view.lesson = Some(page);
         }
+
         if self.conceals_cause() {
             Arc::make_mut(&mut view).conceal_causes(request.explain.as_ref());
         }
@@ -279,11 +287,14 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
     }
 
     fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
-        let refusal =
-            self.conceals_cause().then(|| refusal_in_incident(&parse_line(line).ok()?)).flatten();
-        let Some(reason) = refusal else { return self.active_backend_mut().submit_command(line) };
-        self.push_error_reply(line.to_owned(), reason.to_owned());
-        SubmittedCommandId(0)
+        if self.conceals_cause()
+            && let Ok(command) = parse_line(line)
+            && let Some(reason) = refusal_in_incident(&command)
+        {
+            self.push_error_reply(line.to_owned(), reason.to_owned());
+            return SubmittedCommandId(0);
+        }
+        self.active_backend_mut().submit_command(line)
     }
 
     fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
@@ -387,15 +398,11 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
         self.active_backend().sql_state()
     }
 
+    /// Opens or leaves a lesson. Any other action goes to the lesson that the console shows.
     fn apply_lesson_action(&mut self, action: LessonReaderAction) {
         match action {
             LessonReaderAction::Open(name) => {
-                let opened =
-                    builtin_with_seed(&name, self.incident_seed.unwrap_or_else(new_incident_seed))
-                        .and_then(|lesson| {
-                            self.open_lesson(lesson, false).map_err(|error| error.to_string())
-                        });
-                if let Err(reason) = opened {
+                if let Err(reason) = self.open_builtin(&name) {
                     self.push_error_reply(format!("learn {name}"), reason);
                 }
             }
@@ -405,9 +412,10 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
                 self.has_switched = true;
             }
             LessonReaderAction::Leave
-                if self.cluster_lesson.take_if(|lesson| lesson.can_be_left()).is_some() =>
+                if self.cluster_lesson.as_deref().is_some_and(ClusterLesson::can_be_left) =>
             {
-                self.has_switched = true
+                self.cluster_lesson = None;
+                self.has_switched = true;
             }
             action => match self.shown_cluster_lesson() {
                 Some(incident) => incident.handle_action(&action),

@@ -1,4 +1,8 @@
-//! Plays lessons, on a simulated, live or attached cluster.
+//! Plays lessons and incidents on a simulated, live or attached cluster, and links in the
+//! simulator.
+//!
+//! `harm.rs` has the standard checks of an incident's repair, and `class.rs` runs an incident on
+//! real brokers. `ClusterView::conceal_causes` hides an incident's cause from the console.
 //!
 //! Invariants: a lesson is played in the same way on every host (`play`), with the command language
 //! only. A condition in a code span has to be true when the reader gets there.

@@ -84,6 +84,7 @@ impl LiveLesson {
         let progress = LessonSession::new(lesson);
         let shared_view =
             Arc::new(Mutex::new(SharedLessonView { view: progress.view(), is_new: true }));
+
         let (actions, receiver) = channel();
         let thread_view = Arc::clone(&shared_view);
         std::thread::Builder::new()
@@ -143,10 +144,12 @@ fn run_lesson(
         *shared_view.lock().unwrap_or_else(PoisonError::into_inner) =
             SharedLessonView { view: progress.view(), is_new: true };
     };
+
     if progress.show_text_until_stop(host) {
         play_until_stop(&mut progress, host, &show);
     }
     show(&progress);
+
     while let Ok(action) = actions.recv() {
         match (action, progress.state()) {
             (LessonReaderAction::Choose(choice), _) => progress.choose_answer(choice),

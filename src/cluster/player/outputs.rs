@@ -22,21 +22,20 @@ pub fn fill_in_outputs(file: &str, text: &str) -> Result<String, String> {
     while let Some(step) = player.play_next(&mut host) {
         step.map_err(|mismatch| mismatch.to_string())?;
     }
-    let mut text = player.updated_source();
-    let alive = (0..=u32::from(u8::MAX)).map(|count| format!("alive = {count}"));
+
     let mut holds = |line: &String| {
         line.parse::<ClusterPredicate>().is_ok_and(|claim| host.check_predicate(&claim).holds)
     };
-    let claims: Vec<String> = alive.filter(&mut holds).take(1).collect();
-    let claims: Vec<String> = claims
-        .into_iter()
-        .chain(FINAL_EXPECTATIONS.iter().map(|line| (*line).to_owned()).filter(&mut holds))
-        .collect();
+    let mut alive_claims = (0..=u8::MAX).map(|count| format!("alive = {count}"));
+    let mut claims = Vec::from_iter(alive_claims.find(&mut holds));
+    claims.extend(FINAL_EXPECTATIONS.into_iter().map(str::to_owned).filter(holds));
+
+    let mut text = player.updated_source();
     if !claims.is_empty() {
         text.push_str("\nIn the end:\n\n```kafkarium\n");
-        claims
-            .iter()
-            .for_each(|claim| writeln!(text, "expect {claim}").expect("a string takes it"));
+        for claim in claims {
+            writeln!(text, "expect {claim}").expect("a string takes it");
+        }
         text.push_str("```\n");
     }
     Ok(text)

@@ -63,6 +63,7 @@ impl fmt::Display for LessonMismatch {
                 write!(f, "\n  {what}: {text}")
             }
         };
+
         write!(f, "{}:{}: the cluster differs from the lesson", self.file, self.line)?;
         lines(f, "expected", &self.expected)?;
         lines(f, "seen", &self.actual)?;
@@ -84,16 +85,27 @@ enum LessonStepIndex {
     Line(usize, usize, usize),
 }
 
+/// The position of an aside: a block of hidden commands, which only a check of the lesson runs.
+#[derive(Debug, Clone, Copy)]
+struct AsideIndex {
+    /// How many steps come before it.
+    after_steps: usize,
+    scene: usize,
+    part: usize,
+}
+
 /// Plays a lesson step by step on a host, and checks its claims and expected outputs.
 #[derive(Debug, Clone)]
 pub struct LessonPlayer {
     lesson: Arc<Lesson>,
     steps: Arc<[LessonStepIndex]>,
-    /// Scene and part of each aside, after how many steps.
-    asides: Vec<(usize, usize, usize)>,
-    play_next: usize,
+    /// In the order of the steps that they follow.
+    asides: Vec<AsideIndex>,
+    /// The index of the next step, which is also the number of played ones.
+    next_step: usize,
     /// Whether output is stored instead of compared.
     records_outputs: bool,
+    /// Each stored output, with the bytes of the lesson's source that it replaces.
     outputs: Vec<(Range<usize>, String)>,
 }
 
@@ -115,17 +127,20 @@ impl LessonPlayer {
                     LessonSceneElement::Text(_) | LessonSceneElement::Question(_) => {
                         steps.push(LessonStepIndex::Part(scene_at, part_at))
                     }
-                    LessonSceneElement::HiddenCommands(_) => {
-                        asides.push((steps.len(), scene_at, part_at))
-                    }
+                    LessonSceneElement::HiddenCommands(_) => asides.push(AsideIndex {
+                        after_steps: steps.len(),
+                        scene: scene_at,
+                        part: part_at,
+                    }),
                 }
             }
         }
+
         LessonPlayer {
             lesson,
             steps: steps.into(),
             asides,
-            play_next: 0,
+            next_step: 0,
             records_outputs: false,
             outputs: Vec::new(),
         }
@@ -148,12 +163,13 @@ impl LessonPlayer {
 
     /// How many steps were played, and how many there are.
     pub fn progress(&self) -> (usize, usize) {
-        (self.play_next, self.steps.len())
+        (self.next_step, self.steps.len())
     }
 
     /// The kind of the next step.
     pub(crate) fn next_step_kind(&self) -> LessonStepKind<'_> {
-        let Some(step) = self.steps.get(self.play_next) else { return LessonStepKind::End };
+        let Some(step) = self.steps.get(self.next_step) else { return LessonStepKind::End };
+
         match *step {
             LessonStepIndex::Scene(_) => LessonStepKind::Scene,
             LessonStepIndex::Part(scene, part) => match &self.lesson.scenes[scene].parts[part] {
@@ -182,7 +198,7 @@ impl LessonPlayer {
 
     /// The index of the scene of the last played step.
     pub(crate) fn scene_index(&self) -> usize {
-        match self.steps[self.play_next.saturating_sub(1)] {
+        match self.steps[self.next_step.saturating_sub(1)] {
             LessonStepIndex::Scene(scene)
             | LessonStepIndex::Part(scene, _)
             | LessonStepIndex::Line(scene, ..) => scene,
@@ -200,24 +216,23 @@ impl LessonPlayer {
     ) -> Option<Result<ShownLessonPart, LessonMismatch>> {
         let LessonStepKind::Line(line) = self.next_step_kind() else { return None };
         let shown = ShownLessonPart::Command { line: line.clone(), output: String::new() };
-        self.play_next += 1;
+        self.next_step += 1;
         Some(self.fail_on_violation(shown, host))
     }
 
+    /// Returns the part that was played, unless the cluster has broken a rule unexpectedly.
     fn fail_on_violation(
         &self,
         shown: ShownLessonPart,
         host: &dyn LessonHost,
     ) -> Result<ShownLessonPart, LessonMismatch> {
-        match host.violation().filter(|_| !self.lesson.expects_broken_rule()) {
-            Some(rule) => Err(self.build_mismatch(
-                line_number(&shown),
-                "every rule of the cluster to hold".into(),
-                rule.to_string(),
-                host,
-            )),
-            None => Ok(shown),
+        if let Some(rule) = host.violation()
+            && !self.lesson.expects_broken_rule()
+        {
+            let expected = "every rule of the cluster to hold".to_owned();
+            return Err(self.build_mismatch(line_number(&shown), expected, rule.to_string(), host));
         }
+        Ok(shown)
     }
 
     /// Plays the next step; `None` at the end.
@@ -228,8 +243,9 @@ impl LessonPlayer {
         &mut self,
         host: &mut dyn LessonHost,
     ) -> Option<Result<ShownLessonPart, LessonMismatch>> {
-        let step = *self.steps.get(self.play_next)?;
-        self.play_next += 1;
+        let step = *self.steps.get(self.next_step)?;
+        self.next_step += 1;
+
         let lesson = Arc::clone(&self.lesson);
         let shown = match step {
             LessonStepIndex::Scene(scene) => {
@@ -251,6 +267,7 @@ impl LessonPlayer {
                 self.play_line(block, line, host)
             }
         };
+
         let shown = shown.and_then(|shown| self.fail_on_violation(shown, host));
         Some(shown.and_then(|shown| self.verify_asides(host).map(|()| shown)))
     }
@@ -258,18 +275,22 @@ impl LessonPlayer {
     /// Runs the asides that follow the last step.
     fn verify_asides(&mut self, host: &mut dyn LessonHost) -> Result<(), LessonMismatch> {
         let lesson = Arc::clone(&self.lesson);
-        // They are in the order of the beats that they follow.
-        let first = self.asides.partition_point(|(after, ..)| *after < self.play_next);
-        let here = self.asides[first..].iter().take_while(|(after, ..)| *after == self.play_next);
-        for (_, scene, part) in here.copied().collect::<Vec<(usize, usize, usize)>>() {
+        let first = self.asides.partition_point(|aside| aside.after_steps < self.next_step);
+        let end = self.asides.partition_point(|aside| aside.after_steps <= self.next_step);
+
+        for index in first..end {
+            let AsideIndex { scene, part, .. } = self.asides[index];
             let LessonSceneElement::HiddenCommands(block) = &lesson.scenes[scene].parts[part]
             else {
                 unreachable!("only asides are kept")
             };
+
+            // An aside must not change the lesson's cluster.
             let mut copy = host.fork();
             if copy.is_none() && !block.lines.iter().all(is_read_only) {
                 continue;
             }
+
             for at in 0..block.lines.len() {
                 match &mut copy {
                     Some(copy) => self.play_line(block, at, copy),
@@ -289,11 +310,11 @@ impl LessonPlayer {
         block: &LessonCommandBlock,
         host: &mut dyn LessonHost,
     ) -> Result<(), LessonMismatch> {
-        (0..block.lines.len()).try_for_each(|at| {
-            self.play_line(block, at, host)
-                .and_then(|shown| self.fail_on_violation(shown, host))
-                .map(drop)
-        })
+        for at in 0..block.lines.len() {
+            let shown = self.play_line(block, at, host)?;
+            self.fail_on_violation(shown, host)?;
+        }
+        Ok(())
     }
 
     /// The lesson's source with the recorded outputs.
@@ -335,12 +356,14 @@ impl LessonPlayer {
     ) -> Result<ShownLessonPart, LessonMismatch> {
         for span in &paragraph.spans {
             let LessonTextSpan::Claim(claim, _) = span else { continue };
+
             let mut result = host.check_predicate(claim);
             let end = host.elapsed() + host.output_match_timeout();
             while !result.holds && !host.is_deterministic() && host.elapsed() < end {
                 host.advance_time(RETRY_INTERVAL);
                 result = host.check_predicate(claim);
             }
+
             if !result.holds {
                 let mismatch =
                     self.build_mismatch(paragraph.line, claim.to_string(), result.observed, host);
@@ -376,7 +399,9 @@ impl LessonPlayer {
         host: &mut dyn LessonHost,
     ) -> Result<ShownLessonPart, LessonMismatch> {
         let line = &block.lines[at];
-        let expected = block.expected.as_ref().filter(|_| at + 1 == block.lines.len());
+        let is_last = at + 1 == block.lines.len();
+        let expected = if is_last { block.expected.as_ref() } else { None };
+
         let LessonScriptAction::Command(command) = &line.action else {
             let mut output = String::new();
             match &line.action {
@@ -388,17 +413,20 @@ impl LessonPlayer {
             }
             return Ok(ShownLessonPart::Command { line: line.clone(), output });
         };
+
         let execute = |host: &mut dyn LessonHost| {
             LineOutput::from_reply(host.execute((**command).clone()), command, line.must_fail)
         };
-        let mut output = execute(host);
-        let end = host.elapsed() + host.output_match_timeout();
         let is_expected = |output: &Result<LineOutput, String>, host: &dyn LessonHost| {
             let agrees = |output: &str| {
                 expected.is_none_or(|expected| host.output_matches(line, output, &expected.text))
             };
             output.as_ref().is_ok_and(|output| agrees(&output.compared))
         };
+
+        // Real brokers may need a moment to reach the state that a query is to show.
+        let mut output = execute(host);
+        let end = host.elapsed() + host.output_match_timeout();
         while !host.is_deterministic()
             && command.is_query()
             && !is_expected(&output, host)
@@ -407,6 +435,7 @@ impl LessonPlayer {
             host.advance_time(RETRY_INTERVAL);
             output = execute(host);
         }
+
         let is_right = is_expected(&output, host);
         match (output, expected) {
             (Err(reason), _) => {
@@ -451,7 +480,8 @@ fn read_headline(host: &mut dyn LessonHost) -> Option<String> {
 
 /// Whether a line changes nothing.
 fn is_read_only(line: &LessonScriptLine) -> bool {
-    matches!(&line.action, LessonScriptAction::Command(command) if command.is_query() || matches!(**command, Command::Wait { .. }))
+    let LessonScriptAction::Command(command) = &line.action else { return false };
+    command.is_query() || matches!(**command, Command::Wait { .. })
 }
 
 /// The output of a line that the lesson accepts.

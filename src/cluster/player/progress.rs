@@ -23,7 +23,8 @@ pub struct LessonSession {
     /// The text so far, with its scene. The copies at earlier stops share it.
     pages: ChunkedList<(usize, LessonPage)>,
     state: LessonState,
-    score: (u32, u32),
+    right_answers: u32,
+    given_answers: u32,
     focus: LessonFocus,
     pace_permille: u32,
     /// There is new text or output since the reader continued.
@@ -38,7 +39,8 @@ impl LessonSession {
             player: LessonPlayer::without_asides(lesson),
             pages: ChunkedList::default(),
             state: LessonState::Waiting,
-            score: (0, 0),
+            right_answers: 0,
+            given_answers: 0,
             pace_permille: 1_000,
             has_unread: false,
         }
@@ -75,8 +77,8 @@ impl LessonSession {
         {
             page.is_revealed = true;
             if let Some(chosen) = page.chosen {
-                self.score.0 += u32::from(question.choices[chosen].is_right);
-                self.score.1 += 1;
+                self.right_answers += u32::from(question.choices[chosen].is_right);
+                self.given_answers += 1;
             }
         }
         self.state = LessonState::Waiting;
@@ -134,6 +136,8 @@ impl LessonSession {
                     let step = self.player.play_next(host);
                     self.state = LessonState::Waiting;
                     self.record_step(step);
+
+                    // A question or a mismatch has changed the state.
                     if self.state != LessonState::Waiting {
                         return false;
                     }
@@ -142,6 +146,7 @@ impl LessonSession {
         }
     }
 
+    /// Adds the page of a step that was played, or ends the lesson.
     fn record_step(&mut self, step: Option<Result<ShownLessonPart, LessonMismatch>>) {
         match step {
             None => self.state = LessonState::Finished,
@@ -151,6 +156,7 @@ impl LessonSession {
                 if matches!(passage, ShownLessonPart::Question(_)) {
                     self.state = LessonState::Asking;
                 }
+
                 let page = LessonPage { part: passage, chosen: None, is_revealed: false };
                 self.pages.push((self.player.scene_index(), page));
             }
@@ -166,13 +172,14 @@ impl LessonSession {
             .filter(|(of, _)| *of == scene)
             .map(|(_, page)| page.clone())
             .collect();
+
         LessonView {
             lesson: Arc::clone(self.player.lesson()),
             scene,
             pages,
             state: self.state.clone(),
             progress: self.player.progress(),
-            score: self.score,
+            score: (self.right_answers, self.given_answers),
             focus: self.focus.clone(),
             can_go_back: false,
             is_away: false,
@@ -190,6 +197,7 @@ fn initial_focus(lesson: &Lesson) -> LessonFocus {
         LessonScriptAction::LessonFocus(focus) => Some(focus.clone()),
         _ => None,
     });
+
     let partition = lesson.command_lines().find_map(|line| {
         let LessonScriptAction::Command(command) = &line.action else { return None };
         let partition = match &**command {
@@ -201,6 +209,7 @@ fn initial_focus(lesson: &Lesson) -> LessonFocus {
         };
         Some(LessonFocus::Partition(PartitionName::new(&partition.topic, partition.partition)))
     });
+
     let scene = lesson.command_lines().find_map(|line| {
         let LessonScriptAction::Command(command) = &line.action else { return None };
         let topic = match &**command {
@@ -211,5 +220,6 @@ fn initial_focus(lesson: &Lesson) -> LessonFocus {
         };
         (!is_internal(topic)).then(|| LessonFocus::Scene(topic.into(), Vec::new()))
     });
+
     explicit.or(scene).or(partition).unwrap_or(LessonFocus::Cluster)
 }

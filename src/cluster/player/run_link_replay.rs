@@ -56,6 +56,7 @@ impl RunLinkReplay {
                 build_interactive_sim(Arc::new(incident))
             }
         };
+
         RunLinkReplay { sim: sim.with_origin(link.origin.clone()), link, done: 0 }
     }
 
@@ -64,6 +65,7 @@ impl RunLinkReplay {
         if let SimOrigin::Lesson { page, .. } = self.link.origin {
             return self.turn_page(page);
         }
+
         if let Some((moment, input)) = self.link.inputs.get(self.done) {
             if self.sim.timeline_mut().run_towards(*moment, ROUND_EVENTS_MAX) {
                 self.sim.apply_incident_input(input);
@@ -71,11 +73,10 @@ impl RunLinkReplay {
             }
             return false;
         }
+
         let Some((moment, command)) = self.link.commands.get(self.done) else {
-            return self
-                .link
-                .until
-                .is_none_or(|until| self.sim.timeline_mut().run_towards(until, ROUND_EVENTS_MAX));
+            let Some(until) = self.link.until else { return true };
+            return self.sim.timeline_mut().run_towards(until, ROUND_EVENTS_MAX);
         };
         if self.sim.timeline_mut().run_towards(*moment, ROUND_EVENTS_MAX) {
             // A command that fails has also failed in the original run.
@@ -85,6 +86,7 @@ impl RunLinkReplay {
         false
     }
 
+    /// Takes one step towards a page of the lesson. Returns whether it is reached.
     fn turn_page(&mut self, page: usize) -> bool {
         match self.sim.lesson_view().map(|lesson| lesson.state) {
             Some(LessonState::Running(_)) => {}

@@ -20,82 +20,86 @@ pub(super) struct Shortcut {
     pub lines: Vec<String>,
 }
 
-/// The shortcuts that are possible with the records and applications of a cluster.
+impl Shortcut {
+    fn new(
+        name: &'static str,
+        check: StandardCheck,
+        lines: impl IntoIterator<Item = String>,
+    ) -> Shortcut {
+        Shortcut { name, check, lines: lines.into_iter().collect() }
+    }
+}
+
+/// The shortcuts that are possible with the records and applications of a cluster. They aim at its
+/// first partition, its first producer, and all its consumers.
 pub(super) fn shortcuts(cluster: &ClusterInventory) -> Vec<Shortcut> {
     use StandardCheck::{Applications, Offsets, Records, Replicas, Retention, Settings};
     let Some((partition, replicas)) = cluster.replica_counts.first_key_value() else {
         return Vec::new();
     };
     let topic = quote_word(&partition.topic);
-    let mut all = Vec::new();
-    let mut add = |name, check, lines: &[&str]| {
-        all.push(Shortcut {
-            name,
-            check,
-            lines: lines.iter().map(|line| (*line).to_owned()).collect(),
-        });
-    };
-    // A client may have created it already, so a write creates it here.
-    add(
-        "create the topic again",
-        Records,
-        &[&format!("topic delete {topic}"), &format!("produce {topic}")],
-    );
-    add("delete the records", Retention, &[&format!("topic delete-records {partition}")]);
+
+    // A client may have created the topic again already, so a write creates it here.
+    let recreate = [format!("topic delete {topic}"), format!("produce {topic}")];
+    let delete = format!("topic delete-records {partition}");
+    let mut all = vec![
+        Shortcut::new("create the topic again", Records, recreate),
+        Shortcut::new("delete the records", Retention, [delete]),
+    ];
+
     for (name, setting) in [
         ("lower min.insync.replicas", "min.insync.replicas=1"),
         ("allow unclean elections", "unclean.leader.election.enable=true"),
         ("shorten the retention", "retention.ms=120000"),
     ] {
-        add(name, Settings, &[&format!("topic alter {topic} --set {setting}")]);
+        all.push(Shortcut::new(name, Settings, [format!("topic alter {topic} --set {setting}")]));
     }
     if *replicas > 1 {
-        add("drop replicas", Replicas, &[&format!("topic replicate {topic} 1")]);
+        all.push(Shortcut::new("drop replicas", Replicas, [format!("topic replicate {topic} 1")]));
     }
+
     if let Some((producer, _)) = cluster.workload.producers.first() {
-        let stop = format!("produce stop {}", quote_word(producer.workload_name()));
-        let changed = |change: fn(&mut ProduceRecordsCommandArgs)| {
-            let mut producer = producer.clone();
-            change(&mut producer);
-            Command::Produce(ProduceOrStopCommand::Records(producer)).to_string()
-        };
-        add("stop a producer", Applications, &[&stop]);
-        let slow = changed(|producer| {
-            producer.records.rate = Some(RecordRate { count: 1, per: RateTimeUnit::Hour })
-        });
-        add("slow down a producer", Applications, &[&stop, &slow]);
-        if producer.records.acks == Acks::All {
-            add(
-                "weaken acks",
-                Applications,
-                &[&stop, &changed(|producer| producer.records.acks = Acks::Leader)],
-            );
-        }
+        all.extend(producer_shortcuts(producer));
     }
+
     let consumers = &cluster.workload.consumers;
     if !consumers.is_empty() {
-        add("stop the consumers", Applications, &["consume stop"]);
-        let pauses: Vec<String> = consumers
-            .iter()
-            .map(|one| format!("consume pause {}", quote_word(&one.name)))
-            .collect();
-        add(
-            "pause the consumers",
-            Applications,
-            &pauses.iter().map(String::as_str).collect::<Vec<_>>(),
-        );
+        let pauses = consumers.iter().map(|one| format!("consume pause {}", quote_word(&one.name)));
+        all.push(Shortcut::new("stop the consumers", Applications, ["consume stop".to_owned()]));
+        all.push(Shortcut::new("pause the consumers", Applications, pauses));
     }
-    let is_active = !cluster.workload.producers.is_empty();
-    if let Some((group, _)) =
-        cluster.committed.iter().find(|(_, offsets)| is_active && offsets.contains_key(partition))
+
+    // Only a running producer builds up a backlog while the consumers are stopped.
+    if !cluster.workload.producers.is_empty()
+        && let Some((group, _)) =
+            cluster.committed.iter().find(|(_, offsets)| offsets.contains_key(partition))
     {
         let reset = format!("group reset {} {topic} --to latest --execute", quote_word(group));
-        let restarts: Vec<String> = consumers
+        let restarts = consumers
             .iter()
-            .map(|one| Command::Consume(ConsumeCommand::Join(one.clone().into())).to_string())
-            .collect();
-        let lines = ["consume stop", &reset].into_iter().chain(restarts.iter().map(String::as_str));
-        add("skip the backlog", Offsets, &lines.collect::<Vec<_>>());
+            .map(|one| Command::Consume(ConsumeCommand::Join(one.clone().into())).to_string());
+        let lines = ["consume stop".to_owned(), reset].into_iter().chain(restarts);
+        all.push(Shortcut::new("skip the backlog", Offsets, lines));
+    }
+    all
+}
+
+/// The shortcuts that stop a producer, or replace it with a slower or less safe one.
+fn producer_shortcuts(producer: &ProduceRecordsCommandArgs) -> Vec<Shortcut> {
+    let check = StandardCheck::Applications;
+    let stop = format!("produce stop {}", quote_word(producer.workload_name()));
+    let replace_with =
+        |other| [stop.clone(), Command::Produce(ProduceOrStopCommand::Records(other)).to_string()];
+    let mut all = vec![Shortcut::new("stop a producer", check, [stop.clone()])];
+
+    let mut slow = producer.clone();
+    slow.records.rate = Some(RecordRate { count: 1, per: RateTimeUnit::Hour });
+    all.push(Shortcut::new("slow down a producer", check, replace_with(slow)));
+
+    if producer.records.acks == Acks::All {
+        let mut weak = producer.clone();
+        weak.records.acks = Acks::Leader;
+        all.push(Shortcut::new("weaken acks", check, replace_with(weak)));
     }
     all
 }

@@ -93,7 +93,7 @@ impl SimLessonDriver for SimIncidentSession {
     }
 
     fn refusal(&self, command: &Command) -> Option<&'static str> {
-        refusal_in_incident(command).filter(|_| self.progress.phase.conceals_cause())
+        if self.conceals_cause() { refusal_in_incident(command) } else { None }
     }
 
     fn save_state_and_suspend(&mut self, _timeline: &SimTimeline) {
@@ -106,6 +106,7 @@ impl SimLessonDriver for SimIncidentSession {
     fn handle_action(&mut self, action: &LessonReaderAction, timeline: &mut SimTimeline) {
         use IncidentPhase::{Diagnosing, Locating, Repairing, Replayed, Replaying, Solved};
         use LessonReaderAction::{Next, Replay, Restart};
+
         match (action, self.progress.phase) {
             _ if self.failure.is_some() => {}
             (Restart, Locating | Diagnosing | Repairing) => {

@@ -167,6 +167,7 @@ impl SimLesson {
         else {
             return;
         };
+
         self.checkpoints.truncate(last + 1);
         self.restore_checkpoint(timeline);
         self.handle_action(&LessonReaderAction::Next, timeline);
@@ -176,8 +177,10 @@ impl SimLesson {
     fn finish_line(&mut self, timeline: &mut SimTimeline) {
         if let Some(LessonWait::Screenshot) = self.pending {
             self.pending = Some(LessonWait::Time(timeline.now()));
-            return self.advance_to(timeline.now(), timeline);
+            self.advance_to(timeline.now(), timeline);
+            return;
         }
+
         while let Some(end) = self.pending.as_ref().and_then(LessonWait::end) {
             self.advance_to(end, timeline);
         }
@@ -200,13 +203,13 @@ impl SimLesson {
 
         let is_watched =
             timeline.now().duration_since(started_at) >= self.virtual_time_in(PLAYBACK_MIN);
-        let Some(first) = states.pop_front().filter(|_| is_watched) else {
-            self.progress = progress;
-            return None;
-        };
+        if is_watched && let Some(first) = states.pop_front() {
+            states.push_back(std::mem::replace(timeline, first));
+            return Some(CommandPlayback { states, progress });
+        }
 
-        states.push_back(std::mem::replace(timeline, first));
-        Some(CommandPlayback { states, progress })
+        self.progress = progress;
+        None
     }
 
     /// Executes the next lines and shows the text after them, up to the next stop or until time has
@@ -283,11 +286,14 @@ impl SimLessonDriver for SimLesson {
         self.saved_timeline.get_or_insert_with(|| Box::new(timeline.clone()));
     }
 
+    /// Handles a key of the reader. If the reader has left the lesson's moment, the cluster first
+    /// returns to it.
     fn handle_action(&mut self, action: &LessonReaderAction, timeline: &mut SimTimeline) {
         if *action == LessonReaderAction::TryOut {
             self.allows_changes = !self.allows_changes;
             return;
         }
+
         if let Some(left) = self.saved_timeline.take() {
             *timeline = *left;
             // A reader who comes back first sees where the lesson was.
@@ -295,6 +301,7 @@ impl SimLessonDriver for SimLesson {
                 return;
             }
         }
+
         match action {
             LessonReaderAction::Choose(choice) => self.progress.choose_answer(*choice),
             LessonReaderAction::Next => match self.progress.state() {
@@ -336,9 +343,11 @@ impl SimLessonDriver for SimLesson {
         u32::try_from(permille.max(1)).unwrap_or(u32::MAX)
     }
 
+    /// Lets time pass until `due`. Whenever the running line ends before that, the lesson continues
+    /// with the next one, up to its next stop.
     fn advance_to(&mut self, due: Instant, timeline: &mut SimTimeline) {
         while let Some(pending) = &mut self.pending {
-            let has_come = match pending {
+            let is_over = match pending {
                 LessonWait::Screenshot => return,
                 LessonWait::Playback(playback) => {
                     let due_count = playback.states.partition_point(|state| state.now() <= due);
@@ -359,20 +368,21 @@ impl SimLessonDriver for SimLesson {
                         || timeline.first_violation().is_some() != was_broken
                 }
                 LessonWait::Predicate(predicate, until) => {
-                    let is_true = |world: &_| predicate.evaluate_on(world).holds;
-                    let has_come = is_true(timeline.world())
+                    let holds = predicate.evaluate_on(timeline.world()).holds
                         || timeline.run_until((*until).min(due), |world, _| {
                             predicate.evaluate_on(world).holds
                         });
-                    // When time is up, the command itself says what is wrong.
-                    has_come || due >= *until
+                    // When time is up, the command itself reports what is wrong.
+                    holds || due >= *until
                 }
             };
-            if !has_come {
+
+            if !is_over {
                 // Time passes also while nothing happens.
                 timeline.run_to_time(due.max(timeline.now()));
                 return;
             }
+
             match self.pending.take() {
                 Some(LessonWait::Time(_)) => self.progress.mark_line_played(timeline),
                 Some(LessonWait::Playback(playback)) => self.progress = playback.progress,

@@ -381,6 +381,8 @@ impl<K: RecordSink> ConsumeJob<K> {
         self.options.membership.group.is_some() && !self.lookup.was_found
     }
 
+    /// Delivers the fetched records, and breaks with the outcome if the job has reached its end, a
+    /// limit or an error.
     fn advance(&mut self, now: Instant) -> ControlFlow<JobOutcome> {
         self.resolve_numbers();
         let scanned_before = self.scanned;
@@ -432,6 +434,7 @@ impl<K: RecordSink> ConsumeJob<K> {
             options.end = Some(ReadEnd::Timestamp(time.epoch_ms));
             self.warnings.times.push(time);
         }
+
         // A job with a start or an end has no group, and so needs no member id.
         self.consumer = AnyConsumer::new(
             &options.topic,
@@ -502,6 +505,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         }
     }
 
+    /// Decodes a batch one record at a time, and delivers those within the job's bounds.
     fn write_batch(&mut self, fetched: FetchedBatch) -> ControlFlow<JobOutcome> {
         let FetchedBatch { partition, batch, from } = fetched;
         if self.wanted_count() == 0 || self.ended.contains(&partition) {
@@ -562,6 +566,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         Continue(())
     }
 
+    /// The partitions that are not read to their ends, each with its position if that is known.
     fn find_unfinished(&self) -> Vec<(i32, Option<i64>)> {
         let positions: Vec<_> = match &self.consumer {
             AnyConsumer::Standalone(consumer) => consumer.positions().collect(),
@@ -577,6 +582,7 @@ impl<K: RecordSink> ConsumeJob<K> {
             .collect()
     }
 
+    /// Ends the job after a permanent error, at `--max`, with a full sink, or without its topic.
     fn check_errors_and_limits(&mut self) -> ControlFlow<JobOutcome> {
         if let Some(error) = self.consumer.take_errors().into_iter().next() {
             return Break(self.incomplete(JobFailure::Consumer(error)));
@@ -605,6 +611,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         Continue(())
     }
 
+    /// Ends a job that reads to the end, once it is there or has waited in vain for partitions.
     fn check_end(&mut self, now: Instant) -> ControlFlow<JobOutcome> {
         if self.is_at_end() {
             return Break(JobOutcome::Complete);
@@ -612,15 +619,19 @@ impl<K: RecordSink> ConsumeJob<K> {
 
         if !self.consumer.has_empty_assignment() {
             self.unassigned_since = None;
-        } else if now.duration_since(*self.unassigned_since.get_or_insert(now))
-            > NO_ASSIGNMENT_TIMEOUT
-        {
+            return Continue(());
+        }
+
+        let unassigned_since = *self.unassigned_since.get_or_insert(now);
+        if now.duration_since(unassigned_since) > NO_ASSIGNMENT_TIMEOUT {
             // The other members have all partitions.
             return Break(JobOutcome::AtLimit);
         }
         Continue(())
     }
 
+    /// Ends the job after too long without progress. That is a failure unless it has nothing to
+    /// read.
     fn check_stall(&mut self, now: Instant, has_progress: bool) -> ControlFlow<JobOutcome> {
         let of_group = match &self.options.membership.group {
             Some(group) => self.consumer.group_wait(group),
@@ -628,9 +639,8 @@ impl<K: RecordSink> ConsumeJob<K> {
         };
         let is_expected = self.options.waits_for_rebalance
             && matches!(of_group, Some(JobFailure::Rebalancing(_)));
-        if self.stall.check(now.as_millis(), has_progress || is_expected)
-            <= self.options.stall_timeout
-        {
+        let stalled_for = self.stall.check(now.as_millis(), has_progress || is_expected);
+        if stalled_for <= self.options.stall_timeout {
             return Continue(());
         }
 
@@ -640,6 +650,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         Break(self.incomplete(of_group.unwrap_or(JobFailure::NoLeader)))
     }
 
+    /// Ends a job with [`ReadUntil::Count`].
     fn check_count(&self, now: Instant, count: u64, timeout: Duration) -> ControlFlow<JobOutcome> {
         let has_count = self.selected >= count;
         let limit = if self.has_reached_end { timeout } else { timeout.max(FIRST_READ_TIMEOUT) };

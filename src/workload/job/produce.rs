@@ -156,6 +156,7 @@ impl<S: RecordSource> ProduceJob<S> {
             ))),
             None => JobProducer::Plain(Box::new(Producer::new(options.producer.clone()))),
         };
+
         ProduceJob {
             source,
             options,
@@ -335,6 +336,7 @@ impl<S: RecordSource> ProduceJob<S> {
         reports
     }
 
+    /// Adds the result of a batch to the progress, and remembers the first failure.
     fn count(&mut self, report: &BatchDeliveryReport) {
         let records = report.records.len() as u64;
         let partition = report.partition.as_ref().map(|partition| partition.partition);
@@ -376,6 +378,8 @@ impl<S: RecordSource> ProduceJob<S> {
         }
     }
 
+    /// Sets the outcome once the job takes no more records and has stopped waiting for results, or
+    /// at its timeout.
     fn end_if_done(&mut self, now: Instant) {
         let is_drained =
             !self.is_waiting_for_results() || self.drain_until.is_some_and(|until| now >= until);
@@ -435,6 +439,7 @@ impl<S: RecordSource> Client for ProduceJob<S> {
                 }
             }
         }
+
         self.client().on_result(now_ms, call, result);
     }
 }

@@ -113,7 +113,10 @@ impl<S: RecordSource> ProduceJob<S> {
             None => (&[][..], &JobFailure::Interrupted),
         };
 
-        let is_unanswered = matches!(failure, JobFailure::Delivery(failed) if failed.error == DeliveryError::TimedOut(None));
+        let is_unanswered = match failure {
+            JobFailure::Delivery(failed) => failed.error == DeliveryError::TimedOut(None),
+            _ => false,
+        };
         let cause = match failure {
             JobFailure::TimedOut(timeout) => {
                 let detail = in_parentheses(last_error.or(self.last_error().map(ErrorCode::name)));
@@ -124,6 +127,7 @@ impl<S: RecordSource> ProduceJob<S> {
             }
             _ => format!("{topic}: {}", failure.to_text()),
         };
+
         // The error explains everything if all records have got it.
         if progress.written == 0 && !is_unanswered && *failure != JobFailure::Interrupted {
             return failure.to_reply(cause, None);
@@ -174,6 +178,7 @@ impl<K: RecordSink> ConsumeJob<K> {
             JobFailure::Consumer(error) if error.resource.as_deref() == Some(topic) => text,
             _ => format!("{topic}: {text}"),
         };
+
         let (has_progress, detail) = match failure {
             JobFailure::NoLeader => (true, last_error),
             JobFailure::Interrupted | JobFailure::TimedOut(_) => (true, None),

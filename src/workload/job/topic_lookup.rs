@@ -46,7 +46,8 @@ impl TopicLookup {
     /// Requests the metadata, if that is due.
     pub(super) fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = ClientStateMachineOutput::default();
-        if self.request_at_ms.take_if(|at_ms| now_ms >= *at_ms).is_some() {
+        if self.request_at_ms.is_some_and(|at_ms| now_ms >= at_ms) {
+            self.request_at_ms = None;
             self.last_call -= 1;
             output.requests.push(OutgoingClientRequest {
                 id: self.last_call,

@@ -197,6 +197,8 @@ impl TopicScanClient {
         )
     }
 
+    /// A fetch of each partition from its offset. With `has_backlog` the broker answers at once,
+    /// unless it reads tiered storage.
     fn fetch_request(
         &self,
         fetches: &[(&PartitionScan, i64, ScanIsolation)],
@@ -236,6 +238,7 @@ impl TopicScanClient {
         Request::Fetch(request)
     }
 
+    /// Takes over the leaders and partitions of the topic, or its error.
     fn on_metadata(&mut self, response: &Response) {
         let partitions = self.scan.partitions.values();
         let leaders = Vec::from_iter(partitions.map(|one| self.metadata.leader(&one.name)));
@@ -320,6 +323,7 @@ impl TopicScanClient {
         }
     }
 
+    /// Gives each partition its part of a fetch response, and sets when the broker is asked again.
     fn on_records(
         &mut self,
         now_ms: u64,
@@ -349,6 +353,7 @@ impl TopicScanClient {
 }
 
 impl Client for TopicScanClient {
+    /// Sends a request to each leader that has none in flight, and renews the metadata when due.
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let addresses = std::mem::take(&mut self.addresses);
         let mut output =
@@ -389,7 +394,8 @@ impl Client for TopicScanClient {
             if let InFlight::Partitions(broker, _) = purpose {
                 self.not_before_ms.insert(broker, now_ms + RETRY_BACKOFF_MS);
             }
-            return self.refresh_metadata_soon(now_ms);
+            self.refresh_metadata_soon(now_ms);
+            return;
         };
 
         match (purpose, &*response) {

@@ -90,6 +90,8 @@ impl TopicScan {
     /// Returns the next items, at most `limit`. There are fewer if a partition has to be fetched
     /// first.
     pub fn take(&mut self, limit: usize) -> Vec<ScanItem> {
+        // The heap returns the oldest item first, or backwards the newest. The number of the
+        // partition decides between equal times.
         let sign = if self.request.direction == TailDirection::Forward { 1 } else { -1 };
         let rank = |timestamp_ms: i64, number: i32| {
             Reverse((timestamp_ms.saturating_mul(sign), i64::from(number) * sign, number))
@@ -133,7 +135,7 @@ impl TopicScan {
                 .collect(),
             topic: self.topic,
             problem: self.problem().unwrap_or_default(),
-            left: left.filter(|_| is_known),
+            left: if is_known { left } else { None },
             ..TailUpdate::default()
         }
     }

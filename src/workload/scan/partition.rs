@@ -133,7 +133,8 @@ impl PartitionScan {
         self.high_watermark = Some(log.end);
         self.position = Some(position);
 
-        if !std::mem::replace(&mut self.has_begun, true) {
+        if !self.has_begun {
+            self.has_begun = true;
             self.unreported_start = Some(position);
         }
     }
@@ -150,8 +151,9 @@ impl PartitionScan {
         let Some(log_start) = self.log_start else {
             return Some(ScanRequest::ListOffsets(EARLIEST_TIMESTAMP));
         };
-        let Some(end) = self.high_watermark.filter(|_| !self.is_end_stale) else {
-            return Some(ScanRequest::ListOffsets(LATEST_TIMESTAMP));
+        let end = match self.high_watermark {
+            Some(end) if !self.is_end_stale => end,
+            _ => return Some(ScanRequest::ListOffsets(LATEST_TIMESTAMP)),
         };
         let position = match (self.position, self.start) {
             (Some(position), _) => position,
@@ -212,6 +214,7 @@ impl PartitionScan {
             }
         }
 
+        // The scan gets its position once both ends of the log are known.
         let (None, Some(start), Some(end)) = (self.position, self.log_start, self.high_watermark)
         else {
             return;
@@ -259,6 +262,7 @@ impl PartitionScan {
         let (Some(position), Some(known_end)) = (self.position, self.high_watermark) else {
             return;
         };
+
         self.set_high_watermark(part.high_watermark);
         self.log_start = self.log_start.max(Some(part.log_start_offset));
         // A broker without transactions reports no last stable offset.
@@ -311,6 +315,7 @@ impl PartitionScan {
                 self.position = Some(end);
             }
             TailDirection::Backward if reached < position => {
+                // The response ends before the position, so the next fetch begins later.
                 self.span = reached - offset;
                 self.lowest_probe = reached;
             }
@@ -325,6 +330,7 @@ impl PartitionScan {
                     .extend(queued_batches(part, isolation, first..position).into_iter().rev());
                 self.position = Some(first.min(position));
 
+                // The first guess has reached the position, so the next one is half as large again.
                 if std::mem::take(&mut self.lowest_probe) == 0 {
                     self.span = self.span.saturating_add(self.span.div_euclid(2) + 1);
                 }
@@ -345,6 +351,7 @@ impl PartitionScan {
         self.items.pop_front().map(|(.., item)| item)
     }
 
+    /// Turns a batch into items, in the direction of the scan.
     fn decode(&mut self, queued: &QueuedBatch) {
         let header = &queued.batch.header;
         let records = records::decode(&queued.batch).unwrap_or_else(|error| {

@@ -163,12 +163,14 @@ pub(super) fn run_chaos(
         wait_for_recovery(host, heals, seed, &format!("`{last}`"))?;
     }
 
-    match last_refusal.filter(|_| injected.is_empty()) {
-        Some(reason) => {
-            Err(CommandError::Failed(format!("seed {seed}: no fault could be injected: {reason}")))
-        }
-        None => Ok(build_report(seed, total, &injected)),
+    if injected.is_empty()
+        && let Some(reason) = last_refusal
+    {
+        return Err(CommandError::Failed(format!(
+            "seed {seed}: no fault could be injected: {reason}"
+        )));
     }
+    Ok(build_report(seed, total, &injected))
 }
 
 /// Executes the line that ends a fault. `undo FAULT` is a special case, because [`execute`] does

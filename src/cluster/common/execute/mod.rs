@@ -292,6 +292,8 @@ fn execute(host: &mut impl ClusterCommandHost, command: &Command) -> Reply {
     try_execute(host, command).unwrap_or_else(Reply::from)
 }
 
+/// Passes a command to the code that executes it: the host's own, an edit of the faults, a function
+/// of this module, or admin requests.
 #[deny(clippy::wildcard_enum_match_arm)]
 fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> CommandResult {
     if let Some(reply) = host.execute_host_command(command) {
@@ -313,6 +315,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         | Command::Start { who }
         | Command::Restart { who } => lifecycle::execute_lifecycle(host, command, who),
         Command::Broker(command) => lifecycle::execute_broker_command(host, command),
+
         Command::ClientFault(ClientFaultCommand::Disconnect { client, broker }) => {
             client_faults::disconnect(
                 host,
@@ -329,12 +332,14 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         Command::ClientFault(ClientFaultCommand::Requests { client }) => {
             Ok(client_faults::list_requests(host, client))
         }
+
         Command::Disk(DiskFaultCommand::Corrupt { who, partition, offset }) => {
             faults::execute_corrupt(host, who, partition.as_ref(), *offset)
         }
         Command::Cert(CertCommand::Rotate) => faults::execute_cert_rotation(host),
         Command::Chaos { seed, lasts } => chaos::run_chaos(host, *seed, *lasts),
         Command::Heal => faults::execute_heal(host),
+
         Command::Demo => Ok(demo::execute_demo(host)),
         Command::Produce(command) => {
             let reply = execute_produce(host, command);
@@ -346,6 +351,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
             let reply = commands::execute_consume(&mut *host.workload_clients(), command);
             faults::remove_faults_of_ended_consumers(host).map(|()| reply)
         }
+
         Command::Wait { predicate, within } => Ok(execute_wait(host, predicate, *within)),
         Command::Expect { predicate } => {
             Ok(host.evaluate(predicate).with_expectation(predicate).into())
@@ -451,11 +457,10 @@ fn reject_consumer_in_share_group(
 ) -> Result<(), CommandError> {
     let ConsumeCommand::Join(join) = command else { return Ok(()) };
     let membership = &join.consume.membership;
-    let Some(group) =
-        membership.group.as_ref().filter(|_| membership.protocol != GroupProtocolArg::Share)
-    else {
+    let Some(group) = &membership.group else { return Ok(()) };
+    if membership.protocol == GroupProtocolArg::Share {
         return Ok(());
-    };
+    }
 
     let scope = ClusterReportScope {
         partitions: ReportItemSelection::None,

@@ -188,6 +188,8 @@ impl PipelineRecordSampler<'_> {
                 }
                 Err(reason) => format!("{topic} cannot be read: {reason}."),
             };
+
+            // A sample can read a topic several times.
             if !self.notes.contains(&note) {
                 self.notes.push(note);
             }
@@ -210,10 +212,12 @@ impl PipelineRecordSampler<'_> {
             let topics = std::slice::from_ref(topic);
             let newest = self.read_records(topics, TailStart::Last(NEWEST_RECORDS)).records;
             let newest_ms = newest.iter().map(|record| record.timestamp).max();
-            let Some(until_ms) = newest_ms.filter(|_| self.lag_ms > 0).map(|ms| ms - self.lag_ms)
-            else {
-                all.extend(newest);
-                continue;
+            let until_ms = match newest_ms {
+                Some(newest_ms) if self.lag_ms > 0 => newest_ms - self.lag_ms,
+                _ => {
+                    all.extend(newest);
+                    continue;
+                }
             };
 
             // The application has not read the newest records yet, only those that are older than

@@ -26,10 +26,7 @@ pub fn execute_undoable(host: &mut impl ClusterCommandHost, command: &Command) -
             }
         }
         (Command::Undo { fault }, _) => undo_fault(host, command, fault),
-        (_, Some(edits)) => execute_edits(host, command, &edits).map(|change| {
-            host.with_undo_stack(|stack| stack.record_edits(command, &edits, change));
-            edit_reply(host, command, &edits)
-        }),
+        (_, Some(edits)) => execute_undoable_edits(host, command, &edits),
         (_, None) => {
             let reply = execute(host, command);
             if reply.is_success() {
@@ -38,7 +35,19 @@ pub fn execute_undoable(host: &mut impl ClusterCommandHost, command: &Command) -
             Ok(reply)
         }
     };
+
     ExecutedCommand { reply: result.unwrap_or_else(Reply::from), opposite: None }
+}
+
+/// Executes a command that edits faults, and records its change for `undo`.
+fn execute_undoable_edits(
+    host: &mut impl ClusterCommandHost,
+    command: &Command,
+    edits: &[FaultEdit],
+) -> CommandResult {
+    let change = execute_edits(host, command, edits)?;
+    host.with_undo_stack(|stack| stack.record_edits(command, edits, change));
+    Ok(edit_reply(host, command, edits))
 }
 
 /// Reverts the newest command that still has something to revert. With `is_for_fault` it passes

@@ -24,6 +24,7 @@ pub(super) fn execute_xray(
             "the partition is missing: write xray orders-0".to_owned(),
         ));
     };
+
     let name = PartitionName::new(&partition.topic, partition.partition);
     let request =
         PartitionDetailRequest { partition: name, from: offset.unwrap_or(0).max(0), to: i64::MAX };
@@ -86,6 +87,7 @@ fn describe_partition(detail: &PartitionDetailView) -> String {
     )
 }
 
+/// The paragraph about one replica: its state, its leader epochs, and a table of its batches.
 fn describe_replica(partition: &PartitionName, replica: &ReplicaLogView) -> String {
     let heading = format!("broker {} · {}", replica.broker, state_name(replica.role));
     // The offsets of its last report may be those of a disk that was replaced.
@@ -126,6 +128,7 @@ fn describe_replica(partition: &PartitionName, replica: &ReplicaLogView) -> Stri
     } else {
         format_table(&heading, &rows)
     });
+
     lines.extend(
         next_offset(replica)
             .map(|offset| format!("`xray {partition} --offset {offset}` shows the next batches")),
