@@ -394,6 +394,7 @@ impl AccessExplanation<'_> {
             let reason = decision_reason(other, resource);
             json!({ "host": host, "allowed": other.is_allowed(), "reason": reason })
         });
+
         let (acl, by) = match decision {
             AclDecision::Allowed(acl) | AclDecision::Denied(acl) => {
                 (json!(AclJson::from(acl)), "acl")
@@ -402,6 +403,7 @@ impl AccessExplanation<'_> {
             AclDecision::NoAclFound { .. } => (Value::Null, ALLOW_EVERYONE),
             AclDecision::NoMatchingAllow => (Value::Null, "no acl"),
         };
+
         json!({
             "allowed": decision.is_allowed(),
             "principal": principal,

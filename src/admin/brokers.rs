@@ -140,6 +140,8 @@ impl BrokerDescription {
             .leads
             .iter()
             .map(|(topic, numbers)| json!({"topic": topic, "partitions": numbers}));
+
+        // A part that the broker has not returned is replaced by a field with the error.
         let (log_dirs_field, log_dirs) = match &self.log_dirs {
             Ok(dirs) => ("log_dirs", dirs.iter().map(LogDir::to_json).collect()),
             Err(reason) => ("log_dirs_error", json!(reason)),
@@ -148,6 +150,7 @@ impl BrokerDescription {
             Ok(settings) => ("settings", settings.to_json()),
             Err(reason) => ("settings_error", json!(reason)),
         };
+
         json!({
             "broker": self.id,
             "address": self.address,

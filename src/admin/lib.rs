@@ -7,6 +7,7 @@
 //! retried until the timeout.
 //!
 //! Requests return a type, such as [`TopicDescription`], and `Reply::from` renders it last.
+//! [`queries`] returns those types to other code, and [`reassignment`] moves partitions.
 //!
 //! Not here: connections, API versions and clocks. An implementation of [`Transport`] has them.
 #![forbid(unsafe_code)]
@@ -171,6 +172,7 @@ fn run_other_command(command: &Command, transport: &mut dyn Transport) -> Option
         Command::Reassign(ReassignCommand::List) => {
             with_retries(transport, reassignment::list_ongoing_reassignments).map(Reply::from)
         }
+
         Command::Elect(ElectCommand::Align) => {
             return Some(Reply::unavailable(
                 "timers can be set only in a simulated cluster: `kafkarium up --sim` starts one",
@@ -188,12 +190,14 @@ fn run_other_command(command: &Command, transport: &mut dyn Transport) -> Option
             })
             .map(Reply::from)
         }
+
         Command::Broker(BrokerCommand::Describe { id }) => {
             with_retries(transport, |transport| brokers::describe(*id, transport)).map(Reply::from)
         }
         Command::Quorum(QuorumCommand::Describe) => {
             with_retries(transport, quorum::describe).map(Reply::from)
         }
+
         Command::Group(command) => return Some(groups::run(command, transport)),
         Command::Transaction(command) => return Some(transactions::run(command, transport)),
         Command::Acl(command) => return Some(acls::run(command, transport)),
@@ -234,6 +238,7 @@ pub fn find_topic_differences(
     with_retries(transport, |transport| topics::find_differences(create, transport))
 }
 
+/// Runs a `topic` command that moves no replicas.
 fn run_topic_command(
     command: &TopicCommand,
     transport: &mut dyn Transport,
@@ -246,6 +251,7 @@ fn run_topic_command(
         TopicCommand::Describe { name } => {
             with_retries(transport, |transport| topics::describe(name, transport)).map(Reply::from)
         }
+
         TopicCommand::Create { name, partitions, replicas, assignment, config, if_not_exists } => {
             let created = with_retries(transport, |transport| {
                 topics::create(name, *partitions, *replicas, assignment.as_ref(), config, transport)
@@ -264,10 +270,12 @@ fn run_topic_command(
                 }
             };
         }
+
         TopicCommand::Alter { name, partitions, config } => {
             topics::alter(name, *partitions, config, transport).map(Reply::from)
         }
         TopicCommand::Replicate { .. } => Err(AdminError::new("replicas are moved, not set")),
+
         TopicCommand::Delete { names, if_exists } => {
             deletion::delete_all(deletion::Kind::Topic, names, *if_exists, transport)
                 .map(Reply::from)

@@ -33,6 +33,7 @@ impl TopicDifference {
             let entity = ConfigResourceArg::Topic(topic.to_owned());
             Command::Config(ConfigCommand::Alter { entity, set, delete })
         };
+
         match self {
             TopicDifference::Partitions { found, wanted } if wanted < found => {
                 format!(

@@ -316,6 +316,8 @@ pub(super) fn find_differences(
     Ok(differences)
 }
 
+/// Creates a topic, and waits until each of its partitions has a leader. Without `partitions` or
+/// `replicas`, the brokers use their default.
 pub(super) fn create(
     name: &str,
     partitions: Option<i32>,
@@ -337,18 +339,21 @@ pub(super) fn create(
             .with_name(str_bytes(&setting.key))
             .with_value(Some(str_bytes(&setting.value)))
     });
+
     let topic = CreatableTopic::default()
         .with_name(to_topic_name(name))
         .with_num_partitions(partitions.unwrap_or(-1))
         .with_replication_factor(replicas.unwrap_or(-1))
         .with_assignments(manual.collect())
         .with_configs(config.collect());
+
     let request =
         CreateTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
     let response = send_request!(transport, DestinationBroker::Any, CreateTopics, request)?;
     for topic in &response.topics {
         check_error(name, topic.error_code, topic.error_message.as_ref())?;
     }
+
     let has_leaders = |topic: &MetadataResponseTopic| {
         topic.partitions.iter().all(|partition| partition.leader_id.0 >= 0)
     };
@@ -364,6 +369,7 @@ pub(super) fn create(
             }
         }
     };
+
     Ok(CreatedTopic { topic: to_listed(&topic), min_isr: created_min_isr(&response) })
 }
 

@@ -3,11 +3,14 @@
 //! Invariants: results go to standard output, messages to standard error. Each command of the
 //! language is a subcommand, of the program and of `ctl`.
 //!
-//! The commands are in one folder for each heading of `--help`, and `manual` has those of “This
-//! program”. `remote`, `hosting` and `common` have what they share. A folder imports only those
-//! that follow it in this list (tested): `manual`, `inspect`, `run`, `learn`, `records`, `operate`,
-//! `hosting`, `remote`, `syntax`, `common`. `open`, `--init` and `man` also use the parser in this
-//! file.
+//! The commands are in one folder for each heading of `--help`. `manual` has those of “This
+//! program”: it writes the manual pages, the generated parts of `docs/`, and the completions of
+//! shells. The commands share `hosting` to start a cluster, `remote` to reach any cluster, `syntax`
+//! for the help and the tips in errors, and `common`.
+//!
+//! A folder imports only those that follow it in this list (tested): `manual`, `inspect`, `run`,
+//! `learn`, `records`, `operate`, `hosting`, `remote`, `syntax`, `common`. `open`, `--init` and
+//! `man` also use the parser in this file.
 
 mod common;
 pub mod exit;

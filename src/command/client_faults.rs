@@ -170,6 +170,7 @@ impl ClientFaultCommand {
         let unless_all = |line: CommandLine, pattern: &str| {
             if pattern == "*" { line } else { line.arg(pattern) }
         };
+
         match self {
             ClientFaultCommand::Fail(args) => CommandLine::new("fail")
                 .arg(args.api.name())

@@ -96,7 +96,10 @@ fn line_candidates(
     // Descend to the subcommand that the line names so far.
     while let [word, rest @ ..] = arguments {
         match verb.find_subcommand(word) {
-            Some(next) => (verb, arguments) = (next, rest),
+            Some(next) => {
+                verb = next;
+                arguments = rest;
+            }
             None => break,
         }
     }
@@ -321,6 +324,7 @@ fn condition_candidates(
     names: &dyn CommandCompletionSource,
 ) -> Vec<CompletionCandidate> {
     let words = |words: &[&str]| words.iter().map(|word| plain_candidate(word)).collect::<Vec<_>>();
+
     match typed_words {
         [] => words(&SUBJECTS),
         [
@@ -329,21 +333,26 @@ fn condition_candidates(
         ] => names.partition_candidates(typed),
         ["state" | "committed"] => names.group_candidates(typed),
         [count] if is_group_metric(count) => names.group_candidates(typed),
+
         ["reads" | "writes"] => names.topic_candidates(typed),
         ["reads" | "writes", _] => words(&["=", "!="]),
         ["reads" | "writes", _, _] => names.group_candidates(typed),
+
         ["requests"] => Vec::new(),
         ["requests", _] => injectable_apis().map(|api| plain_candidate(api.name())).collect(),
         ["requests", _, _] => words(&COMPARISONS),
+
         ["committed", _] => names.partition_candidates(typed),
         ["state", _] => words(&["=", "!="]),
         ["state", _, _] => words(&["stable", "rebalancing", "empty"]),
+
         ["leader" | "isr" | "elr" | "replicas", _] | ["controller"] => words(&["=", "!="]),
         ["leader" | "isr" | "elr" | "replicas", _, _] | ["controller", _] => {
             let mut values = names.broker_candidates();
             values.push(plain_candidate("none"));
             values
         }
+
         [count, _] if is_group_metric(count) => words(&COMPARISONS),
         [_]
         | ["committed", _, _]

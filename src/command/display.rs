@@ -148,6 +148,7 @@ fn spread_command_line(topics: &[String]) -> CommandLine {
     topics.iter().fold(CommandLine::new("spread"), |line, topic| line.arg(topic))
 }
 
+/// The words of a command, from which the parser builds the same command again.
 fn build_command_line(command: &Command) -> CommandLine {
     match command {
         Command::Stop { who } => CommandLine::new("stop").with_words(who),
@@ -161,6 +162,7 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Start { who } => CommandLine::new("start").with_words(who),
         Command::Restart { who } => CommandLine::new("restart").with_words(who),
         Command::Broker(command) => broker_command_line(command),
+
         Command::Pause => CommandLine::new("pause"),
         Command::Run { far } => CommandLine::new("run").with_words(far),
         Command::Step { count, back, message } => {
@@ -172,6 +174,7 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Branch => CommandLine::new("branch"),
         Command::Url { page } => CommandLine::new("url").arg(page),
         Command::Speed { speed } => CommandLine::new("speed").with_words(speed),
+
         Command::Link(command) => link_command_line(command),
         Command::Drop(command) => drop_command_line(command),
         Command::ClientFault(command) => command.to_line(),
@@ -195,6 +198,7 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Undo { fault } => {
             fault.iter().fold(CommandLine::new("undo"), |line, word| line.arg(word))
         }
+
         Command::Topic(command) => topic_command_line(command),
         Command::Config(command) => config_command_line(command),
         Command::Reassign(command) => reassign_command_line(command),
@@ -211,6 +215,7 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Acl(command) => command.to_line(),
         Command::Quota(command) => command.to_line(),
         Command::Quorum(QuorumCommand::Describe) => CommandLine::new("quorum describe"),
+
         Command::Produce(ProduceOrStopCommand::Stop { name }) => {
             with_optional_arg(CommandLine::new("produce stop"), name.as_deref())
         }
@@ -225,6 +230,7 @@ fn build_command_line(command: &Command) -> CommandLine {
         }
         Command::Produce(ProduceOrStopCommand::Records(records)) => produce_command_line(records),
         Command::Consume(command) => command.to_line(),
+
         Command::Wait { predicate, within } => CommandLine::new("wait")
             .with_words(predicate)
             .flag("--within", format_duration_arg(*within)),

@@ -5,6 +5,11 @@
 //! documentation ([`command_docs`]): `?`, `--help`, the manual pages and the console's `:` prompt
 //! print the same texts.
 //!
+//! `habits.rs` translates the forms of other tools. `placement/` plans moves of replicas, and
+//! `record_filter/` parses and applies conditions on records. `time.rs` parses every time that
+//! people type, `positions.rs` tells an offset from a timestamp, and `limits.rs` has the largest
+//! value of each quantity.
+//!
 //! Invariants: a [`Command`] written with `Display` parses to the same command; each command has a
 //! summary, an effect and an example that parses (tested); the error for an unknown command names
 //! the most similar one.

@@ -127,6 +127,8 @@ fn from_clap_error(
                 Some(ContextValue::String(verb)) => verb.clone(),
                 _ => words[0].clone(),
             };
+
+            // The unknown word may follow known ones, as in `topic creat`.
             let noun: Vec<&str> =
                 words.iter().map(String::as_str).take_while(|word| *word != typed).collect();
             let verb = noun.iter().copied().chain([typed.as_str()]).collect::<Vec<_>>().join(" ");
@@ -137,6 +139,7 @@ fn from_clap_error(
             }
         }
         _ => {
+            // The first paragraph of clap's message is the reason.
             let text = error.render().to_string();
             let reason =
                 text.split("\n\n").next().unwrap_or(&text).trim().trim_start_matches("error: ");

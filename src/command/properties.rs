@@ -265,6 +265,7 @@ impl Command {
             | Command::Acl(_)
             | Command::Quota(_)
             | Command::User(UserLoginFaultCommand::Scram(_)) => CommandRoute::Requests,
+
             Command::Status(_)
             | Command::Pipelines { .. }
             | Command::Wait { .. }
@@ -273,6 +274,7 @@ impl Command {
                 BrokerCommand::List | BrokerCommand::Describe { .. } | BrokerCommand::Metrics,
             ) => CommandRoute::Observation,
             Command::Consume(_) if self.is_read_only() => CommandRoute::Observation,
+
             Command::Stop { .. }
             | Command::Kill { .. }
             | Command::Powerloss { .. }
@@ -430,8 +432,10 @@ impl Command {
             Command::Resume { who: brokers @ BrokerSelector::Ids(_) } => {
                 Some(Command::Suspend { who: brokers.clone() })
             }
+
             Command::Pause => Some(Command::Run { far: RunCommandDuration::Unlimited }),
             Command::Run { far: RunCommandDuration::Unlimited } => Some(Command::Pause),
+
             Command::Link(link) => match link {
                 LinkFaultCommand::Heal { .. } => None,
                 LinkFaultCommand::Hold { link } => {
@@ -460,6 +464,7 @@ impl Command {
                     skew,
                 })))
             }
+
             Command::Produce(ProduceOrStopCommand::Records(produce))
                 if produce.records.rate.is_some() =>
             {
@@ -480,6 +485,7 @@ impl Command {
             Command::Demo => {
                 Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some("demo".to_owned()) }))
             }
+
             Command::ClientFault(fault) => fault.undo_command().map(Command::ClientFault),
             Command::Cert(cert) => cert.undo_command().map(Command::Cert),
             Command::User(user) => user.undo_command().map(Command::User),
@@ -489,6 +495,7 @@ impl Command {
             Command::Break { api: Some(api), off } => {
                 Some(Command::Break { api: Some(*api), off: !off })
             }
+
             Command::Wipe { .. }
             | Command::Suspend { .. }
             | Command::Resume { .. }

@@ -125,17 +125,9 @@ impl Reply {
         match self {
             Reply::Done { text, warnings, .. } => {
                 let warnings = warnings.iter().map(|warning| format!("Warning: {warning}."));
-                let mut lines = text.lines().map(str::to_owned).chain(warnings);
-                let summary = lines.next().unwrap_or_default();
-                let rest: Vec<String> = lines.collect();
-                if rest.is_empty() {
-                    ConsoleCommandOutcome::Done { summary, output: Vec::new() }
-                } else {
-                    ConsoleCommandOutcome::Done {
-                        summary: String::new(),
-                        output: std::iter::once(summary).chain(rest).collect(),
-                    }
-                }
+                let mut output = Vec::from_iter(text.lines().map(str::to_owned).chain(warnings));
+                let summary = if output.len() == 1 { output.remove(0) } else { String::new() };
+                ConsoleCommandOutcome::Done { summary, output }
             }
             Reply::Failed { reason, partial: Some(partial), .. } if !partial.text.is_empty() => {
                 let output = partial.text.lines().map(str::to_owned).collect();

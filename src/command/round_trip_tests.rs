@@ -202,7 +202,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
             let size = value.is_none().then_some(size);
             // A transaction takes neither.
             let open_transaction =
-                (acks == Acks::All && rate.is_none()).then(|| name.clone()).flatten();
+                if acks == Acks::All && rate.is_none() { name.clone() } else { None };
             let tombstone = value.is_none() && size.is_none() && key.is_some();
             let topic = if topic == "stop" || topic == "help" { "halt".to_owned() } else { topic };
             Command::Produce(ProduceOrStopCommand::Records(ProduceRecordsCommandArgs {
@@ -536,13 +536,15 @@ fn any_command() -> impl Strategy<Value = Command> {
                     rack,
                     membership,
                 };
-                Command::Consume(match stays.filter(|_| consume.membership.group.is_some()) {
-                    Some((name, rate)) => ConsumeCommand::Join(Box::new(BackgroundConsumerSpec {
-                        consume,
-                        name,
-                        rate,
-                    })),
-                    None => ConsumeCommand::Records(consume),
+                Command::Consume(match stays {
+                    Some((name, rate)) if consume.membership.group.is_some() => {
+                        ConsumeCommand::Join(Box::new(BackgroundConsumerSpec {
+                            consume,
+                            name,
+                            rate,
+                        }))
+                    }
+                    _ => ConsumeCommand::Records(consume),
                 })
             }),
         proptest::option::of(any_name())

@@ -151,6 +151,7 @@ fn to_placement(
 ) -> CurrentPartitionPlacement {
     let partition = PartitionArg { topic: name.to_owned(), partition: part.partition_index };
     let leaves = leaving.get(&partition).map_or(&[][..], Vec::as_slice);
+
     let replica_ids = part
         .replica_nodes
         .into_iter()
@@ -162,6 +163,7 @@ fn to_placement(
         .map(from_wire_broker_id)
         .filter(|replica| !leaves.contains(replica));
     let leader = Some(from_wire_broker_id(part.leader_id)).filter(|leader| leader.0 >= 0);
+
     CurrentPartitionPlacement {
         replicas: replica_ids.collect(),
         in_sync: in_sync.collect(),

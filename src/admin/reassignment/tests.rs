@@ -141,9 +141,11 @@ impl FakeCluster {
                     resource.resource_name.to_string(),
                     config.name.to_string(),
                 );
-                match config.value.as_ref().filter(|_| config.config_operation == 0) {
-                    Some(value) => self.settings.insert(key, value.to_string()),
-                    None => self.settings.remove(&key),
+                match &config.value {
+                    Some(value) if config.config_operation == 0 => {
+                        self.settings.insert(key, value.to_string())
+                    }
+                    _ => self.settings.remove(&key),
                 };
             }
         }

@@ -129,7 +129,8 @@ fn peek(mut input: File, timeout: Duration) -> io::Result<StdinState> {
 /// Whether reading from the terminal would stop the process: `kafkarium up > log &`.
 pub(crate) fn is_in_background() -> bool {
     let stdin = io::stdin();
-    let foreground = stdin.is_terminal().then(|| rustix::termios::tcgetpgrp(&stdin).ok()).flatten();
+    let foreground =
+        if stdin.is_terminal() { rustix::termios::tcgetpgrp(&stdin).ok() } else { None };
     foreground.is_some_and(|group| group != rustix::process::getpgrp())
 }
 

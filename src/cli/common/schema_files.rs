@@ -113,6 +113,7 @@ impl SchemaFileArgs {
     /// If one cannot be used, or two are for the same records.
     pub(crate) fn load(&self) -> Result<Vec<TopicSchemaFile>, CliError> {
         let folders = self.schema_path.folders()?;
+
         let mut files = Vec::new();
         for (part, args) in
             [(KeyOrValue::Value, &self.schema_file), (KeyOrValue::Key, &self.key_schema_file)]
@@ -126,6 +127,7 @@ impl SchemaFileArgs {
                         part.name()
                     )));
                 }
+
                 let schema = LocalSchema::load(path, message.as_deref(), folders);
                 files.push(TopicSchemaFile::new(
                     topics.clone(),

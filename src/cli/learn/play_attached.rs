@@ -225,9 +225,9 @@ impl<'a> AttachedLessonCluster<'a> {
             }
             if printed_at.elapsed() >= PROGRESS_INTERVAL {
                 printed_at = Instant::now();
-                cluster.restart_progress().inspect(|progress| {
-                    output::print_notice(&format!("The restart waits: {progress}."))
-                });
+                if let Some(progress) = cluster.restart_progress() {
+                    output::print_notice(&format!("The restart waits: {progress}."));
+                }
             }
         };
 

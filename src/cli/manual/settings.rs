@@ -218,6 +218,7 @@ fn default_values(def: &ConfigDef) -> [String; 2] {
         } else {
             None
         };
+
         // A topic or a group that has no value takes the brokers'.
         let inherited = || {
             let (value, factor) = def.synonyms.iter().find_map(|synonym| {
@@ -228,6 +229,7 @@ fn default_values(def: &ConfigDef) -> [String; 2] {
                 _ => value,
             })
         };
+
         let value = own.or_else(inherited).or_else(|| def.default.map(str::to_owned));
         value.map_or_else(|| "not set".to_owned(), |value| format_value(def.name, &value))
     })

@@ -330,6 +330,7 @@ fn print_group_events(events: Vec<GroupMemberClientEvent>, consume: &ConsumeOpti
                 continue;
             }
         };
+
         if io::stderr().is_terminal() {
             output::print_notice(&sentence);
         }

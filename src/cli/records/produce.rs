@@ -130,6 +130,7 @@ impl ProduceFileOptions {
     fn validate(&self) -> CliResult {
         let is_text = self.format == ProduceInputFormat::Text;
         let is_csv = self.format == ProduceInputFormat::Csv;
+
         let unused = [
             (
                 "--key-separator",
@@ -149,6 +150,7 @@ impl ProduceFileOptions {
             ("--decimal-sign", self.decimal_sign.is_some() && !is_csv, "CSV: add --format csv"),
             ("--object", self.object && !is_csv, "CSV: add --format csv"),
         ];
+
         match unused.iter().find(|(_, is_unused, _)| *is_unused) {
             Some((option, _, of)) => Err(CliError::usage(format!("{option} is only for {of}"))),
             None => Ok(()),

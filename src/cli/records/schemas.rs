@@ -116,8 +116,10 @@ impl SchemasArgs {
         )
     }
 
+    /// Runs the subcommand on the schema registry, and prints its result.
     fn send_requests(&self) -> CliResult {
         let registry = self.registry.build_schema_cache_or_default(&self.cluster)?;
+
         match &self.command {
             SchemasCommand::List => {
                 let subjects = registry.list_subjects().map_err(CliError::failed)?;
@@ -141,12 +143,14 @@ impl SchemasArgs {
                     read_schema(file, *kind, references, schema_path.folders()?, &registry)?;
                 let versions =
                     registry.register_files(subject, &files).map_err(CliError::failed)?;
+
                 for import in &files.removed_imports {
                     output::print_notice(&format!(
                         "The import {import} is not found, so the schema has no custom options: \
                          --proto-path names its folder."
                     ));
                 }
+
                 let (version, imports) = versions.split_last().expect("the schema itself is one");
                 imports.iter().for_each(|import| output::print_notice(&describe_version(import)));
                 self.print(version, &describe_version(version))

@@ -149,7 +149,10 @@ impl UpArgs {
         let is_ready = unready.is_none();
         let must_announce = ready.is_some() || hosted.needs_initialization;
         if must_announce && is_ready {
-            warnings.extend(hosted.initialize(&shutdown)?.into_iter().inspect(print_warning));
+            for warning in hosted.initialize(&shutdown)? {
+                print_warning(&warning);
+                warnings.push(warning);
+            }
             if let Some(ready) = &ready {
                 ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint())?;
             }
@@ -160,7 +163,10 @@ impl UpArgs {
         // A project has topics of its own to show.
         let has_demo = !self.empty && !has_commands;
         if has_demo && is_ready {
-            warnings.extend(cluster.start_demo_load().inspect(print_warning));
+            if let Some(warning) = cluster.start_demo_load() {
+                print_warning(&warning);
+                warnings.push(warning);
+            }
         }
 
         let start_message = start_message(hosted.export_line.as_deref(), &warnings);

@@ -370,16 +370,19 @@ impl<'a> ReplicaBalancer<'a> {
         to: BrokerId,
     ) -> bool {
         let members = &self.topic_partitions[topic];
+
         match target {
             ReplicasOrLeaders::Replicas => {
+                // A replica may join another one in a rack only if it shares its rack already.
                 let may_go = |index: &&usize| {
                     let replicas = &self.assignments[**index];
-                    let crowds = || self.is_rack_taken(**index, to, Some(from));
-                    let is_crowded = || self.is_rack_taken(**index, from, Some(from));
+                    let would_share_rack = || self.is_rack_taken(**index, to, Some(from));
+                    let shares_rack = || self.is_rack_taken(**index, from, Some(from));
                     replicas.contains(&from)
                         && !replicas.contains(&to)
-                        && (!crowds() || is_crowded())
+                        && (!would_share_rack() || shares_rack())
                 };
+
                 let found = members
                     .iter()
                     .filter(may_go)
@@ -393,6 +396,7 @@ impl<'a> ReplicaBalancer<'a> {
                     let replicas = &mut self.assignments[index];
                     self.leaders.remove(topic, replicas[0]);
                     self.leaders.add(topic, leader);
+
                     let at = replicas
                         .iter()
                         .position(|broker| *broker == leader)

@@ -77,6 +77,7 @@ impl ReassignmentGoal<'_> {
         let ids_of = |to: &[BrokerSelector]| {
             Some(to.iter().map(BrokerSelector::ids).collect::<Option<Vec<_>>>()?.concat())
         };
+
         let goal = match command {
             Command::Spread { topics, .. } => ReassignmentGoal::Spread { topics, over: None },
             Command::Drain { who: BrokerSelector::Ids(brokers), leaders, .. } => {

@@ -156,6 +156,7 @@ impl ReassignmentPlan {
         let all = self.moves.len();
         let partitions = format_counted_noun(all, "partition");
         let verb = if all == 1 { "moves" } else { "move" };
+
         match (self.new_replica_count(), self.bytes_to_copy()) {
             (0, _) => format!(
                 "{partitions} {verb} without copying data: only leaders or surplus replicas \

@@ -665,8 +665,11 @@ impl ClusterPredicate {
                     format_optional_id,
                 )
             }
+
             ClusterPredicate::ReplicaList { list, partition, negated, brokers } => {
                 let observed = source.replica_list(*list, partition);
+
+                // Only the order of the replicas has a meaning: the first is the preferred leader.
                 let same = |observed: &Vec<BrokerId>| match list {
                     ReplicaListKind::Replicas => observed == brokers,
                     ReplicaListKind::Isr | ReplicaListKind::Elr => {
@@ -692,6 +695,7 @@ impl ClusterPredicate {
                     ToString::to_string,
                 )
             }
+
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
                 let observed = match metric {
                     GroupMetric::Lag => match source.group_metrics(group) {
@@ -733,6 +737,7 @@ impl ClusterPredicate {
                     ToString::to_string,
                 )
             }
+
             ClusterPredicate::Applications { access, topic, negated, names } => {
                 let observed = source.applications_using_topic(*access, topic);
                 let same = |observed: &Vec<String>| {
@@ -747,6 +752,7 @@ impl ClusterPredicate {
                     |names| format_names(names),
                 )
             }
+
             ClusterPredicate::WithSelector { inner, selector } => {
                 inner.evaluate_with(selector, source)
             }

@@ -195,6 +195,7 @@ fn unknown_subject_error(subject: &str) -> String {
 impl fmt::Display for ClusterPredicate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = |negated: &bool| if *negated { "!=" } else { "=" };
+
         match self {
             ClusterPredicate::Leader { partition, negated, broker } => {
                 write!(f, "leader {partition} {} {}", sign(negated), format_optional_id(broker))
@@ -213,6 +214,7 @@ impl fmt::Display for ClusterPredicate {
                     format_broker_suffix(*on)
                 )
             }
+
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
                 write!(f, "{} {group} {comparison} {value}", metric.name())
             }
@@ -222,6 +224,7 @@ impl fmt::Display for ClusterPredicate {
             ClusterPredicate::Committed { group, partition, comparison, value } => {
                 write!(f, "committed {group} {partition} {comparison} {value}")
             }
+
             ClusterPredicate::Applications { access, topic, negated, names } => {
                 write!(f, "{} {topic} {} {}", access.name(), sign(negated), format_names(names))
             }

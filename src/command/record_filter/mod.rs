@@ -208,6 +208,8 @@ impl RecordFilterClause {
         }
     }
 
+    /// Compares a field with the operand: as numbers if both are numbers, and otherwise as texts. A
+    /// missing field never matches.
     fn matches_value(&self, found: &FilterFieldValue) -> bool {
         use FilterOperator::{Contains, ContainsNot, Equal, NotEqual};
         match (found, &self.operand, self.operator) {
@@ -215,6 +217,7 @@ impl RecordFilterClause {
             (FilterFieldValue::Null, FilterOperand::Null, operator) => operator == Equal,
             (_, FilterOperand::Null, operator) => operator == NotEqual,
             (FilterFieldValue::Null, _, operator) => operator == NotEqual,
+
             (found, operand, operator @ (Contains | ContainsNot)) => {
                 contains_text(&found.to_text(), &operand.to_text()) == (operator == Contains)
             }
@@ -288,7 +291,8 @@ fn contains_text(text: &str, wanted: &str) -> bool {
             _ => false,
         }
     }
-    let parsed = || text.contains('\\').then(|| serde_json::from_str::<Value>(text).ok()).flatten();
+    let parsed =
+        || if text.contains('\\') { serde_json::from_str::<Value>(text).ok() } else { None };
     text.contains(wanted)
         || parsed()
             .is_some_and(|json| json_contains(&json, wanted) || json.to_string().contains(wanted))
@@ -329,6 +333,8 @@ fn raw_json_at_path<'j>(json: &'j RawValue, path: &[JsonPathStep]) -> Option<&'j
         }
         [JsonPathStep::Field(first), ..] => {
             let fields: HashMap<String, &RawValue> = serde_json::from_str(json.get()).ok()?;
+
+            // For the path a.b.c, this tries the names a, a.b and a.b.c in turn.
             let mut name = first.clone();
             for position in 1.. {
                 if let Some(found) =

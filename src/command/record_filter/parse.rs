@@ -227,9 +227,11 @@ fn parse_clause<'t>(
     }
 }
 
+/// Parses the part of a record that a condition names, such as `value.total`.
 fn parse_field(name: &str) -> Result<RecordFilterField, String> {
     let end = name.find(['.', '[']).unwrap_or(name.len());
     let (root, path) = name.split_at(end);
+
     match (root, path) {
         ("key", path) => Ok(RecordFilterField::Key(parse_json_path(path)?)),
         ("value", path) => Ok(RecordFilterField::Value(parse_json_path(path)?)),
@@ -242,6 +244,7 @@ fn parse_field(name: &str) -> Result<RecordFilterField, String> {
         ("partition", "") => Ok(RecordFilterField::Partition),
         ("offset", "") => Ok(RecordFilterField::Offset),
         ("time", "") => Ok(RecordFilterField::Time),
+
         ("timestamp", "") => Err("the timestamp is called `time` in a condition".to_owned()),
         _ if name.starts_with('(') => {
             Err("a condition has no parentheses: `and` binds more tightly than `or`".to_owned())

@@ -70,6 +70,8 @@ struct CursorContext<'a> {
 }
 
 impl<'a> CursorContext<'a> {
+    /// Follows the words before the cursor through the grammar: subcommands, options with their
+    /// values, and positional arguments.
     fn after(grammar: &'a Command, words: &'a [String]) -> CursorContext<'a> {
         let mut context = CursorContext {
             top: "",
@@ -78,6 +80,7 @@ impl<'a> CursorContext<'a> {
             open_option: None,
             connection: Vec::new(),
         };
+
         for word in words {
             if let Some(option) = context.open_option.take() {
                 context.note_option(option, word);

@@ -39,26 +39,20 @@ impl TopicCopyLock {
         plan: &CrossClusterCopyPlan,
         to: &ConnectionArgs,
     ) -> Result<TopicCopyLock, CliError> {
-        let topic_lock = GroupBackedTopicLock::acquire(
-            to.connection_config()?,
-            &plan.group_id,
-            &plan.target_partitions(),
-        )
-        .map_err(|error| {
-            CliError::failed(match error {
-                TopicLockAcquireError::HeldByOthers => {
-                    let topics: Vec<&str> =
-                        plan.topics.iter().map(|topic| topic.to.as_str()).collect();
-                    format!(
-                        "another process runs the same copy on {}: run this command again after \
-                         it has ended",
-                        topics.join(", ")
-                    )
-                }
-                TopicLockAcquireError::Other(reason) => reason,
-            })
-        })?;
-        TopicCopyLock::fence_previous_copy(topic_lock, plan, to)
+        let config = to.connection_config()?;
+
+        match GroupBackedTopicLock::acquire(config, &plan.group_id, &plan.target_partitions()) {
+            Ok(topic_lock) => TopicCopyLock::fence_previous_copy(topic_lock, plan, to),
+            Err(TopicLockAcquireError::HeldByOthers) => {
+                let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
+                Err(CliError::failed(format!(
+                    "another process runs the same copy on {}: run this command again after it \
+                     has ended",
+                    topics.join(", ")
+                )))
+            }
+            Err(TopicLockAcquireError::Other(reason)) => Err(CliError::failed(reason)),
+        }
     }
 
     fn fence_previous_copy(

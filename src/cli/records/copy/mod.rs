@@ -434,9 +434,8 @@ impl CopyArgs {
         if self.changes.needs_restart() {
             return Ok(());
         }
-        self.print_table(
-            ["TOPIC", "COPY", "PARTITIONS", "RECORDS"],
-            plan.topics.iter().map(|topic| {
+
+        let rows = plan.topics.iter().map(|topic| {
             let own = copies.iter().filter(|(from, _)| from.topic == topic.from);
             let copied: u64 = own.map(|(_, copy)| copy.progress.copied).sum();
             let row = [
@@ -446,11 +445,12 @@ impl CopyArgs {
                 copied.to_string(),
             ];
             let data = json!({
-                "topic": topic.from, "copy": topic.to, "partitions": topic.partition_count, "records": copied,
+                "topic": topic.from, "copy": topic.to,
+                "partitions": topic.partition_count, "records": copied,
             });
             (row, data)
-        }).collect(),
-        )
+        });
+        self.print_table(["TOPIC", "COPY", "PARTITIONS", "RECORDS"], rows.collect())
     }
 
     /// Commits the position of each group in the copy.
@@ -509,6 +509,7 @@ fn sum_next_offsets(copier: &TopicCopier) -> i64 {
 /// Creates the missing topics in the target.
 fn create_missing_topics(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> CliResult {
     changes::add_target_partitions(plan, to)?;
+
     for topic in plan.topics.iter().filter(|topic| !topic.exists) {
         let partitions = i32::try_from(topic.partition_count).unwrap_or(i32::MAX);
         let replicas = i16::try_from(topic.replication_factor).unwrap_or(i16::MAX);
@@ -520,6 +521,7 @@ fn create_missing_topics(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Cl
             &mut to.open_transport()?,
         );
         let left_out = left_out.map_err(CliError::failed)?;
+
         if !left_out.is_empty() {
             let settings: Vec<String> = left_out.iter().map(ToString::to_string).collect();
             output::print_notice(&format!(

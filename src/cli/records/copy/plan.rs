@@ -297,12 +297,14 @@ fn select_topics(copy: &CopyArgs, source: &TopicCopyClusterInfo) -> Result<Vec<S
     {
         return Err(unknown_name("topic", name, source.topics.keys()));
     }
+
     let is_selected = |name: &str| {
         copy.topics.is_empty() || copy.topics.iter().any(|pattern| pattern.matches(name))
     };
     let found =
         source.topics.iter().filter(|(name, topic)| !topic.is_internal && is_selected(name));
     let found: Vec<String> = found.map(|(name, _)| name.clone()).collect();
+
     if found.is_empty() {
         let which = if copy.topics.is_empty() { "" } else { " that match --topics," };
         return Err(CliError::failed(format!(

@@ -43,7 +43,7 @@ pub(super) fn quote_json(text: &str) -> String {
 
 /// The number in a cell with a decimal comma, if a decimal point gives another number or none.
 fn comma_reading(cell: &str) -> Option<String> {
-    cell.contains(['.', ',']).then(|| normalize_decimal_comma(cell)).flatten()
+    if cell.contains(['.', ',']) { normalize_decimal_comma(cell) } else { None }
 }
 
 impl CellConverter {

@@ -388,6 +388,7 @@ impl CheckArgs {
         })
     }
 
+    /// The options of the check, from the arguments and from what the caller has prepared.
     fn build_options(
         &self,
         input: InputValues,
@@ -400,17 +401,20 @@ impl CheckArgs {
             && !self.writes.is_empty()
             && !self.input.is_given()
             && self.finished.is_none();
+        let source = match &self.send {
+            Some(line) => InputSource::Command(line.clone()),
+            None if only_produces => InputSource::None,
+            None => InputSource::Topics(self.reads.clone()),
+        };
+        let output = match &self.finished {
+            Some(line) => OutputSource::Command(line.clone(), self.writes.clone()),
+            None => OutputSource::Topics(self.writes.clone()),
+        };
+
         CheckOptions {
             command: self.command.clone(),
-            source: match &self.send {
-                Some(line) => InputSource::Command(line.clone()),
-                None if only_produces => InputSource::None,
-                None => InputSource::Topics(self.reads.clone()),
-            },
-            output: self.finished.clone().map_or_else(
-                || OutputSource::Topics(self.writes.clone()),
-                |line| OutputSource::Command(line, self.writes.clone()),
-            ),
+            source,
+            output,
             other_topics: self.topics.clone(),
             guarantee: match self.expect {
                 GuaranteeArg::AtLeastOnce => Guarantee::AtLeastOnce,
