@@ -10,11 +10,13 @@ use kafkarium_config::server_config::{
     BrokerSettings, ClusterNodes, DeclaredListener, PublishedListener,
 };
 use kafkarium_protocol::ids::BrokerId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The names by which containers reach their host.
 const HOST_ALIASES: [&str; 2] = ["host.docker.internal", "host.containers.internal"];
+/// How far above the last port of the brokers the suggested port for containers is.
+const CONTAINER_PORT_OFFSET: u16 = 100;
 
 /// The sentences on published ports that are not opened.
 #[derive(Default)]
@@ -23,6 +25,26 @@ pub(crate) struct ClosedPorts {
     pub for_clients: Vec<String>,
     /// Those of JMX, the controller and the like.
     pub others: Vec<String>,
+}
+
+/// Groups the nodes that share a host of their quorum.
+fn group_by_quorum(nodes: Vec<Node<'_>>) -> Vec<Vec<Node<'_>>> {
+    let mut groups: Vec<Vec<Node>> = Vec::new();
+    for node in nodes {
+        let shares_quorum =
+            |other: &Node| other.quorum.iter().any(|host| node.quorum.contains(host));
+        // Services with the same id are alternatives, as in two profiles.
+        let has_same_id = |other: &Node| node.id.is_some() && other.id == node.id;
+        let accepts = |group: &&mut Vec<Node>| {
+            group.iter().any(shares_quorum) && !group.iter().any(has_same_id)
+        };
+
+        match groups.iter_mut().find(accepts) {
+            Some(group) => group.push(node),
+            None => groups.push(vec![node]),
+        }
+    }
+    groups
 }
 
 /// Nodes that share their controllers or their ZooKeeper.
@@ -45,59 +67,41 @@ impl<'a> Cluster<'a> {
         nodes: Vec<Node<'a>>,
         service: Option<&str>,
     ) -> Result<(Cluster<'a>, Vec<Cluster<'a>>), String> {
-        let mut groups: Vec<Vec<Node>> = Vec::new();
-        for node in nodes {
-            let accepts = |group: &&mut Vec<Node>| {
-                let shares_quorum =
-                    |other: &Node| other.quorum.iter().any(|host| node.quorum.contains(host));
-                // Services with the same id are alternatives, as in two profiles.
-                group.iter().any(shares_quorum)
-                    && group.iter().all(|other| node.id.is_none() || other.id != node.id)
-            };
-            match groups.iter_mut().find(accepts) {
-                Some(group) => group.push(node),
-                None => groups.push(vec![node]),
-            }
+        let mut clusters: Vec<Cluster> =
+            group_by_quorum(nodes).into_iter().filter_map(Cluster::new).collect();
+        if clusters.is_empty() {
+            let reason = "no service is a Kafka broker: name the file that has one, or start \
+                          without --compose";
+            return Err(reason.to_owned());
         }
-        let mut clusters: Vec<Cluster> = groups.into_iter().filter_map(Cluster::new).collect();
+
         let default_index = clusters.iter().position(Cluster::has_host_ports).unwrap_or(0);
-        let names = || {
-            clusters
-                .iter()
-                .flat_map(|cluster| &cluster.brokers)
-                .map(|node| node.service.name.as_str())
-        };
-        let index = match service {
-            _ if clusters.is_empty() => {
-                return Err("no service is a Kafka broker: name the file that has one, or start \
-                            without --compose"
-                    .to_owned());
-            }
-            Some(name) => (clusters
-                .iter()
-                .position(|cluster| cluster.services().any(|service| service.name == name)))
-            .ok_or_else(|| {
-                format!(
-                    "{name} is no broker: write one of {}",
-                    names().collect::<Vec<_>>().join(", ")
-                )
-            })?,
-            None => default_index,
-        };
         clusters[default_index].is_default = true;
+        let Some(name) = service else { return Ok((clusters.remove(default_index), clusters)) };
+
+        let has_service = |cluster: &Cluster| cluster.services().any(|own| own.name == name);
+        let Some(index) = clusters.iter().position(has_service) else {
+            let brokers = clusters.iter().flat_map(|cluster| &cluster.brokers);
+            let names: Vec<&str> = brokers.map(|node| node.service.name.as_str()).collect();
+            return Err(format!("{name} is no broker: write one of {}", names.join(", ")));
+        };
         Ok((clusters.remove(index), clusters))
     }
 
+    /// A cluster of these nodes, in which each without an id gets a free one; `None` if none is a
+    /// broker.
     fn new(nodes: Vec<Node<'a>>) -> Option<Cluster<'a>> {
         let mut taken: BTreeSet<i32> = nodes.iter().filter_map(|node| node.id).collect();
         let (mut brokers, mut controllers): (Vec<_>, Vec<_>) =
             nodes.into_iter().partition(|node| node.is_broker);
+
         for node in brokers.iter_mut().filter(|node| node.id.is_none()) {
             node.id = (node.first_generated_id()..).find(|id| taken.insert(*id));
         }
         for node in controllers.iter_mut().filter(|node| node.id.is_none()) {
             node.id = dedicated_controller_ids().map(|id| id.0).find(|id| taken.insert(*id));
         }
+
         brokers.sort_by_key(|node| node.id);
         (!brokers.is_empty()).then_some(Cluster { brokers, controllers, is_default: false })
     }
@@ -110,6 +114,7 @@ impl<'a> Cluster<'a> {
                 .filter(|service| Some(&*service.name) == named)
                 .flat_map(|service| service.profiles.clone()),
         );
+
         let has_active =
             |profiles: &[String]| self.brokers.iter().any(|node| node.service.is_active(profiles));
         if !has_active(profiles) {
@@ -134,17 +139,20 @@ impl<'a> Cluster<'a> {
                 settings.add_value(key, &values, key);
             }
         }
-        let differences =
-            self.services().zip(&all).enumerate().filter_map(|(index, (service, own))| {
-                let keys = own.differing_keys(&all[0], index < self.brokers.len()).join(", ");
-                (!keys.is_empty()).then(|| {
-                    format!(
-                        "{} gets these settings from {}, and not its own: {keys}",
-                        service.name, self.brokers[0].service.name
-                    )
-                })
-            });
-        differences.collect()
+
+        let first = &self.brokers[0].service.name;
+        let mut remarks = Vec::new();
+        for (index, (service, own)) in self.services().zip(&all).enumerate() {
+            let is_broker = index < self.brokers.len();
+            let keys = own.differing_keys(&all[0], is_broker).join(", ");
+            if !keys.is_empty() {
+                let name = &service.name;
+                remarks.push(format!(
+                    "{name} gets these settings from {first}, and not its own: {keys}"
+                ));
+            }
+        }
+        remarks
     }
 
     /// What the containers of other services need to reach these brokers, if any of them names one.
@@ -164,19 +172,25 @@ impl<'a> Cluster<'a> {
         let clients = others.iter().filter(|service| {
             service.variables().values().chain(&service.command_line()).any(names_broker)
         });
-        let clients = Some(Vec::from_iter(clients.map(|service| service.name.as_str())).join(", "))
-            .filter(|names| !names.is_empty())?;
+        let clients = Vec::from_iter(clients.map(|service| service.name.as_str())).join(", ");
+        if clients.is_empty() {
+            return None;
+        }
+
+        // Without a listener that advertises the host to containers, an option has to add one.
         let declared =
             nodes.listeners.iter().find(|listener| HOST_ALIASES.contains(&&*listener.host));
-        let free_port =
-            nodes.listeners.iter().flat_map(|listener| &listener.ports).max()?.saturating_add(100);
-        let (host, port) = declared
-            .map_or((HOST_ALIASES[0], free_port), |listener| (&listener.host, listener.ports[0]));
+        let last_port = nodes.listeners.iter().flat_map(|listener| &listener.ports).max()?;
+        let (host, port) = match declared {
+            Some(listener) => (listener.host.as_str(), listener.ports[0]),
+            None => (HOST_ALIASES[0], last_port.saturating_add(CONTAINER_PORT_OFFSET)),
+        };
         let option = if declared.is_some() {
             String::new()
         } else {
             format!(" --also-advertise {host}:{port}")
         };
+
         Some(format!(
             "the containers of {clients} need --listen 0.0.0.0{option}, the bootstrap server \
              {host}:{port}, and on Linux extra_hosts: [\"{host}:host-gateway\"]"
@@ -200,6 +214,7 @@ impl<'a> Cluster<'a> {
             .filter(|node| node.is_controller)
             .filter_map(|node| node.id.map(BrokerId))
             .collect();
+
         if ids.is_empty() {
             let servers: BTreeSet<&String> = nodes()
                 .filter(|node| node.uses_zookeeper())
@@ -231,50 +246,74 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Its ids and ports, and what differs from the file.
-    pub(crate) fn layout(&self) -> (ClusterNodes, Vec<String>) {
+    /// The indexes of those listeners of the first broker that get ports on this machine.
+    fn choose_listeners(&self, remarks: &mut Vec<String>) -> Vec<usize> {
         let first = &self.brokers[0];
-        let mut remarks = Vec::new();
         let is_published =
             |index: &usize| self.brokers.iter().any(|node| self.host_port(node, *index).is_some());
         let mut chosen: Vec<usize> = (0..first.listeners.len()).filter(is_published).collect();
         if chosen.is_empty() {
             let for_host =
                 first.listeners.iter().position(|listener| is_loopback(&listener.advertised_host));
-            chosen.extend(for_host.or((!first.listeners.is_empty()).then_some(0)));
+            if !first.listeners.is_empty() {
+                chosen.push(for_host.unwrap_or(0));
+            }
             remarks.push(
                 "no broker has a port on the host, so a listener takes its advertised port"
                     .to_owned(),
             );
         }
+
         // The console shows the first listener without TLS and login.
         chosen.sort_by_key(|index| !is_loopback(&first.listeners[*index].advertised_host));
+        chosen
+    }
+
+    /// The port of each broker, for each of the `chosen` listeners. The published ports are
+    /// assigned first. A broker without one gets the next free port from its advertised one on.
+    fn assign_ports(&self, chosen: &[usize]) -> Vec<Vec<u16>> {
         let mut taken = BTreeSet::new();
-        let mut ports: Vec<Vec<Option<u16>>> = Vec::new();
-        for index in &chosen {
-            ports.push(
-                self.brokers
-                    .iter()
-                    .map(|node| self.host_port(node, *index).filter(|port| taken.insert(*port)))
-                    .collect(),
-            );
+        let mut published = BTreeMap::new();
+        for &index in chosen {
+            for (position, node) in self.brokers.iter().enumerate() {
+                if let Some(port) = self.host_port(node, index)
+                    && taken.insert(port)
+                {
+                    published.insert((index, position), port);
+                }
+            }
         }
+
+        let mut assigned = Vec::new();
+        for &index in chosen {
+            let mut ports = Vec::new();
+            for (position, node) in self.brokers.iter().enumerate() {
+                if let Some(port) = published.get(&(index, position)) {
+                    ports.push(*port);
+                    continue;
+                }
+
+                let own = self.listener(node, index).unwrap_or(&self.brokers[0].listeners[index]);
+                let mut candidates = own.advertised_port.max(1)..=u16::MAX;
+                let port = candidates.find(|port| !taken.contains(port)).unwrap_or(0);
+                taken.insert(port);
+                ports.push(port);
+            }
+            assigned.push(ports);
+        }
+        assigned
+    }
+
+    /// Its ids and ports, and what differs from the file.
+    pub(crate) fn layout(&self) -> (ClusterNodes, Vec<String>) {
+        let first = &self.brokers[0];
+        let mut remarks = Vec::new();
+        let chosen = self.choose_listeners(&mut remarks);
+
         let mut listeners = Vec::new();
-        for (index, ports) in chosen.iter().zip(ports) {
-            let DeclaredListener { name, advertised_host, advertised_port, .. } =
-                &first.listeners[*index];
-            let mut next_free = |node: &Node| {
-                let from = self
-                    .listener(node, *index)
-                    .map_or(*advertised_port, |listener| listener.advertised_port);
-                (from.max(1)..=u16::MAX).find(|port| taken.insert(*port)).unwrap_or(0)
-            };
-            let ports = self
-                .brokers
-                .iter()
-                .zip(ports)
-                .map(|(node, port)| port.unwrap_or_else(|| next_free(node)))
-                .collect();
+        for (index, ports) in chosen.iter().zip(self.assign_ports(&chosen)) {
+            let DeclaredListener { name, advertised_host, .. } = &first.listeners[*index];
+
             // Beside a listener for this machine, such a name is meant for containers.
             let is_for_containers = HOST_ALIASES.contains(&advertised_host.as_str())
                 && is_loopback(&first.listeners[chosen[0]].advertised_host);
@@ -285,6 +324,7 @@ impl<'a> Cluster<'a> {
             };
             listeners.push(PublishedListener { name: name.clone(), host: host.to_owned(), ports });
         }
+
         let internal = (0..).zip(&first.listeners).filter(|(index, _)| !chosen.contains(index));
         let internal: Vec<String> = internal
             .map(|(_, one)| {
@@ -313,6 +353,7 @@ impl<'a> Cluster<'a> {
             registry_port == Some(port)
                 || nodes.listeners.iter().any(|listener| listener.ports.contains(&port))
         };
+
         let first = &self.brokers[0];
         let mut closed = ClosedPorts::default();
         let mut unused = Vec::new();
@@ -336,6 +377,7 @@ impl<'a> Cluster<'a> {
                     unused.push(format!("{host} ({service})"));
                     continue;
                 };
+
                 let name = &listener.name;
                 let reason = match host_port(node, listener).filter(|port| is_open(*port)) {
                     Some(port) => format!("{name} has one port here, so use {port}"),

@@ -7,7 +7,6 @@
 //! Not here: the variables that all images share (`config/server_config/variables.rs`).
 
 use crate::Variables;
-use crate::cluster::Cluster;
 use crate::service::Service;
 use crate::shell::{self, ProgramResult, UNKNOWN};
 use kafkarium_config::options::ImportedRegistry;
@@ -96,24 +95,26 @@ impl<'a> Node<'a> {
         };
         let has_variables = variables.keys().any(is_of_broker);
         let arguments = start_arguments(service, image);
-        let is_node = match image {
-            _ if service.command_line().is_empty() => {
-                // Confluent's image does not start without variables.
-                has_variables || (image.is_some() && !service.image_name().1.starts_with("cp-"))
-            }
-            None => has_variables && arguments.is_some(),
-            // A script of the project starts the broker.
-            Some(_) => {
-                arguments.is_some()
-                    || (has_variables && !service.command_line().concat().contains("kafka-topics"))
-            }
+
+        let command_line = service.command_line();
+        let is_node = if command_line.is_empty() {
+            // Confluent's image does not start without variables.
+            has_variables || (image.is_some() && !service.image_name().1.starts_with("cp-"))
+        } else if image.is_none() {
+            has_variables && arguments.is_some()
+        } else {
+            // A script of the project may start the broker.
+            arguments.is_some()
+                || (has_variables && !command_line.concat().contains("kafka-topics"))
         };
+
         // Applications that share an `env_file` with the broker have its variables too.
         let may_be_kafka =
             image.is_some() || ["kafka", "broker"].iter().any(|word| service.name.contains(word));
         if !is_node || !may_be_kafka || is_zookeeper(service) {
             return None;
         }
+
         let mut node = Node {
             service,
             image: image.unwrap_or(Image::Kafka),
@@ -126,7 +127,7 @@ impl<'a> Node<'a> {
             listeners: Vec::new(),
         };
         node.convert_variables();
-        node.describe();
+        node.read_identity();
         Some(node)
     }
 
@@ -134,6 +135,7 @@ impl<'a> Node<'a> {
     fn convert_variables(&mut self) {
         let variables = &mut self.variables;
         variables.retain(|_, value| !value.trim().is_empty());
+
         let mut add_default = |name: &str, value: &str| {
             variables.entry(name.into()).or_insert(value.into());
         };
@@ -153,18 +155,18 @@ impl<'a> Node<'a> {
                 if let Some(id) = variables.remove("BROKER_ID") {
                     variables.insert("NODE_ID".into(), id);
                 }
-                let role = variables
-                    .remove("NODE_ROLE")
-                    .map(|role| role.replace("combined", "broker,controller"));
-                let renamed =
-                    [("KAFKA_PROCESS_ROLES", role), ("KAFKA_PORT", variables.remove("PORT"))];
-                variables.extend(
-                    renamed.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))),
-                );
+                if let Some(role) = variables.remove("NODE_ROLE") {
+                    let roles = role.replace("combined", "broker,controller");
+                    variables.insert("KAFKA_PROCESS_ROLES".into(), roles);
+                }
+                if let Some(port) = variables.remove("PORT") {
+                    variables.insert("KAFKA_PORT".into(), port);
+                }
             }
             Image::Redpanda => variables.retain(|name, _| name.starts_with("KAFKA_")),
             Image::Bitnami | Image::Kafka => {}
         }
+
         // wurstmeister's image fills in the output of commands that ask Docker for the host's
         // address.
         for value in variables.values_mut() {
@@ -172,58 +174,73 @@ impl<'a> Node<'a> {
         }
     }
 
-    fn describe(&mut self) {
+    /// Takes its listeners, roles, id and quorum from its settings.
+    fn read_identity(&mut self) {
         // The start reports a file that cannot be read, if it takes this node.
         let mut settings = self.read_settings(&self.variables).unwrap_or_default();
         self.listeners = settings.client_listeners();
+
         let roles = settings.value("process.roles");
         self.is_broker = roles.is_none_or(|roles| roles.contains("broker"));
         self.is_controller = roles.is_some_and(|roles| roles.contains("controller"));
+
         let id = settings
             .value("node.id")
             .or(settings.value("broker.id"))
             .and_then(|id| id.parse().ok());
-        let zookeeper = settings.value("zookeeper.connect");
         self.id = id.filter(|id| *id >= 0);
-        let own = [&self.service.name];
-        // In the host's network, all containers mean the same machine by `localhost`.
-        let hosts_of = |list: &str| -> Vec<String> {
-            let local = list
-                .split(',')
-                .filter(|entry| self.service.uses_host_network && hosts_of(entry).next().is_none());
-            hosts_of(list)
-                .chain(local.filter_map(|entry| {
-                    Some(format!("localhost:{}", entry.rsplit_once(':')?.1.trim()))
-                }))
-                .collect()
-        };
+        self.quorum = self.quorum_hosts(&settings);
+    }
+
+    /// The hosts of its seeds, of its ZooKeeper with the path, or of its controllers.
+    fn quorum_hosts(&self, settings: &BrokerSettings) -> Vec<String> {
+        if self.image == Image::Redpanda {
+            let lists =
+                self.option("--seeds").into_iter().chain(self.option("--advertise-rpc-addr"));
+            let hosts = lists.flat_map(|list| self.shared_hosts(list));
+            return hosts.chain([self.service.name.clone()]).collect();
+        }
+
         let voters = settings
             .value("controller.quorum.voters")
             .or(settings.value("controller.quorum.bootstrap.servers"));
-        self.quorum = match (self.image, zookeeper) {
-            (Image::Redpanda, _) => {
-                let hosts =
-                    self.option("--seeds").into_iter().chain(self.option("--advertise-rpc-addr"));
-                hosts.flat_map(hosts_of).chain(own.map(String::clone)).collect()
+        let uses_kraft = voters.is_some() || settings.value("process.roles").is_some();
+        if !uses_kraft && let Some(list) = settings.value("zookeeper.connect") {
+            let (servers, path) = list.split_once('/').unwrap_or((list, ""));
+            return self
+                .shared_hosts(servers)
+                .iter()
+                .map(|host| format!("{host}/{path}"))
+                .collect();
+        }
+        self.shared_hosts(voters.unwrap_or_default())
+    }
+
+    /// The hosts in a list of addresses that mean the same in other containers.
+    fn shared_hosts(&self, list: &str) -> Vec<String> {
+        let mut hosts: Vec<String> = hosts_of(list).collect();
+
+        // In the host's network, all containers mean the same machine by `localhost`.
+        if self.service.uses_host_network {
+            for entry in list.split(',') {
+                let is_local = hosts_of(entry).next().is_none();
+                if is_local && let Some((_, port)) = entry.rsplit_once(':') {
+                    hosts.push(format!("localhost:{}", port.trim()));
+                }
             }
-            (_, Some(list)) if roles.is_none() && voters.is_none() => {
-                let (servers, path) = list.split_once('/').unwrap_or((list, ""));
-                hosts_of(servers).iter().map(|host| format!("{host}/{path}")).collect()
-            }
-            _ => hosts_of(voters.unwrap_or_default()),
-        };
+        }
+        hosts
     }
 
     /// Whether it is an application that only shares the variables of another node.
     pub(crate) fn copies_variables_of(&self, other: &Node) -> bool {
-        let evidence = |node: &Node| {
-            (
-                Image::of(node.service).is_some(),
-                node.listeners.iter().any(|one| !node.service.host_ports(one.port).is_empty()),
-            )
+        let looks_like_broker = |node: &Node| {
+            Image::of(node.service).is_some()
+                || node.listeners.iter().any(|one| !node.service.host_ports(one.port).is_empty())
         };
-        evidence(self) == (false, false)
-            && evidence(other) != (false, false)
+
+        !looks_like_broker(self)
+            && looks_like_broker(other)
             && self.id == other.id
             && self.listeners == other.listeners
             && self.arguments.is_empty()
@@ -284,13 +301,17 @@ impl<'a> Node<'a> {
         named.filter(|path| path.is_file()).or_else(|| files.mounted_properties())
     }
 
+    /// Its settings from its file, these variables and its command. The later source counts.
     fn read_settings(&self, variables: &Variables) -> Result<BrokerSettings, String> {
         let mut settings = BrokerSettings::default();
-        self.properties_file().map(|path| settings.add_file(&path)).transpose()?;
+        if let Some(path) = self.properties_file() {
+            settings.add_file(&path)?;
+        }
         if self.image == Image::Redpanda {
             self.add_redpanda_options(&mut settings);
         }
         settings.add_variables(variables, &self.service.files());
+
         let overrides = self.options("--override").filter(|setting| !self.is_left_out(setting));
         for (key, value) in overrides.filter_map(|setting| setting.split_once('=')) {
             settings.add_value(key, value, &format!("--override {key}"));
@@ -298,6 +319,7 @@ impl<'a> Node<'a> {
         Ok(settings)
     }
 
+    /// Adds the options of `redpanda start` as the settings that Kafka has for them.
     fn add_redpanda_options(&self, settings: &mut BrokerSettings) {
         let list = |option| {
             let addresses = self
@@ -316,14 +338,16 @@ impl<'a> Node<'a> {
                 settings.add_value(key, &list(option).join(","), option);
             }
         }
+
         let names = list("--kafka-addr")
             .into_iter()
             .filter_map(|one| Some(format!("{}:PLAINTEXT", one.split_once("://")?.0)));
         settings
             .add_default("listener.security.protocol.map", &names.collect::<Vec<_>>().join(","));
-        self.option("--node-id")
-            .iter()
-            .for_each(|id| settings.add_value("node.id", id, "--node-id"));
+
+        if let Some(id) = self.option("--node-id") {
+            settings.add_value("node.id", id, "--node-id");
+        }
         for (name, value) in self.options("--set").filter_map(|setting| setting.split_once('=')) {
             let name = name.trim_start_matches("redpanda.");
             let key = REDPANDA_PROPERTIES
@@ -346,6 +370,7 @@ impl<'a> Node<'a> {
             || self.listeners.iter().filter(is_published).filter_map(|listener| listener.protocol);
         let uses_tls = protocols().any(SecurityProtocol::uses_tls);
         let uses_sasl = protocols().any(SecurityProtocol::uses_sasl);
+
         // Files and classes that only the listeners between containers need are no reason to refuse
         // the start.
         let mut variables = self.variables.clone();
@@ -360,6 +385,7 @@ impl<'a> Node<'a> {
                 variables.entry(name.to_owned()).or_insert_with(|| value.to_owned());
             }
         }
+
         let mut settings = self.read_settings(&variables)?;
         if self.image == Image::Bitnami {
             settings.add_default("ssl.client.auth", "required");
@@ -368,27 +394,30 @@ impl<'a> Node<'a> {
             matches!(self.image, Image::Bitnami | Image::ConfluentLocal | Image::Debezium)
                 || self.service.image_name().0 == "wurstmeister";
         if has_sample_file && self.properties_file().is_none() {
-            SAMPLE_FILE_KEYS.iter().for_each(|key| settings.add_default(key, "1"));
+            for key in SAMPLE_FILE_KEYS {
+                settings.add_default(key, "1");
+            }
         }
+
         // Our defaults depend on the number of brokers.
-        ["default.replication.factor", "min.insync.replicas"]
-            .iter()
-            .for_each(|key| settings.add_default(key, "1"));
+        settings.add_default("default.replication.factor", "1");
+        settings.add_default("min.insync.replicas", "1");
         settings.set_nodes(nodes);
         Ok(settings)
     }
 
-    /// What is left out of it.
-    pub(crate) fn remarks(&self) -> Vec<String> {
-        let mut remarks = self.service.remarks.clone();
+    /// A sentence for each file with settings that is mounted and not read, or is missing.
+    fn file_remarks(&self) -> Vec<String> {
         let files = self.service.files();
-        let own = ["/etc/redpanda/.bootstrap.yaml", "/etc/redpanda/redpanda.yaml"];
-        let mounted =
-            own.iter().filter_map(|path| files.resolve(path)).filter(|path| path.is_file());
-        remarks.extend(
-            mounted
-                .map(|path| format!("{} is not read: use --set for its settings", path.display())),
-        );
+        let mut remarks = Vec::new();
+        for target in ["/etc/redpanda/.bootstrap.yaml", "/etc/redpanda/redpanda.yaml"] {
+            if let Some(path) = files.resolve(target)
+                && path.is_file()
+            {
+                remarks.push(format!("{} is not read: use --set for its settings", path.display()));
+            }
+        }
+
         let read = self.properties_file();
         let mounts = self.service.mounts.iter().flat_map(|(target, _)| {
             ["", "server.properties", "kraft/server.properties", "kafka.properties"]
@@ -407,6 +436,7 @@ impl<'a> Node<'a> {
                 remarks.push(format!("its {name} is not read: use --set for its settings"));
             }
         }
+
         for (target, _) in &self.service.mounts {
             let is_for_settings = target.ends_with("config")
                 || target.extension().is_some_and(|it| it == "properties");
@@ -417,15 +447,24 @@ impl<'a> Node<'a> {
                 ));
             }
         }
-        let overrides = self.options("--override").filter(|setting| self.is_left_out(setting));
-        remarks.extend(
-            overrides
-                .filter_map(|setting| setting.split(['=', UNKNOWN]).next())
-                .map(|key| format!("--override {key} is not applied: use --set")),
-        );
-        remarks.extend(self.service.replicas.filter(|count| *count > 1).map(|count| {
-            format!("it has {count} replicas, and one starts: `kafkarium broker add` adds a broker")
-        }));
+        remarks
+    }
+
+    /// What is left out of it, a sentence each.
+    pub(crate) fn remarks(&self) -> Vec<String> {
+        let mut remarks = self.service.remarks.clone();
+        remarks.extend(self.file_remarks());
+
+        for setting in self.options("--override").filter(|setting| self.is_left_out(setting)) {
+            let key = setting.split(['=', UNKNOWN]).next().unwrap_or_default();
+            remarks.push(format!("--override {key} is not applied: use --set"));
+        }
+        if let Some(count @ 2..) = self.service.replicas {
+            remarks.push(format!(
+                "it has {count} replicas, and one starts: `kafkarium broker add` adds a broker"
+            ));
+        }
+
         remarks.into_iter().map(|remark| format!("{}: {remark}", self.service.name)).collect()
     }
 }
@@ -480,9 +519,12 @@ pub(crate) fn starts_broker(service: &Service, words: &[String]) -> bool {
 fn start_arguments(service: &Service, image: Option<Image>) -> Option<Vec<String>> {
     let mut found = None;
     let evaluation = shell::evaluate(&service.command_line(), service, &mut |words| {
-        found = found.take().or_else(|| starts_broker(service, words).then(|| words.to_vec()));
+        if found.is_none() && starts_broker(service, words) {
+            found = Some(words.to_vec());
+        }
         ProgramResult::Unknown
     });
+
     match found {
         Some(words) if image == Some(Image::Redpanda) => {
             Some(words.iter().flat_map(|word| word.split_whitespace()).map(str::to_owned).collect())
@@ -499,21 +541,31 @@ pub(crate) fn is_zookeeper(service: &Service) -> bool {
         || service.command_line().concat().contains("zookeeper-server-start")
 }
 
-/// The service with the cluster's schema registry, and the registry if it has a port on the host.
+/// The registry that listens at a list of URLs in a service; `None` without a port on the host.
+fn published_registry(
+    service: &Service,
+    urls: &str,
+    compatibility: Option<String>,
+) -> Option<ImportedRegistry> {
+    let mut ports: Vec<u16> =
+        urls.split(',').filter_map(|url| url.rsplit(':').next()?.trim().parse().ok()).collect();
+    if ports.is_empty() {
+        ports.push(REGISTRY_PORT);
+    }
+
+    let port = ports.into_iter().flat_map(|port| service.host_ports(port)).next()?;
+    Some(ImportedRegistry { port, compatibility })
+}
+
+/// The service with the schema registry of these brokers, and the registry if it has a port on the
+/// host. Of several, it is the first with such a port.
 pub(crate) fn find_registry<'a>(
     services: &'a [Service],
-    cluster: &Cluster<'a>,
+    brokers: &[Node<'a>],
     is_elsewhere: &dyn Fn(&str) -> bool,
 ) -> Option<(&'a Service, Option<ImportedRegistry>)> {
-    let publish = |service: &Service, list: &str, compatibility| {
-        let mut ports: Vec<u16> =
-            list.split(',').filter_map(|url| url.rsplit(':').next()?.trim().parse().ok()).collect();
-        ports.extend(ports.is_empty().then_some(REGISTRY_PORT));
-        let port = ports.into_iter().flat_map(|port| service.host_ports(port)).next();
-        port.map(|port| ImportedRegistry { port, compatibility })
-    };
-    let own_services = services.iter().filter_map(|service| {
-        let name = service.image_name().1;
+    let mut found = Vec::new();
+    for service in services.iter().filter(|one| one.image_name().1.ends_with("schema-registry")) {
         let variables = service.variables();
         let value = |ending: &str| {
             variables
@@ -521,23 +573,26 @@ pub(crate) fn find_registry<'a>(
                 .find(|(name, _)| name.ends_with(ending))
                 .map(|(_, value)| value.clone())
         };
-        let brokers =
+
+        let servers =
             value("BOOTSTRAP_SERVERS").or_else(|| value("KAFKA_BROKERS")).unwrap_or_default();
-        let is_other = hosts_of(brokers.rsplit("://").next().unwrap_or_default())
-            .any(|host| is_elsewhere(&host));
-        let listeners = value("REGISTRY_LISTENERS").unwrap_or_default();
-        let registry = publish(service, &listeners, value("_COMPATIBILITY_LEVEL"));
-        (name.ends_with("schema-registry") && !is_other).then_some((service, registry))
-    });
-    let of_redpanda =
-        cluster.brokers.iter().filter(|node| node.image == Image::Redpanda).filter_map(|node| {
-            let registry = publish(
-                node.service,
-                node.option("--schema-registry-addr").unwrap_or_default(),
-                None,
-            );
-            (registry.is_some() || node.option("--schema-registry-addr").is_some())
-                .then_some((node.service, registry))
-        });
-    own_services.chain(of_redpanda).min_by_key(|(_, registry)| registry.is_none())
+        let addresses = servers.rsplit("://").next().unwrap_or_default();
+        if hosts_of(addresses).any(|host| is_elsewhere(&host)) {
+            continue;
+        }
+
+        let urls = value("REGISTRY_LISTENERS").unwrap_or_default();
+        found.push((service, published_registry(service, &urls, value("_COMPATIBILITY_LEVEL"))));
+    }
+
+    // Redpanda has a registry built in.
+    for node in brokers.iter().filter(|node| node.image == Image::Redpanda) {
+        let urls = node.option("--schema-registry-addr");
+        let registry = published_registry(node.service, urls.unwrap_or_default(), None);
+        if registry.is_some() || urls.is_some() {
+            found.push((node.service, registry));
+        }
+    }
+
+    found.into_iter().min_by_key(|(_, registry)| registry.is_none())
 }

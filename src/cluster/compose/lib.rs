@@ -3,7 +3,7 @@
 //!
 //! `project.rs` reads the files, `service.rs` a service, and `images.rs` knows the images.
 //! `cluster.rs` chooses the nodes and their ports, and `topics.rs` finds the topics in the commands
-//! that `shell/` evaluates.
+//! of services, for which `shell/` evaluates a subset of Bash.
 //!
 //! Invariants: nothing in a file is executed. A path in a container is read only through a mount.
 //! An error in a service that is left out does no harm. No message contains the value of a
@@ -15,6 +15,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod cluster;
+mod file;
 mod images;
 mod project;
 mod service;
@@ -92,22 +93,15 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
     let project::Project { name, services, mut profiles, remarks: mut left_out } =
         project::read_services(request.paths, &request.environment)?;
     let invalid = |reason: String| ComposeError::Invalid(format!("{name}: {reason}"));
+
     let (mut cluster, others) =
         Cluster::choose(detect_nodes(&services, &request.overrides), request.service)
             .map_err(invalid)?;
     let other_service = (!cluster.is_default).then(|| cluster.brokers[0].service.name.clone());
     cluster.retain_active(&mut profiles, request.service);
-    if cluster.brokers.len() > usize::from(ClusterOptions::MAX_BROKERS) {
-        let count = cluster.brokers.len();
-        let most = ClusterOptions::MAX_BROKERS;
-        return Err(invalid(format!(
-            "it has {count} brokers, and a cluster has at most {most}: remove some"
-        )));
-    }
-    if let Some(service) = cluster.services().find(|service| !service.errors.is_empty()) {
-        return Err(invalid(format!("{}: {}", service.name, service.errors.join("; "))));
-    }
+    check_nodes(&cluster).map_err(invalid)?;
     left_out.extend(cluster.brokers.iter().flat_map(Node::remarks));
+
     let (nodes, port_remarks) = cluster.layout();
     let ids = cluster
         .brokers
@@ -117,8 +111,10 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
     let mut taken = vec![format!("{name} has {}", enumerate("the broker", ids))];
     taken.extend(port_remarks);
     let controllers = cluster.describe_controllers(&nodes);
+
     let mut settings = cluster.brokers[0].settings(nodes.clone()).map_err(invalid)?;
     left_out.extend(cluster.merge_settings(&mut settings));
+
     let is_elsewhere = |host: &str| {
         others.iter().flat_map(Cluster::services).any(|service| service.has_host(host))
     };
@@ -127,7 +123,8 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
         cluster.services().any(|own| own.name == service.name)
     });
     left_out.extend(found.remarks);
-    let registry = images::find_registry(&services, &cluster, &is_elsewhere);
+
+    let registry = images::find_registry(&services, &cluster.brokers, &is_elsewhere);
     let mut used: Vec<&str> =
         cluster.services().map(|service| service.name.as_str()).chain(found.services).collect();
     match &registry {
@@ -141,10 +138,12 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
         )),
         None => {}
     }
+
     let registry_port = registry.as_ref().and_then(|(_, registry)| Some(registry.as_ref()?.port));
     let closed = cluster.describe_closed_ports(&nodes, registry_port);
     left_out.extend(closed.for_clients);
     taken.extend(closed.others);
+
     for other in &others {
         let first = &other.brokers[0].service.name;
         taken.push(format!(
@@ -152,6 +151,8 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
         ));
         used.extend(other.services().map(|service| service.name.as_str()));
     }
+
+    // The report also names the services that nothing here replaces.
     let is_unused = |service: &&Service| {
         !used.contains(&service.name.as_str()) && !images::is_zookeeper(service)
     };
@@ -159,10 +160,13 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
         services.iter().filter(is_unused).partition(|service| service.is_active(&profiles));
     for (services, reason) in [(&inactive, " without COMPOSE_PROFILES or replicas"), (&unused, "")]
     {
-        let names = enumerate("the service", services.iter().map(|service| service.name.clone()));
-        taken.extend((!services.is_empty()).then(|| format!("not started{reason}: {names}")));
+        if !services.is_empty() {
+            let names = services.iter().map(|service| service.name.clone());
+            taken.push(format!("not started{reason}: {}", enumerate("the service", names)));
+        }
     }
     left_out.extend(cluster.describe_container_access(&unused, &nodes));
+
     let registry = registry.and_then(|(_, registry)| registry);
     Ok(ComposeCluster {
         settings,
@@ -175,6 +179,23 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
     })
 }
 
+/// Refuses a cluster with too many brokers, or with a service that Compose would refuse.
+fn check_nodes(cluster: &Cluster<'_>) -> Result<(), String> {
+    let count = cluster.brokers.len();
+    let most = ClusterOptions::MAX_BROKERS;
+    if count > usize::from(most) {
+        return Err(format!(
+            "it has {count} brokers, and a cluster has at most {most}: remove some"
+        ));
+    }
+
+    match cluster.services().find(|service| !service.errors.is_empty()) {
+        Some(service) => Err(format!("{}: {}", service.name, service.errors.join("; "))),
+        None => Ok(()),
+    }
+}
+
+/// The services that run a broker or a controller.
 fn detect_nodes<'a>(services: &'a [Service], overrides: &Variables) -> Vec<Node<'a>> {
     let nodes =
         Vec::from_iter(services.iter().filter_map(|service| Node::detect(service, overrides)));

@@ -3,8 +3,10 @@
 //!
 //! Not here: the fields of a service (`service.rs`).
 
+use crate::file::ComposeFile;
 use crate::service::{Service, ServiceLayer};
 use crate::variables::{interpolate, parse_env_file};
+use crate::yaml::as_list;
 use crate::{ComposeError, Variables};
 use kafkarium_net::client_config::read_text_file;
 use std::path::{Path, PathBuf};
@@ -25,45 +27,6 @@ const OVERRIDE_NAMES: [&str; 4] = [
 /// can form a cycle.
 const REFERENCES_MAX: usize = 200;
 
-/// The YAML of one file, and what its values are relative to.
-pub(crate) struct ComposeFile {
-    root: Value,
-    /// Relative paths in it start here.
-    pub folder: PathBuf,
-    /// The values of its substitutions.
-    pub variables: Rc<Variables>,
-}
-
-impl ComposeFile {
-    /// The entry of a name in a section such as `secrets`.
-    pub(crate) fn definition(&self, section: &str, name: &str) -> Option<&Value> {
-        self.root.get(section)?.get(name)
-    }
-
-    /// The services. A file of Compose 1 has them at its top.
-    fn services(&self) -> impl Iterator<Item = (&str, &Value)> {
-        let is_old = self.root.get("services").is_none();
-        let section =
-            self.root.get("services").unwrap_or(&self.root).as_mapping().into_iter().flatten();
-        let named = section.filter_map(|(name, service)| Some((name.as_str()?, service)));
-        named.filter(move |(name, service)| {
-            !is_old || (!name.starts_with("x-") && service.get("image").is_some())
-        })
-    }
-
-    fn path(&self, value: &Value) -> Option<PathBuf> {
-        Some(self.folder.join(interpolate(value.as_str()?, &self.variables).ok()?))
-    }
-}
-
-/// A value as a list: itself if it is none.
-pub(crate) fn as_list(value: Option<&Value>) -> &[Value] {
-    match value {
-        None | Some(Value::Null) => &[],
-        Some(value) => value.as_sequence().map_or(std::slice::from_ref(value), Vec::as_slice),
-    }
-}
-
 /// The merged content of compose files.
 pub(crate) struct Project {
     /// The name of the first file.
@@ -82,32 +45,31 @@ pub(crate) fn read_services(
     environment: &Variables,
 ) -> Result<Project, ComposeError> {
     let mut remarks = Vec::new();
-    let files = paths
-        .iter()
-        .map(|path| expand_folder(path, &mut remarks))
-        .collect::<Result<Vec<_>, _>>()?
-        .concat();
+    let mut files = Vec::new();
+    for path in paths {
+        files.extend(expand_folder(path, &mut remarks)?);
+    }
     let name = files.first().map(|path| path.display().to_string()).unwrap_or_default();
+
     let mut reader =
         ProjectReader { references_left: REFERENCES_MAX, services: Vec::new(), remarks };
     let variables = reader.read_project(&files, environment)?;
     let ProjectReader { mut services, mut remarks, .. } = reader;
-    let profiles = Vec::from_iter(
-        variables
-            .get("COMPOSE_PROFILES")
-            .into_iter()
-            .flat_map(|list| list.split(','))
-            .map(|name| name.trim().to_owned()),
-    );
+
+    let profiles: Vec<String> = match variables.get("COMPOSE_PROFILES") {
+        Some(list) => list.split(',').map(|name| name.trim().to_owned()).collect(),
+        None => Vec::new(),
+    };
     services.sort_by_key(|service| !service.is_active(&profiles));
+
     for (variable, remedy) in [
         ("COMPOSE_FILE", "name each file with --compose"),
         ("COMPOSE_ENV_FILES", "export their variables"),
         ("COMPOSE_DISABLE_ENV_FILE", "remove .env"),
     ] {
-        remarks.extend(
-            variables.contains_key(variable).then(|| format!("{variable} is not read: {remedy}")),
-        );
+        if variables.contains_key(variable) {
+            remarks.push(format!("{variable} is not read: {remedy}"));
+        }
     }
     Ok(Project { name, services, profiles, remarks })
 }
@@ -119,7 +81,8 @@ pub(crate) fn read_services(
 /// If the working directory is unknown.
 pub fn project_file(path: &Path) -> std::io::Result<PathBuf> {
     let path = std::path::absolute(path)?;
-    let (folder, name) = match path.parent().filter(|_| !path.is_dir()) {
+    let parent = if path.is_dir() { None } else { path.parent() };
+    let (folder, name) = match parent {
         // The name of a pipe does not identify a project.
         Some(folder) if ["/dev", "/dev/fd", "/proc/self/fd"].map(Path::new).contains(&folder) => {
             (Path::new("."), None)
@@ -130,6 +93,7 @@ pub fn project_file(path: &Path) -> std::io::Result<PathBuf> {
         ),
         None => (path.as_path(), None),
     };
+
     let folder = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
     Ok(folder.join(name.unwrap_or(DEFAULT_NAMES[0].as_ref())))
 }
@@ -187,10 +151,13 @@ impl ProjectReader {
         let mut variables = parse_env_file(&text, outer)
             .map_err(|reason| ComposeError::Invalid(format!("{}, {reason}", env_path.display())))?;
         variables.extend(outer.clone());
+
         let mut documents = Vec::new();
         for path in paths {
             documents.extend(read_yaml(path)?.into_iter().map(|root| (path, root)));
         }
+
+        // The last document with a name decides that of the project.
         let name = documents
             .iter()
             .rev()
@@ -199,38 +166,58 @@ impl ProjectReader {
             .entry("COMPOSE_PROJECT_NAME".to_owned())
             .or_insert_with(|| name.unwrap_or_else(|| default_project_name(folder)));
         let variables = Rc::new(variables);
+
         for (path, root) in documents {
             let file =
                 ComposeFile { root, folder: folder.to_owned(), variables: Rc::clone(&variables) };
             for entry in as_list(file.root.get("include")) {
-                let unread = ["env_file", "project_directory"]
-                    .into_iter()
-                    .filter(|key| entry.get(key).is_some());
-                self.remarks.extend(unread.map(|key| {
-                    format!("the {key} of an include in {} is not read", path.display())
-                }));
-                let included = as_list(entry.get("path").or(Some(entry)))
-                    .iter()
-                    .filter_map(|path| file.path(path));
-                self.count_reference().map_err(|reason| {
-                    ComposeError::Invalid(format!("{}: {reason}", path.display()))
-                })?;
-                self.read_project(&included.collect::<Vec<_>>(), &variables)?;
+                self.include(entry, &file, path)?;
             }
             for (name, definition) in file.services() {
-                let known = self.services.iter().position(|service| service.name == name);
-                let mut service =
-                    known.map_or_else(|| Service::new(name), |index| self.services.remove(index));
-                match definition {
-                    Value::Tagged(tagged) if tagged.tag == "reset" => continue,
-                    Value::Tagged(_) => service = Service::new(name),
-                    _ => {}
-                }
-                self.apply_with_bases(&mut service, &file, definition);
-                self.services.insert(known.unwrap_or(self.services.len()), service);
+                self.merge_service(name, definition, &file);
             }
         }
         Ok(variables)
+    }
+
+    /// Adds the services of an entry of `include` in the file at `path`.
+    fn include(
+        &mut self,
+        entry: &Value,
+        file: &ComposeFile,
+        path: &Path,
+    ) -> Result<(), ComposeError> {
+        let path = path.display();
+        for key in ["env_file", "project_directory"] {
+            if entry.get(key).is_some() {
+                self.remarks.push(format!("the {key} of an include in {path} is not read"));
+            }
+        }
+        self.count_reference()
+            .map_err(|reason| ComposeError::Invalid(format!("{path}: {reason}")))?;
+
+        let named = as_list(entry.get("path").or(Some(entry)));
+        let included: Vec<PathBuf> = named.iter().filter_map(|value| file.path(value)).collect();
+        self.read_project(&included, &file.variables)?;
+        Ok(())
+    }
+
+    /// Merges a definition into the service of its name, which keeps its place in the order. The
+    /// tag `!reset` removes the service, and any other tag replaces it.
+    fn merge_service(&mut self, name: &str, definition: &Value, file: &ComposeFile) {
+        let known = self.services.iter().position(|service| service.name == name);
+        let mut service = match known {
+            Some(index) => self.services.remove(index),
+            None => Service::new(name),
+        };
+        match definition {
+            Value::Tagged(tagged) if tagged.tag == "reset" => return,
+            Value::Tagged(_) => service = Service::new(name),
+            _ => {}
+        }
+
+        self.apply_with_bases(&mut service, file, definition);
+        self.services.insert(known.unwrap_or(self.services.len()), service);
     }
 
     fn count_reference(&mut self) -> Result<(), String> {
@@ -254,6 +241,7 @@ impl ProjectReader {
         ServiceLayer { service, file }.apply(definition);
     }
 
+    /// Applies the service that `extends` names, which may be in another file.
     fn apply_base(
         &mut self,
         service: &mut Service,
@@ -261,24 +249,22 @@ impl ProjectReader {
         extends: &Value,
     ) -> Result<(), String> {
         self.count_reference()?;
-        let other = extends.get("file").and_then(|path| file.path(path)).map(|path| {
-            let folder = path.parent().unwrap_or(Path::new("")).to_owned();
-            read_yaml(&path).map(|mut documents| ComposeFile {
-                root: documents.remove(0),
-                folder,
+
+        let file = match extends.get("file").and_then(|path| file.path(path)) {
+            Some(path) => &ComposeFile {
+                root: read_yaml(&path).map_err(|error| error.to_string())?.remove(0),
+                folder: path.parent().unwrap_or(Path::new("")).to_owned(),
                 variables: Rc::clone(&file.variables),
-            })
-        });
-        let other = other.transpose().map_err(|error| error.to_string())?;
-        let file = other.as_ref().unwrap_or(file);
+            },
+            None => file,
+        };
+
         let name = extends.get("service").unwrap_or(extends).as_str();
         let name = interpolate(name.unwrap_or_default(), &file.variables)?;
-        let base = file.services().find(|(other, _)| *other == name);
-        self.apply_with_bases(
-            service,
-            file,
-            base.ok_or_else(|| format!("it extends {name}, which does not exist"))?.1,
-        );
+        let Some((_, base)) = file.services().find(|(other, _)| *other == name) else {
+            return Err(format!("it extends {name}, which does not exist"));
+        };
+        self.apply_with_bases(service, file, base);
         Ok(())
     }
 }

@@ -3,8 +3,9 @@
 //! Not here: what an image does with them (`images.rs`).
 
 use crate::Variables;
-use crate::project::{ComposeFile, as_list};
+use crate::file::ComposeFile;
 use crate::variables::{interpolate, parse_env_file, unset_names};
+use crate::yaml::as_list;
 use kafkarium_config::server_config::ContainerFiles;
 use kafkarium_net::client_config::read_text_file;
 use std::collections::BTreeMap;
@@ -88,13 +89,14 @@ impl Service {
     pub(crate) fn read_file(&self, path: &Path) -> Option<String> {
         // `..` must not lead out of a mount.
         let mut normal = PathBuf::new();
-        path.components().for_each(|part| {
+        for part in path.components() {
             if part == Component::ParentDir {
                 normal.pop();
             } else {
                 normal.push(part)
             }
-        });
+        }
+
         let mounted =
             || read_text_file(&self.files().resolve(&normal).filter(|path| path.is_file())?).ok();
         self.inline_files.get(&normal).cloned().or_else(mounted)
@@ -142,11 +144,12 @@ impl ServiceLayer<'_> {
     pub(crate) fn apply(&mut self, definition: &Value) {
         for (key, value) in definition.as_mapping().into_iter().flatten() {
             let key = key.as_str().unwrap_or_default();
-            // `!override` and `!reset` remove the earlier values.
             let Value::Tagged(tagged) = value else {
                 self.apply_field(key, value);
                 continue;
             };
+
+            // `!override` and `!reset` remove the earlier values.
             match key {
                 "environment" => self.service.from_environment.clear(),
                 "env_file" => self.service.from_env_files.clear(),
@@ -159,6 +162,8 @@ impl ServiceLayer<'_> {
         }
     }
 
+    /// Merges one key of a definition into the service. One that may matter, and is not read, gets
+    /// a remark.
     fn apply_field(&mut self, key: &str, value: &Value) {
         let items = as_list(Some(value));
         match key {
@@ -174,16 +179,19 @@ impl ServiceLayer<'_> {
             "profiles" => {
                 self.service.profiles = items.iter().filter_map(|item| self.text(item)).collect()
             }
+
             "entrypoint" => self.service.entrypoint = self.words(value),
             "command" => self.service.command = self.words(value),
             "post_start" => {
                 self.service.hooks = items.iter().map(|hook| self.words(&hook["command"])).collect()
             }
+
             "environment" => self.add_environment(value),
             "env_file" => items.iter().for_each(|item| self.add_env_file(item)),
             "ports" => items.iter().for_each(|item| self.add_ports(item)),
             "volumes" => items.iter().for_each(|item| self.add_volume(item)),
             "secrets" | "configs" => items.iter().for_each(|item| self.add_file_of(key, item)),
+
             "working_dir" => {
                 self.service.working_dir = self.optional_text(value).unwrap_or_default()
             }
@@ -194,6 +202,7 @@ impl ServiceLayer<'_> {
                 self.service.replicas = count.or(self.service.replicas);
             }
             "healthcheck" => self.service.health_check = self.health_check(&value["test"]),
+
             "build" => self.service.remarks.push("its Dockerfile is not read".to_owned()),
             _ if IRRELEVANT_KEYS.split(' ').any(|known| known == key)
                 || IRRELEVANT_PREFIXES.iter().any(|prefix| key.starts_with(prefix)) => {}
@@ -201,22 +210,27 @@ impl ServiceLayer<'_> {
         }
     }
 
-    /// A scalar after its substitutions.
+    /// A scalar after its substitutions; `None` for any other value, and after an error, which is
+    /// added to the service.
     fn text(&mut self, value: &Value) -> Option<String> {
         match value {
             Value::String(text) => {
-                for remark in unset_names(text, &self.file.variables)
-                    .map(|name| format!("${name} is not set, and counts as empty"))
-                {
+                for name in unset_names(text, &self.file.variables) {
+                    let remark = format!("${name} is not set, and counts as empty");
                     if self.service.remarks.len() < REMARKS_MAX
                         && !self.service.remarks.contains(&remark)
                     {
                         self.service.remarks.push(remark);
                     }
                 }
-                interpolate(text, &self.file.variables)
-                    .map_err(|reason| self.service.errors.push(reason))
-                    .ok()
+
+                match interpolate(text, &self.file.variables) {
+                    Ok(text) => Some(text),
+                    Err(reason) => {
+                        self.service.errors.push(reason);
+                        None
+                    }
+                }
             }
             Value::Number(number) => Some(number.to_string()),
             Value::Bool(flag) => Some(flag.to_string()),
@@ -262,14 +276,18 @@ impl ServiceLayer<'_> {
     fn add_environment(&mut self, value: &Value) {
         let mut entries = Vec::new();
         for (name, value) in value.as_mapping().into_iter().flatten() {
-            entries.extend(name.as_str().map(|name| (name.to_owned(), self.text(value))));
+            if let Some(name) = name.as_str() {
+                entries.push((name.to_owned(), self.text(value)));
+            }
         }
         for item in value.as_sequence().into_iter().flatten() {
-            entries.extend(self.text(item).map(|entry| match entry.split_once('=') {
+            let Some(entry) = self.text(item) else { continue };
+            entries.push(match entry.split_once('=') {
                 Some((name, value)) => (name.to_owned(), Some(value.to_owned())),
                 None => (entry, None),
-            }));
+            });
         }
+
         for (name, value) in entries {
             // A name without a value passes the host's variable on.
             let value = value.or_else(|| self.file.variables.get(&name).cloned());
@@ -278,11 +296,9 @@ impl ServiceLayer<'_> {
     }
 
     fn add_env_file(&mut self, item: &Value) {
-        let Some(path) =
-            self.text(item.get("path").unwrap_or(item)).map(|path| self.file.folder.join(path))
-        else {
-            return;
-        };
+        let Some(path) = self.text(item.get("path").unwrap_or(item)) else { return };
+        let path = self.file.folder.join(path);
+
         match read_text_file(&path).map(|text| parse_env_file(&text, &self.file.variables)) {
             Ok(Ok(variables)) => self.service.from_env_files.extend(variables),
             Ok(Err(reason)) => self.service.errors.push(format!("{}, {reason}", path.display())),
@@ -296,19 +312,20 @@ impl ServiceLayer<'_> {
         }
     }
 
+    /// Adds the TCP ports of an entry of `ports`, which may be ranges.
     fn add_ports(&mut self, item: &Value) {
-        let short = match item.is_mapping() {
-            true => self
-                .text(&item["published"])
-                .zip(self.text(&item["target"]))
-                .map(|(host, own)| format!("{host}:{own}")),
-            false => self.text(item),
+        let short = if item.is_mapping() {
+            let host = self.text(&item["published"]);
+            let container = self.text(&item["target"]);
+            host.zip(container).map(|(host, container)| format!("{host}:{container}"))
+        } else {
+            self.text(item)
         };
-        let Some(short) =
-            short.filter(|short| !short.ends_with("/udp") && item["protocol"] != "udp")
-        else {
+        let Some(short) = short else { return };
+        if short.ends_with("/udp") || item["protocol"] == "udp" {
             return;
-        };
+        }
+
         let mut ranges = short.trim_end_matches("/tcp").rsplit(':').map(|range| {
             let (first, last) = range.split_once('-').unwrap_or((range, range));
             Some(first.trim().parse::<u16>().ok()?..=last.trim().parse().ok()?)
@@ -317,6 +334,7 @@ impl ServiceLayer<'_> {
         let (Some(Some(containers)), Some(Some(hosts))) = (ranges.next(), ranges.next()) else {
             return;
         };
+
         let mappings = hosts
             .zip(containers)
             .take(RANGE_MAX)
@@ -324,18 +342,22 @@ impl ServiceLayer<'_> {
         self.service.ports.extend(mappings.filter(|mapping| mapping.host != 0));
     }
 
+    /// Adds an entry of `volumes`, if it mounts a path of this machine.
     fn add_volume(&mut self, item: &Value) {
-        let mount = match item.is_mapping() {
-            true => self
-                .text(&item["source"])
-                .filter(|_| item["type"] == "bind")
-                .zip(self.text(&item["target"])),
-            false => self.text(item).and_then(|short| {
-                let mut parts = short.split(':').map(str::to_owned);
-                // Any other source is the name of a volume.
-                parts.next().filter(|source| source.starts_with(['.', '/', '~'])).zip(parts.next())
-            }),
+        let mount = if item.is_mapping() {
+            let source = self.text(&item["source"]);
+            let target = self.text(&item["target"]);
+            if item["type"] != "bind" {
+                return;
+            }
+            source.zip(target)
+        } else {
+            let Some(short) = self.text(item) else { return };
+            let mut parts = short.split(':').map(str::to_owned);
+            // Any other source is the name of a volume.
+            parts.next().filter(|source| source.starts_with(['.', '/', '~'])).zip(parts.next())
         };
+
         if let Some((source, target)) = mount {
             self.mount(target.into(), &source);
         }
@@ -344,18 +366,18 @@ impl ServiceLayer<'_> {
     /// Mounts an entry of `secrets` or `configs`.
     fn add_file_of(&mut self, section: &str, item: &Value) {
         let Some(name) = self.text(item.get("source").unwrap_or(item)) else { return };
-        let source = self
-            .file
-            .definition(section, &name)
-            .and_then(|definition| self.text(&definition["file"]));
+        let definition = self.file.definition(section, &name).unwrap_or(&Value::Null);
+        let source = self.text(&definition["file"]);
+        let content = self.optional_text(&definition["content"]);
+
         let folder = PathBuf::from(if section == "secrets" { "/run/secrets" } else { "/" });
-        let content = self
-            .file
-            .definition(section, &name)
-            .and_then(|definition| self.optional_text(&definition["content"]));
         let target = folder.join(self.text(&item["target"]).unwrap_or(name));
-        self.service.inline_files.extend(content.map(|content| (target.clone(), content)));
-        source.iter().for_each(|source| self.mount(target.clone(), source));
+        if let Some(content) = content {
+            self.service.inline_files.insert(target.clone(), content);
+        }
+        if let Some(source) = source {
+            self.mount(target, &source);
+        }
     }
 
     fn mount(&mut self, target: PathBuf, source: &str) {

@@ -52,6 +52,7 @@ pub(crate) fn unset_names<'a>(
     })
 }
 
+/// Substitutes the variables of a text, with at most `depth` levels of defaults.
 fn interpolate_within(
     mut text: &str,
     variables: &Variables,
@@ -59,6 +60,7 @@ fn interpolate_within(
 ) -> Result<String, String> {
     let depth =
         depth.checked_sub(1).ok_or("a substitution has too many defaults within each other")?;
+
     let mut result = String::new();
     while let Some((before, after)) = text.split_once('$') {
         result.push_str(before);
@@ -75,6 +77,7 @@ fn interpolate_within(
             result.push('$');
             text = after.strip_prefix('$').unwrap_or(after);
         }
+
         if result.len() > VALUE_BYTES_MAX {
             return Err("a value has more than 1 MiB after its substitutions".to_owned());
         }
@@ -87,6 +90,7 @@ fn substitute(inside: &str, variables: &Variables, depth: usize) -> Result<Strin
     let (name, form) = split_name(inside);
     let (needs_text, form) = form.strip_prefix(':').map_or((false, form), |form| (true, form));
     let value = variables.get(name).filter(|value| !(needs_text && value.is_empty()));
+
     match (form.split_at_checked(1), value) {
         (Some(("-", other)), None) | (Some(("+", other)), Some(_)) => {
             interpolate_within(other, variables, depth)
@@ -106,6 +110,7 @@ pub(crate) fn parse_env_file(text: &str, outer: &Variables) -> Result<Variables,
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut own = Variables::new();
     let mut known = outer.clone();
+
     let mut rest = text.as_str();
     while let Some(start) = rest.find(|character: char| !character.is_whitespace()) {
         let statement = &rest[start..];
@@ -117,16 +122,18 @@ pub(crate) fn parse_env_file(text: &str, outer: &Variables) -> Result<Variables,
         if line.starts_with('#') {
             continue;
         }
+
+        // A name without a value takes that of `outer`. A quoted value can go on after this line.
         let name = line.split(['=', ':']).next().unwrap_or_default();
-        let value = match statement[name.len()..line.len()].is_empty() {
-            true => outer.get(name.trim()).cloned(),
-            false => {
-                let (value, after) =
-                    read_value(&statement[name.len() + 1..], &known).map_err(invalid)?;
-                rest = after.split_once('\n').map_or("", |(_, next)| next);
-                Some(value)
-            }
+        let value = if name.len() == line.len() {
+            outer.get(name.trim()).cloned()
+        } else {
+            let (value, after) =
+                read_value(&statement[name.len() + 1..], &known).map_err(invalid)?;
+            rest = after.split_once('\n').map_or("", |(_, next)| next);
+            Some(value)
         };
+
         let name = name.strip_prefix("export ").unwrap_or(name).trim();
         if let Some(value) = value {
             known.insert(name.to_owned(), outer.get(name).unwrap_or(&value).clone());
@@ -144,6 +151,7 @@ fn read_value<'a>(text: &'a str, variables: &Variables) -> Result<(String, &'a s
         let value = line.split(" #").next().unwrap_or_default().trim_end();
         return Ok((interpolate(value, variables)?, rest));
     };
+
     let mut value = String::new();
     let mut characters = text[1..].chars();
     loop {

@@ -2,7 +2,6 @@
 //!
 //! Invariant: the size after the expansion of aliases is counted before anything is built.
 
-use crate::project::as_list;
 use serde::Deserialize;
 use serde::de::{
     self, DeserializeSeed, EnumAccess, IgnoredAny, MapAccess, SeqAccess, VariantAccess, Visitor,
@@ -19,23 +18,25 @@ const VALUE_BYTES: usize = 80;
 const OPEN_BRACKETS_MAX: usize = 500;
 const BRACKETS_MAX: usize = 15_000;
 
+/// A value as a list: itself if it is none.
+pub(crate) fn as_list(value: Option<&Value>) -> &[Value] {
+    match value {
+        None | Some(Value::Null) => &[],
+        Some(value) => value.as_sequence().map_or(std::slice::from_ref(value), Vec::as_slice),
+    }
+}
+
 /// The documents that are not empty, with their merge keys resolved.
 ///
 /// # Errors
 /// The line that is no YAML, or the limit that the text exceeds.
 pub(crate) fn parse_documents(text: &str) -> Result<Vec<Value>, String> {
-    let mut depths = text.bytes().scan(0_usize, |depth, byte| {
-        *depth = (*depth + usize::from(b"[{".contains(&byte)))
-            .saturating_sub(usize::from(b"]}".contains(&byte)));
-        Some(*depth)
-    });
-    if depths.any(|depth| depth > OPEN_BRACKETS_MAX)
-        || text.matches(['[', '{']).count() > BRACKETS_MAX
-    {
+    if has_too_many_brackets(text) {
         return Err(format!(
             "it has more than {BRACKETS_MAX} brackets, or {OPEN_BRACKETS_MAX} within each other"
         ));
     }
+
     let invalid = |error| format!("{error}. Docker Compose refuses it too: correct that line");
     let mut scan = ValueScan {
         text,
@@ -54,6 +55,7 @@ pub(crate) fn parse_documents(text: &str) -> Result<Vec<Value>, String> {
         .filter(|(offset, _)| !scan.separators.contains(offset))
         .map(|(_, letter)| letter)
         .collect();
+
     let text = without_separators.as_str();
     let mut documents = Deserializer::from_str(text)
         .map(Value::deserialize)
@@ -62,6 +64,22 @@ pub(crate) fn parse_documents(text: &str) -> Result<Vec<Value>, String> {
     documents.retain(|document| !document.is_null());
     documents.iter_mut().for_each(merge_keys);
     Ok(documents)
+}
+
+/// Whether a text exceeds [`OPEN_BRACKETS_MAX`] or [`BRACKETS_MAX`].
+fn has_too_many_brackets(text: &str) -> bool {
+    let mut depth = 0_usize;
+    for byte in text.bytes() {
+        match byte {
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        if depth > OPEN_BRACKETS_MAX {
+            return true;
+        }
+    }
+    text.matches(['[', '{']).count() > BRACKETS_MAX
 }
 
 /// Visits every value, fails when they have used up its bytes, and finds the underscores in

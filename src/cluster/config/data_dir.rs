@@ -9,7 +9,6 @@
 //! (`runtime_files.rs`).
 
 use crate::options::DataDirLocation;
-use crate::project_folder::{PROJECTS_FOLDER, all_project_folders};
 use crate::runtime_files::{
     SOCKET_FILE, SocketFolder, probe_socket_in, runtime_folder, unique_name,
 };
@@ -33,6 +32,8 @@ const LOCK_FILE: &str = "lock";
 /// The brokers of the cluster (`live/roster.rs`): proof that a folder is ours if its mark is
 /// damaged.
 pub(crate) const ROSTER_FILE: &str = "cluster.json";
+/// The entry of the default folder that has the folders of projects.
+pub const PROJECTS_FOLDER: &str = "compose-projects";
 /// Exists while the folder is emptied: the next process completes a reset that a kill has
 /// interrupted.
 const RESET_FILE: &str = "resetting";
@@ -157,7 +158,8 @@ impl DataDir {
         files::create_folder(folder).map_err(io_error_mapper(folder))?;
         let mut held = DataDir::lock_existing(folder)?;
         held.ephemeral = ephemeral;
-        // First, because that frees space.
+
+        // An interrupted reset is completed first, because that frees space.
         if held.folder.join(RESET_FILE).exists() {
             held.reset()?;
         }
@@ -169,21 +171,22 @@ impl DataDir {
     pub fn lock_existing(folder: &Path) -> Result<DataDir, DataDirError> {
         let folder = folder.canonicalize().map_err(io_error_mapper(folder))?;
         check_marker(&folder)?;
+
         let path = folder.join(LOCK_FILE);
         let lock = DataFile::open_or_create(&path).map_err(io_error_mapper(&path))?;
         match lock.as_file().try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
                 let mut text = String::new();
-                let holder = lock
-                    .as_file()
-                    .read_to_string(&mut text)
-                    .ok()
-                    .and_then(|_| serde_json::from_str(&text).ok());
-                return Err(DataDirError::InUse { folder, holder: holder.unwrap_or_default() });
+                let holder = match lock.as_file().read_to_string(&mut text) {
+                    Ok(_) => serde_json::from_str(&text).unwrap_or_default(),
+                    Err(_) => DataDirLockOwner::default(),
+                };
+                return Err(DataDirError::InUse { folder, holder });
             }
             Err(TryLockError::Error(error)) => return Err(io_error_mapper(&path)(error)),
         }
+
         let mut held = DataDir {
             folder,
             lock,
@@ -262,6 +265,7 @@ impl DataDir {
         if self.ephemeral || is_default.is_ok_and(|folder| folder == self.folder) {
             return;
         }
+
         // Without the link, commands have to name the folder.
         let Ok(runtime) = runtime_folder() else { return };
         remove_stale_folders(&runtime);
@@ -289,14 +293,16 @@ impl DataDir {
     pub fn reset(&self) -> Result<(), DataDirError> {
         let resetting = self.folder.join(RESET_FILE);
         let sync = || files::sync_folder(&self.folder);
-        // On a full disk the mark's copy makes room. It is written again below.
-        let make_room =
-            |_| files::remove_file(&durable_file::backup_path(&self.folder.join(MARKER_FILE)));
-        let create = || DataFile::open_or_create(&resetting);
-        create()
-            .or_else(|error| make_room(error).and_then(|()| create()))
-            .and_then(|_| sync())
-            .map_err(io_error_mapper(&resetting))?;
+
+        let mut created = DataFile::open_or_create(&resetting);
+        if created.is_err() {
+            // On a full disk the mark's copy makes room. It is written again below.
+            let backup = durable_file::backup_path(&self.folder.join(MARKER_FILE));
+            files::remove_file(&backup).map_err(io_error_mapper(&resetting))?;
+            created = DataFile::open_or_create(&resetting);
+        }
+        created.and_then(|_| sync()).map_err(io_error_mapper(&resetting))?;
+
         for entry in fs::read_dir(&self.folder).map_err(io_error_mapper(&self.folder))? {
             let entry = entry.map_err(io_error_mapper(&self.folder))?;
             let name = entry.file_name();
@@ -305,6 +311,7 @@ impl DataDir {
                 files::remove_all(&path).map_err(io_error_mapper(&path))?;
             }
         }
+
         write_marker(&self.folder, FORMAT)?;
         // If the file came back after a power loss, the next cluster would be deleted.
         files::remove_file(&resetting).and_then(|()| sync()).map_err(io_error_mapper(&resetting))
@@ -326,6 +333,7 @@ impl Drop for DataDir {
     }
 }
 
+/// Refuses a folder that a newer version has written, or that has files of something else.
 fn check_marker(folder: &Path) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
     match durable_file::read_json_or_backup::<DataDirFormatFile>(&path) {
@@ -338,6 +346,7 @@ fn check_marker(folder: &Path) -> Result<(), DataDirError> {
             Err(DataDirError::ForeignFiles { folder: folder.to_owned() })
         }
         Ok(None) => Ok(()),
+
         // A power loss may have left a mark of 0adaa24 empty, beside intact data.
         Err(error) if error.kind() == io::ErrorKind::InvalidData => {
             let is_ours = folder.join(ROSTER_FILE).exists() || !has_foreign_files(folder)?;
@@ -379,6 +388,7 @@ fn ensure_marker(folder: &Path, least_format: u32) -> Result<(), DataDirError> {
         .map(|marker| marker.format);
     let found = known.or_else(|| has_multiple_log_dirs(folder).then_some(JBOD_FORMAT));
     let format = found.unwrap_or(FORMAT).max(least_format);
+
     if known == Some(format) && durable_file::matches_backup(&path) {
         return Ok(());
     }
@@ -404,6 +414,17 @@ pub fn default_folder() -> Result<PathBuf, DataDirError> {
     Ok(strategy.data_dir().join("kafkarium"))
 }
 
+/// The existing folders of all projects, in order. Links are left out.
+pub fn all_project_folders() -> Vec<PathBuf> {
+    let entries =
+        default_folder().ok().and_then(|default| fs::read_dir(default.join(PROJECTS_FOLDER)).ok());
+    let paths = entries.into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut folders: Vec<PathBuf> =
+        paths.filter(|path| path.is_dir() && !path.is_symlink()).collect();
+    folders.sort_unstable();
+    folders
+}
+
 /// The control sockets of all running kafkariums of this user.
 pub fn running_control_sockets() -> Vec<PathBuf> {
     candidate_folders().iter().filter_map(|folder| control_socket_of(folder)).collect()
@@ -419,6 +440,7 @@ fn candidate_folders() -> BTreeSet<PathBuf> {
         .flatten()
         .flatten()
         .map(|entry| entry.path());
+
     // A killed process may have left a link to a folder that is held again.
     let is_own = |folder: &PathBuf| {
         fs::metadata(folder.join(LOCK_FILE))
@@ -447,12 +469,10 @@ pub fn socket_by_cluster_id(cluster_id: &str) -> Option<PathBuf> {
 pub fn listen_address_of(socket: &Path) -> Option<IpAddr> {
     let resolve = |path: PathBuf| path.canonicalize().unwrap_or(path);
     let socket = Some(resolve(socket.to_owned()));
-    lock_owner(
-        candidate_folders()
-            .iter()
-            .find(|folder| control_socket_of(folder).map(resolve) == socket)?,
-    )?
-    .listen
+
+    let folders = candidate_folders();
+    let folder = folders.iter().find(|folder| control_socket_of(folder).map(resolve) == socket)?;
+    lock_owner(folder)?.listen
 }
 
 /// The control socket of the kafkarium that holds a folder, if one does.

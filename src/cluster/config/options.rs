@@ -4,7 +4,7 @@
 //!
 //! Not here: the console's options, and the syntax of options (`cli`).
 
-use crate::owners::ComposeProject;
+use crate::compose_project::ComposeProject;
 use crate::security::cert_resolver::{ListenerStores, SslClientAuth};
 use kafkarium_base::config::{DEDICATED_CONTROLLERS_MAX, Timing, dedicated_controller_ids};
 use kafkarium_client::secret::Secret;
@@ -122,6 +122,7 @@ impl ExtraListenerOptions {
         } else {
             plain.saturating_add(ExtraListenerOptions::SECURE_PORT_OFFSET)
         };
+
         ExtraListenerOptions {
             name: "SASL_SSL".to_owned(),
             protocol: SecurityProtocol::SaslSsl,
@@ -328,6 +329,7 @@ impl ClusterOptions {
                         login"
                 .to_owned());
         }
+
         let advertised = self.advertised_host();
         let listen = self.listen;
         let loopback = if listen.is_loopback() { listen } else { Ipv4Addr::LOCALHOST.into() };
@@ -341,6 +343,7 @@ impl ClusterOptions {
                 listener.host.take_if(|host| *host == advertised);
             }
         }
+
         if !listen.is_loopback() {
             self.listen = loopback;
             self.advertise = None;
@@ -362,12 +365,14 @@ impl ClusterOptions {
             .filter_map(|listener| listener.listen);
         let open =
             std::iter::once(self.listen).chain(plain).find(|address| !address.is_loopback())?;
-        self.listeners.iter().any(ExtraListenerOptions::is_secured).then(|| {
-            format!(
-                "the plain listener on {open} is open to the network, and its clients are super \
-                 users without a login; --plaintext-loopback keeps it on loopback"
-            )
-        })
+        if !self.listeners.iter().any(ExtraListenerOptions::is_secured) {
+            return None;
+        }
+
+        Some(format!(
+            "the plain listener on {open} is open to the network, and its clients are super users \
+             without a login; --plaintext-loopback keeps it on loopback"
+        ))
     }
 
     /// A line for each listener, with its ports and its advertised addresses, if the start prints
@@ -376,6 +381,7 @@ impl ClusterOptions {
         if !self.describes_listeners {
             return Vec::new();
         }
+
         // `first` differs from the first of `ports` if a container maps them.
         let range = |host: &str, first: u16, ports: &[u16]| {
             let others = match (self.brokers, ports) {
@@ -389,6 +395,7 @@ impl ClusterOptions {
             };
             format_host_port(host, first) + &others
         };
+
         let plain = if self.is_plain_listener_internal {
             "an internal PLAINTEXT listener on 127.0.0.1 serves the console, without a login"
                 .to_owned()
@@ -399,6 +406,7 @@ impl ClusterOptions {
                 range(&self.advertised_host(), self.first_port, &self.ports)
             )
         };
+
         let describe = |listener: &ExtraListenerOptions| {
             let own = range(
                 &listener.listen.unwrap_or(self.listen).to_string(),
@@ -425,13 +433,15 @@ impl ClusterOptions {
                 Self::MAX_BROKERS
             ));
         }
+
         let dedicated = self.dedicated_controllers.unwrap_or(0);
         if dedicated > DEDICATED_CONTROLLERS_MAX {
             return Err(format!(
                 "{dedicated} dedicated controllers: there can be 0 to {DEDICATED_CONTROLLERS_MAX}"
             ));
         }
-        if !(u8::from(dedicated == 0)..=self.brokers).contains(&self.voter_count()) {
+        let fewest_voters = if dedicated == 0 { 1 } else { 0 };
+        if !(fewest_voters..=self.brokers).contains(&self.voter_count()) {
             return Err(format!(
                 "{} controllers: there can be 1 to {}, the brokers",
                 self.voter_count(),
@@ -441,6 +451,7 @@ impl ClusterOptions {
         if self.log_dirs.is_some_and(|count| !(1..=LogDirNumber::MAX).contains(&count)) {
             return Err(format!("a broker can have 1 to {} log directories", LogDirNumber::MAX));
         }
+
         if self.ports.is_empty()
             && self.first_port.checked_add(u16::from(self.brokers) - 1).is_none()
         {
@@ -458,6 +469,7 @@ impl ClusterOptions {
                 self.brokers
             ));
         }
+
         if !(100..=1_000).contains(&self.speed.permille) {
             return Err(format!("speed {}: a live cluster runs at 1 to 0.1", self.speed));
         }
@@ -469,9 +481,7 @@ impl ClusterOptions {
         }
         Ok(())
     }
-}
 
-impl ClusterOptions {
     /// Whether no two listeners want the same ports.
     fn validate_ports(&self) -> Result<(), String> {
         let count = u16::from(self.brokers);
@@ -484,6 +494,7 @@ impl ClusterOptions {
             .listeners
             .iter()
             .map(|one| (one.name.as_str(), one.first_port, one.ports.as_slice()));
+
         let mut taken = vec![("first", all(self.first_port, &self.ports))];
         for (name, first, ports) in second.chain(extra) {
             let may_be_free = name != "second";
@@ -492,6 +503,7 @@ impl ClusterOptions {
             {
                 return Err(format!("{count} {name} ports from {first} on: ports are 1 to 65535"));
             }
+
             let ports = all(first, ports);
             let overlaps = |(_, other): &&(&str, Vec<u16>)| {
                 ports.iter().any(|port| *port != 0 && other.contains(port))

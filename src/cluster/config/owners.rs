@@ -6,6 +6,8 @@
 //! Not here: the choice of a folder (`project_folder.rs`), and the settings that delete
 //! (`retention.rs`).
 
+pub use crate::compose_project::ComposeProject;
+
 use crate::data_dir::{DataDirError, ROSTER_FILE};
 use crate::options::{ClusterOptions, DataDirLocation};
 use crate::project_folder::is_folder_of;
@@ -15,40 +17,10 @@ use kafkarium_storage::durable_file;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::Path;
-use xxhash_rust::xxh3::xxh3_64;
 
 /// The most owners that a folder records. Two already make it shared, so more would only add names
 /// to messages.
 const OWNERS_MAX: usize = 8;
-
-/// A cluster of a compose project.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ComposeProject {
-    /// The absolute path that identifies the project.
-    pub file: String,
-    /// The first broker, unless the cluster is the file's first one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub service: Option<String>,
-    /// The hash of the file's content, by which a project is recognised after a move.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub content_hash: Option<String>,
-}
-
-impl ComposeProject {
-    /// `content` is that of the compose file, if it can be read again.
-    pub fn new(file: &Path, service: Option<String>, content: Option<&str>) -> ComposeProject {
-        let content_hash = content.map(|text| format!("{:016x}", xxh3_64(text.as_bytes())));
-        ComposeProject { file: file.to_string_lossy().into_owned(), service, content_hash }
-    }
-
-    /// Whether `recorded` is a cluster of the same project, which may have been moved since.
-    fn has_file_of(&self, recorded: &ComposeProject) -> bool {
-        let has_same_content =
-            self.content_hash.is_some() && self.content_hash == recorded.content_hash;
-        let is_gone = || !Path::new(&recorded.file).parent().is_some_and(Path::exists);
-        self.file == recorded.file || (has_same_content && is_gone())
-    }
-}
 
 /// What has written to a data folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,9 +63,10 @@ impl fmt::Display for FolderOwner {
                 // The name stands for all of Compose's default names, so only the folder is
                 // certain.
                 write!(f, "the project {}", file.strip_suffix("/compose.yaml").unwrap_or(file))?;
-                service
-                    .iter()
-                    .try_for_each(|service| write!(f, " with --compose-service {service}"))
+                if let Some(service) = service {
+                    write!(f, " with --compose-service {service}")?;
+                }
+                Ok(())
             }
         }
     }
@@ -193,6 +166,8 @@ fn describe<'a>(owners: impl IntoIterator<Item = &'a FolderOwner>) -> Option<Str
     (!names.is_empty()).then(|| names.join(" and of "))
 }
 
+/// The warning that a folder has the topics of `others`, with the `withheld` settings, which do not
+/// apply to those, and the way to separate the projects.
 fn sharing_warning(
     options: &ClusterOptions,
     others: &[FolderOwner],
@@ -206,6 +181,7 @@ fn sharing_warning(
     let is_default_folder = options.data_location == DataDirLocation::Default;
     let not_applied: String =
         withheld.iter().map(|setting| format!(" {setting} does not apply to them.")).collect();
+
     if !retention.is_complete {
         let data_option =
             if is_default_folder { String::new() } else { format!(" --data {folder}") };
@@ -228,6 +204,7 @@ fn sharing_warning(
     } else {
         "Use --data with another folder, or --ephemeral".to_owned()
     };
+
     let by_option = retention.find_deleting_settings(options);
     let applied: String =
         by_option.iter().map(|setting| format!(" --set {setting} applies to them too.")).collect();

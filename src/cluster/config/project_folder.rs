@@ -5,18 +5,17 @@
 //!
 //! Not here: what is in a data folder (`data_dir.rs`).
 
+pub use crate::data_dir::{PROJECTS_FOLDER, all_project_folders};
+
+use crate::compose_project::ComposeProject;
 use crate::data_dir::{DataDirError, ROSTER_FILE, default_folder};
-use crate::owners::ComposeProject;
 use crate::retention::StoredRetention;
 use kafkarium_storage::durable_file;
 use serde::Deserialize;
-use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The entry of the default folder that has the folders of projects.
-pub const PROJECTS_FOLDER: &str = "compose-projects";
 /// How many characters of a project's or service's name a folder has.
 const NAME_CHARS_MAX: usize = 40;
 
@@ -42,11 +41,13 @@ impl ProjectFolder {
             #[serde(default)]
             retention: StoredRetention,
         }
+
         let default = default_folder()?;
         let own = default.join(PROJECTS_FOLDER).join(folder_name(file, service));
         if own.join(ROSTER_FILE).exists() {
             return Ok(ProjectFolder::Own(own));
         }
+
         let path = default.join(ROSTER_FILE);
         match durable_file::read_json_or_backup(&path)
             .map_err(|source| DataDirError::Io { path, source })?
@@ -75,17 +76,6 @@ fn folder_name(file: &Path, service: Option<&str>) -> String {
 /// Whether a folder has the name that [`ProjectFolder::locate`] gives to a cluster of this project.
 pub(crate) fn is_folder_of(folder: &Path, project: &ComposeProject) -> bool {
     folder.file_stem().is_some_and(|stem| *stem == *folder_name(Path::new(&project.file), None))
-}
-
-/// The existing folders of all projects, in order. Links are left out.
-pub fn all_project_folders() -> Vec<PathBuf> {
-    let entries =
-        default_folder().ok().and_then(|default| fs::read_dir(default.join(PROJECTS_FOLDER)).ok());
-    let paths = entries.into_iter().flatten().flatten().map(|entry| entry.path());
-    let mut folders: Vec<PathBuf> =
-        paths.filter(|path| path.is_dir() && !path.is_symlink()).collect();
-    folders.sort_unstable();
-    folders
 }
 
 #[cfg(test)]

@@ -65,11 +65,10 @@ impl RetentionSetting {
     fn resolve<'a>(&self, value_of: impl Fn(&str) -> Option<&'a str>) -> Option<String> {
         let (value, factor) =
             self.names.iter().find_map(|(name, factor)| Some((value_of(name)?.trim(), *factor)))?;
-        Some(
-            value.parse::<i64>().map_or(value.to_owned(), |number| {
-                number.saturating_mul(factor).max(-1).to_string()
-            }),
-        )
+        Some(match value.parse::<i64>() {
+            Ok(number) => number.saturating_mul(factor).max(-1).to_string(),
+            Err(_) => value.to_owned(),
+        })
     }
 
     fn value_in(&self, settings: &[KeyValueArg]) -> Option<String> {
@@ -93,6 +92,7 @@ fn deletes_more(value: &str, other: &str) -> bool {
     if let Some((value, other)) = limit(value).zip(limit(other)) {
         return value < other;
     }
+
     // The rest are cleanup policies, and the switch of the cleaner.
     let has = |list: &str, word: &str| split_list(list).any(|item| item.eq_ignore_ascii_case(word));
     ["delete", "compact", "true"].iter().any(|word| has(value, word) && !has(other, word))
@@ -117,8 +117,8 @@ impl StoredRetention {
         let mut settings = BTreeMap::new();
         for setting in &SETTINGS {
             let name = setting.name();
-            if let Some(value) =
-                self.settings.get(name).filter(|_| setting.value_in(&options.settings).is_none())
+            if let Some(value) = self.settings.get(name)
+                && setting.value_in(&options.settings).is_none()
             {
                 let stored = KeyValueArg { key: name.to_owned(), value: value.clone() };
                 options.notices.push(format!(
@@ -126,8 +126,9 @@ impl StoredRetention {
                 ));
                 options.settings.push(stored);
             }
-            let value = setting.value_in(&options.settings);
-            if let Some(value) = value.filter(|value| deletes_more(&setting.default_value(), value))
+
+            if let Some(value) = setting.value_in(&options.settings)
+                && deletes_more(&setting.default_value(), &value)
             {
                 settings.insert(name.to_owned(), value);
             }
@@ -175,6 +176,7 @@ impl StoredRetention {
             let imported_value = setting
                 .value_in(&options.settings)
                 .filter(|value| explicit_value.as_ref() != Some(value));
+
             if let Some(value) = imported_value.filter(|value| deletes_more(value, &earlier)) {
                 withheld.extend(
                     options
@@ -182,14 +184,16 @@ impl StoredRetention {
                         .extract_if(.., |one| setting.is_named_by(one) && !explicit.contains(one)),
                 );
                 for topic in &mut options.topics {
-                    let key = setting
-                        .topic_name
-                        .filter(|key| topic.config.iter().all(|own| own.key != *key));
-                    topic.config.extend(
-                        key.map(|key| KeyValueArg { key: key.to_owned(), value: value.clone() }),
-                    );
+                    if let Some(key) = setting.topic_name
+                        && topic.config.iter().all(|own| own.key != key)
+                    {
+                        topic
+                            .config
+                            .push(KeyValueArg { key: key.to_owned(), value: value.clone() });
+                    }
                 }
             }
+
             if !self.is_complete && setting.name() == MAX_AGE.name() && explicit_value.is_none() {
                 options
                     .settings

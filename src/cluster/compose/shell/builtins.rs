@@ -6,7 +6,6 @@
 use super::expansion::{RANGE_MAX, compare, unescape};
 use super::{Jump, ProgramResult, Shell, Status, UNKNOWN, scalar};
 use regex_lite::Regex;
-use std::collections::VecDeque;
 
 /// Programs that wait, or change nothing in a cluster. They succeed, because the brokers run by
 /// then.
@@ -16,7 +15,8 @@ const IRRELEVANT: [&str; 15] = [
 ];
 
 impl Shell<'_> {
-    /// Returns whether the command is one of the shell.
+    /// Runs a command of the shell itself, and sets the status. Returns false for any other
+    /// command, and for a form that is not supported.
     pub(super) fn run_builtin(&mut self, name: &str, arguments: &[String]) -> Result<bool, Jump> {
         let mut status = Some(true);
         match (name, arguments) {
@@ -26,14 +26,15 @@ impl Shell<'_> {
                 return Err(if name == "break" { Jump::Break } else { Jump::Continue });
             }
             ("exit" | "return", _) => {
-                self.status = arguments
-                    .first()
-                    .map_or(self.status, |code| code.parse().ok().map(|code: u8| code == 0));
+                if let Some(code) = arguments.first() {
+                    self.status = code.parse().ok().map(|code: u8| code == 0);
+                }
                 if name == "exit" && self.status == Some(false) {
                     self.remark("the commands after an exit with an error");
                 }
                 return Err(if name == "exit" { Jump::Exit } else { Jump::Return });
             }
+
             ("[", [operands @ .., _]) | ("test", operands) => status = self.test(operands, false),
             ("cd", [folder]) => self.state.folder.push(folder),
             ("unset", names) if !names.concat().contains('[') => {
@@ -43,14 +44,11 @@ impl Shell<'_> {
                 let Ok(count) = arguments.first().map_or(Ok(1), |count| count.parse()) else {
                     return Ok(false);
                 };
-                status = Some(
-                    self.state
-                        .arguments
-                        .get(count..)
-                        .map(<[String]>::to_vec)
-                        .map(|rest| self.state.arguments = rest)
-                        .is_some(),
-                );
+                let has_enough = count <= self.state.arguments.len();
+                if has_enough {
+                    self.state.arguments.drain(..count);
+                }
+                status = Some(has_enough);
             }
             ("set", [first, rest @ ..]) if first == "--" => self.state.arguments = rest.to_vec(),
             ("set", [first, ..]) if first.starts_with(['-', '+']) && !first.contains('a') => {
@@ -59,6 +57,7 @@ impl Shell<'_> {
                 }
             }
             ("read", _) => status = self.read(arguments),
+
             ("eval", _) => return self.run_script(None, &arguments.join(" ")).map(|()| true),
             ("source" | ".", [path]) => {
                 let Some(script) = self.read_file(path) else { return Ok(false) };
@@ -69,26 +68,27 @@ impl Shell<'_> {
             }
             _ => return Ok(false),
         }
+
         self.status = status;
         Ok(true)
     }
 
+    /// Runs `read`: splits the next line of the input into variables, or with `-a` into an array.
+    /// It fails at the end of the input. With other options or an unknown input, they are unknown.
     fn read(&mut self, arguments: &[String]) -> Status {
         let (options, names): (Vec<_>, Vec<_>) =
             arguments.iter().partition(|word| word.starts_with('-'));
         let is_supported = !names.is_empty()
             && options.iter().all(|option| option.chars().all(|letter| "-ra".contains(letter)));
-        let Some(line) = self
-            .input
-            .as_mut()
-            .filter(|_| is_supported)
-            .map(|lines| lines.pop_front().unwrap_or_default())
-        else {
-            self.state
-                .variables
-                .extend(names.into_iter().map(|name| (name.clone(), scalar(UNKNOWN.into()))));
+        let line = if is_supported && let Some(lines) = &mut self.input {
+            lines.pop_front().unwrap_or_default()
+        } else {
+            for name in names {
+                self.state.variables.insert(name.clone(), scalar(UNKNOWN.into()));
+            }
             return None;
         };
+
         let separators = self.separators();
         let is_blank = |letter: char| letter.is_whitespace() && separators.contains(letter);
         let mut rest = line.trim_end_matches('\n').trim_matches(is_blank);
@@ -102,13 +102,15 @@ impl Shell<'_> {
                 .trim_start_matches(is_blank);
             field.to_owned()
         };
+
+        let is_array = options.iter().any(|option| option.contains('a'));
         for (index, name) in names.iter().enumerate() {
-            let elements = if options.iter().any(|option| option.contains('a')) {
-                (0..)
-                    .map_while(|index: u32| {
-                        (!rest.is_empty()).then(|| (index.to_string(), next_field(&mut rest)))
-                    })
-                    .collect()
+            let elements = if is_array {
+                let mut elements = Vec::new();
+                while !rest.is_empty() {
+                    elements.push((elements.len().to_string(), next_field(&mut rest)));
+                }
+                elements
             } else {
                 let all = rest;
                 let field = next_field(&mut rest);
@@ -138,23 +140,26 @@ impl Shell<'_> {
         Some(holds)
     }
 
+    /// Evaluates one comparison or unary test, which `!` may negate.
     fn test_term(&mut self, term: &[String], is_extended: bool) -> Status {
         let is_negated = term.len() > 1 && term[0] == "!";
-        let term = &term[usize::from(is_negated)..];
+        let term = if is_negated { &term[1..] } else { term };
         let values = Vec::from_iter(
             term.iter().map(|word| if is_extended { self.expand_text(word) } else { word.clone() }),
         );
+        if values.concat().contains(UNKNOWN) || term.iter().any(|word| word.starts_with('(')) {
+            return None;
+        }
+
         let holds = match Vec::from_iter(values.iter().map(String::as_str))[..] {
-            _ if values.concat().contains(UNKNOWN)
-                || term.iter().any(|word| word.starts_with('(')) =>
-            {
-                return None;
-            }
             [] => false,
             [text] | ["-n", text] => !text.is_empty(),
             ["-z", text] => text.is_empty(),
             // Any other file may be in the image.
-            ["-f" | "-e" | "-r", path] => self.read_file(path).map(|_| true)?,
+            ["-f" | "-e" | "-r", path] => {
+                self.read_file(path)?;
+                true
+            }
             [left, operator @ ("=" | "==" | "!="), _] if is_extended => {
                 self.matches_pattern(left, &term[2])? == (operator != "!=")
             }
@@ -171,13 +176,12 @@ impl Shell<'_> {
     }
 
     fn take_input(&mut self) -> Option<String> {
-        self.input
-            .as_mut()
-            .map(std::mem::take)
-            .map(|lines: VecDeque<String>| lines.into_iter().collect())
+        let lines = std::mem::take(self.input.as_mut()?);
+        Some(lines.into_iter().collect())
     }
 
-    /// `None` if the command is no such tool.
+    /// The result of `echo`, `cat`, `grep` and the like; `None` for any other program, for a form
+    /// that is not supported, and if the result depends on something unknown.
     pub(super) fn run_text_tool(
         &mut self,
         name: &str,
@@ -191,8 +195,10 @@ impl Shell<'_> {
             ("printf", ["%s", words @ ..]) => words.concat(),
             ("printf", [format]) if !format.contains('%') => unescape(format),
             ("printf", [format, ..]) if *format != "-v" => UNKNOWN.into(),
+
             _ if IRRELEVANT.contains(&name) => UNKNOWN.into(),
             _ if arguments.concat().contains(UNKNOWN) => return None,
+
             ("pwd", []) => format!("{}\n", self.state.folder.display()),
             ("dirname", [path]) => {
                 format!("{}/\n", path.rsplit_once('/').map_or(".", |(folder, _)| folder))
@@ -201,9 +207,9 @@ impl Shell<'_> {
             ("cat", [path]) => self.read_file(path)?,
             ("xargs", []) => Vec::from_iter(self.take_input()?.split_whitespace()).join(" ") + "\n",
             ("seq", [first @ .., last]) if first.len() < 2 => {
-                let range = first.first().unwrap_or(&"1").parse::<u16>().ok()?.into()
-                    ..=last.parse().ok().filter(|last| *last <= RANGE_MAX)?;
-                range.map(|number: i64| number.to_string() + "\n").collect()
+                let first: u16 = first.first().unwrap_or(&"1").parse().ok()?;
+                let last: i64 = last.parse().ok().filter(|last| *last <= RANGE_MAX)?;
+                (i64::from(first)..=last).map(|number| number.to_string() + "\n").collect()
             }
             ("tr", ["-d", from]) => {
                 self.take_input()?.replace(unescape(from).parse::<char>().ok()?, "")
@@ -236,6 +242,7 @@ fn cut(options: &str, input: &str) -> Option<String> {
     Some(fields.flat_map(|field| [field, "\n"]).collect())
 }
 
+/// The matching lines, or a failure without any; `None` for an unsupported option or pattern.
 fn grep(options: &[&str], pattern: &str, input: &str) -> Option<ProgramResult> {
     let has = |letter| options.iter().any(|option| option.contains(letter));
     let is_supported = options.iter().all(|option| {
@@ -245,9 +252,17 @@ fn grep(options: &[&str], pattern: &str, input: &str) -> Option<ProgramResult> {
     if !is_supported || (!has('E') && !has('F') && pattern.contains(['(', '{', '|', '+', '?'])) {
         return None;
     }
+
     let pattern = if has('F') { regex_lite::escape(pattern) } else { pattern.to_owned() };
-    let [start, end] = if has('x') { ["^", "$"] } else { [if has('w') { "\\b" } else { "" }; 2] };
+    let (start, end) = if has('x') {
+        ("^", "$")
+    } else if has('w') {
+        ("\\b", "\\b")
+    } else {
+        ("", "")
+    };
     let regex = Regex::new(&format!("{start}(?:{pattern}){end}")).ok()?;
+
     let found: String = input
         .lines()
         .filter(|line| regex.is_match(line) != has('v'))

@@ -8,6 +8,11 @@ use regex_lite::{NoExpand, Regex};
 
 /// The most words from a range of numbers.
 pub(super) const RANGE_MAX: i64 = 10_000;
+/// The longest arithmetic expression, in bytes. It limits the recursion.
+const EXPRESSION_BYTES_MAX: usize = 200;
+/// The longest word whose braces are expanded, in bytes, and how many of its braces are tried.
+const BRACED_WORD_BYTES_MAX: usize = 1_000;
+const BRACES_MAX: usize = 16;
 /// Binary operators, those with the lowest precedence first.
 const OPERATORS: [&[&str]; 4] =
     [&["==", "!="], &["<=", ">=", "<", ">"], &["+", "-"], &["*", "/", "%"]];
@@ -34,7 +39,9 @@ impl Shell<'_> {
     pub(super) fn expand_words(&mut self, words: &[String]) -> Vec<String> {
         let mut fields = Vec::new();
         let mut pending = Vec::from_iter(words.iter().rev().cloned());
-        while let Some(word) = pending.pop().filter(|word| self.spend(word.len() + 1).is_ok()) {
+        while let Some(word) = pending.pop()
+            && self.spend(word.len() + 1).is_ok()
+        {
             match expand_braces(&word) {
                 Some(words) => pending.extend(words.into_iter().rev()),
                 None => {
@@ -59,16 +66,20 @@ impl Shell<'_> {
         self.element("IFS", "0").unwrap_or_else(|| " \t\n".to_owned())
     }
 
+    /// Removes the quotes of a word and expands what follows each `$` and backtick. `quoting` is
+    /// what applies at its start.
     fn pieces(&mut self, mut rest: &str, mut quoting: Quoting) -> Vec<Piece> {
         let mut pieces = Vec::new();
         while let Some(letter) = rest.chars().next() {
             rest = &rest[letter.len_utf8()..];
             let is_quoted = quoting != Quoting::None;
+
             match letter {
                 '"' if quoting != Quoting::HereDocument => {
-                    pieces.extend(
-                        (!is_quoted && rest.starts_with('"')).then(|| Piece::Quoted(String::new())),
-                    );
+                    // An empty pair of quotes is still a field.
+                    if !is_quoted && rest.starts_with('"') {
+                        pieces.push(Piece::Quoted(String::new()));
+                    }
                     quoting = if is_quoted { Quoting::None } else { Quoting::Double };
                 }
                 '\'' if !is_quoted => {
@@ -79,25 +90,18 @@ impl Shell<'_> {
                     pieces.push(Piece::Quoted(unescape(take_until(&mut rest, '\''))));
                 }
                 '\\' if !is_quoted || rest.starts_with(['$', '`', '"', '\\', '\n']) => {
-                    let next = rest.chars().next().inspect(|next| rest = &rest[next.len_utf8()..]);
-                    pieces.extend(
-                        next.filter(|next| *next != '\n').map(|next| Piece::Quoted(next.into())),
-                    );
+                    let Some(escaped) = rest.chars().next() else { break };
+                    rest = &rest[escaped.len_utf8()..];
+                    if escaped != '\n' {
+                        pieces.push(Piece::Quoted(escaped.into()));
+                    }
                 }
                 '$' | '`' => {
-                    self.depth += 1;
-                    let values = self
-                        .spend(STATEMENT_BYTES)
-                        .ok()
-                        .and_then(|()| self.substitute(letter, &mut rest, quoting));
-                    self.depth -= 1;
-                    let values = values.filter(|values| {
-                        self.spend(values.iter().map(|value| value.len() + 1).sum()).is_ok()
-                    });
-                    for (index, value) in
-                        values.unwrap_or_else(|| vec![UNKNOWN.into()]).into_iter().enumerate()
-                    {
-                        pieces.extend((index > 0).then_some(Piece::Boundary));
+                    let values = self.substitute_within_limits(letter, &mut rest, quoting);
+                    for (index, value) in values.into_iter().enumerate() {
+                        if index > 0 {
+                            pieces.push(Piece::Boundary);
+                        }
                         pieces.push(if is_quoted {
                             Piece::Quoted(value)
                         } else {
@@ -112,6 +116,30 @@ impl Shell<'_> {
         pieces
     }
 
+    /// The values of a substitution, which count as work. Beyond the limits, and for a form that is
+    /// not supported, there is one unknown value.
+    fn substitute_within_limits(
+        &mut self,
+        sign: char,
+        rest: &mut &str,
+        quoting: Quoting,
+    ) -> Vec<String> {
+        self.depth += 1;
+        let values = if self.spend(STATEMENT_BYTES).is_ok() {
+            self.substitute(sign, rest, quoting)
+        } else {
+            None
+        };
+        self.depth -= 1;
+
+        if let Some(values) = values
+            && self.spend(values.iter().map(|value| value.len() + 1).sum()).is_ok()
+        {
+            return values;
+        }
+        vec![UNKNOWN.into()]
+    }
+
     /// Takes what follows a `$` or a backtick, and returns its values.
     fn substitute(&mut self, sign: char, rest: &mut &str, quoting: Quoting) -> Option<Vec<String>> {
         if sign == '`' || rest.starts_with('(') {
@@ -120,19 +148,19 @@ impl Shell<'_> {
             if script.starts_with('(') && script.ends_with(')') {
                 return Some(vec![self.arithmetic(script)?.to_string()]);
             }
+
+            let script = match script.strip_prefix('<') {
+                Some(file) => format!("cat {file}"),
+                None => script.to_owned(),
+            };
             let output = self.capture(|shell| {
                 shell.state.exits_on_error = false;
-                shell.run_script(
-                    None,
-                    &script
-                        .strip_prefix('<')
-                        .map_or(script.to_owned(), |file| format!("cat {file}")),
-                )
+                shell.run_script(None, &script)
             });
             return Some(vec![output.trim_end_matches('\n').to_owned()]);
         }
-        let inside;
-        (inside, *rest) = match rest.strip_prefix('{') {
+
+        let (inside, after) = match rest.strip_prefix('{') {
             Some(braced) => split_braced(braced)?,
             None if rest
                 .starts_with(|first: char| first.is_ascii_digit() || "@*#?$!".contains(first)) =>
@@ -141,9 +169,11 @@ impl Shell<'_> {
             }
             None => split_name(rest),
         };
+        *rest = after;
         if inside.is_empty() { Some(vec!["$".to_owned()]) } else { self.parameter(inside, quoting) }
     }
 
+    /// The value of a special parameter, or of a variable at a subscript; `None`: it is not set.
     fn element(&self, name: &str, key: &str) -> Option<String> {
         match (name, name.parse::<usize>()) {
             ("#", _) => Some(self.state.arguments.len().to_string()),
@@ -171,8 +201,9 @@ impl Shell<'_> {
 
     /// The values of what stands between `${` and `}`.
     fn parameter(&mut self, inside: &str, quoting: Quoting) -> Option<Vec<String>> {
-        let (prefix, inside) =
-            inside.split_at(usize::from(inside.len() > 1 && inside.starts_with(['#', '!'])));
+        // Its parts are `#` or `!`, the name, a subscript, and a form such as `:-default`.
+        let has_prefix = inside.len() > 1 && inside.starts_with(['#', '!']);
+        let (prefix, inside) = if has_prefix { inside.split_at(1) } else { ("", inside) };
         let (name, rest) = if inside.starts_with(['@', '*', '#', '?', '$', '!']) {
             inside.split_at(1)
         } else {
@@ -181,34 +212,37 @@ impl Shell<'_> {
         let (subscript, form) =
             rest.strip_prefix('[').and_then(|rest| rest.split_once(']')).unwrap_or(("0", rest));
         let is_list = [name, subscript].iter().any(|part| matches!(*part, "@" | "*"));
+
         let values: Vec<String> = match name {
             "@" | "*" => self.state.arguments.clone(),
-            _ if is_list => self
-                .state
-                .variables
-                .get(name)
-                .into_iter()
-                .flatten()
-                .map(|(key, value)| {
-                    if prefix == "!" && !value.contains(UNKNOWN) { key } else { value }.clone()
-                })
-                .collect(),
+            _ if is_list => {
+                let mut values = Vec::new();
+                for (key, value) in self.state.variables.get(name).into_iter().flatten() {
+                    let lists_key = prefix == "!" && !value.contains(UNKNOWN);
+                    values.push(if lists_key { key.clone() } else { value.clone() });
+                }
+                values
+            }
             _ if prefix == "!" => return None,
             _ => {
-                let key =
-                    Some(self.subscript(name, subscript)).filter(|key| !key.contains(UNKNOWN))?;
+                let key = self.subscript(name, subscript);
+                if key.contains(UNKNOWN) {
+                    return None;
+                }
                 self.element(name, &key).into_iter().collect()
             }
         };
         if (prefix == "#" || !form.is_empty()) && values.concat().contains(UNKNOWN) {
             return None;
         }
+
         let values = match prefix {
-            "#" => vec![
-                if is_list { values.len() } else { values.concat().chars().count() }.to_string(),
-            ],
+            "#" if is_list => vec![values.len().to_string()],
+            "#" => vec![values.concat().chars().count().to_string()],
             _ => self.apply_form(name, values, form, quoting)?,
         };
+
+        // Only `@` keeps the values apart. Otherwise the first character of `IFS` joins them.
         Some(if name == "@" || subscript == "@" {
             values
         } else {
@@ -224,51 +258,56 @@ impl Shell<'_> {
         form: &str,
         quoting: Quoting,
     ) -> Option<Vec<String>> {
+        if form.is_empty() {
+            return Some(values);
+        }
+
+        // With a colon, an empty value counts as not set.
         let is_set =
             if form.starts_with(':') { !values.concat().is_empty() } else { !values.is_empty() };
         match (form.strip_prefix(':').unwrap_or(form).split_at_checked(1), is_set) {
-            _ if form.is_empty() => Some(values),
             (Some(("-" | "=" | "?", _)), true) => Some(values),
             (Some(("+", _)), false) => Some(Vec::new()),
             (Some((operator @ ("-" | "=" | "+"), word)), _) => {
                 let value = join(self.pieces(word, quoting));
-                self.state
-                    .variables
-                    .extend((operator == "=").then(|| (name.to_owned(), scalar(value.clone()))));
+                if operator == "=" {
+                    self.state.variables.insert(name.to_owned(), scalar(value.clone()));
+                }
                 Some(vec![value])
             }
-            _ if name == "@" && form.starts_with(':') => Some(
-                values.into_iter().skip(form[1..].parse::<usize>().ok()?.checked_sub(1)?).collect(),
-            ),
+            _ if name == "@" && form.starts_with(':') => {
+                let first: usize = form[1..].parse().ok()?;
+                Some(values.into_iter().skip(first.checked_sub(1)?).collect())
+            }
             (Some(("?", _)), false) => None,
             _ => values.iter().map(|value| self.edit(value, form)).collect(),
         }
     }
 
+    /// Applies a form that removes a prefix or a suffix of a value, replaces a pattern in it, or
+    /// changes its case; `None` for any other form.
     fn edit(&mut self, value: &str, form: &str) -> Option<String> {
         let operator = ["##", "#", "%%", "%", "//", "/", "^^", ",,"]
             .into_iter()
             .find(|operator| form.starts_with(operator))?;
         let operand = &form[operator.len()..];
-        let (pattern, replacement) =
-            operand.split_once('/').filter(|_| operator.starts_with('/')).unwrap_or((operand, ""));
+        let (pattern, replacement) = match operand.split_once('/') {
+            Some(parts) if operator.starts_with('/') => parts,
+            _ => (operand, ""),
+        };
         let glob = self.pattern_to_regex(pattern)?;
+
         let (regex, replacement) = match operator {
-            "^^" | ",," => {
-                return operand.is_empty().then(|| {
-                    if operator == "^^" { value.to_uppercase() } else { value.to_lowercase() }
-                });
-            }
+            "^^" | ",," if !operand.is_empty() => return None,
+            "^^" => return Some(value.to_uppercase()),
+            ",," => return Some(value.to_lowercase()),
             "##" => (format!("^{glob}"), ""),
             "#" => (format!("(?U)^{glob}"), ""),
             "%%" => (format!("{glob}$"), ""),
             "%" => {
-                return Some(
-                    Regex::new(&format!("(?s)^(.*){glob}$"))
-                        .ok()?
-                        .replace(value, "$1")
-                        .into_owned(),
-                );
+                // The greedy group leaves the shortest suffix to the pattern.
+                let regex = Regex::new(&format!("(?s)^(.*){glob}$")).ok()?;
+                return Some(regex.replace(value, "$1").into_owned());
             }
             _ if pattern.is_empty()
                 || pattern.starts_with(['#', '%'])
@@ -278,14 +317,16 @@ impl Shell<'_> {
             }
             _ => (glob, replacement),
         };
+
         let replacement = self.expand_text(replacement);
         self.spend(value.len().saturating_mul(replacement.len() + regex.len())).ok()?;
-        Some(
-            Regex::new(&format!("(?s){regex}"))
-                .ok()?
-                .replacen(value, usize::from(operator != "//"), NoExpand(&replacement))
-                .into_owned(),
-        )
+        let regex = Regex::new(&format!("(?s){regex}")).ok()?;
+        let edited = if operator == "//" {
+            regex.replace_all(value, NoExpand(&replacement))
+        } else {
+            regex.replace(value, NoExpand(&replacement))
+        };
+        Some(edited.into_owned())
     }
 
     fn pattern_to_regex(&mut self, pattern: &str) -> Option<String> {
@@ -297,12 +338,13 @@ impl Shell<'_> {
             '(' => UNKNOWN.to_string(),
             _ => regex_lite::escape(&letter.to_string()),
         };
+
         let parts = self.pieces(pattern, Quoting::None).into_iter().map(|piece| match piece {
             Piece::Quoted(text) => regex_lite::escape(&text),
             other => join(vec![other]).chars().map(translate).collect(),
         });
-        Some(parts.collect::<String>().replace("[!", "[^").replace("[\\^", "[^"))
-            .filter(|regex| !regex.contains(UNKNOWN))
+        let regex = parts.collect::<String>().replace("[!", "[^").replace("[\\^", "[^");
+        (!regex.contains(UNKNOWN)).then_some(regex)
     }
 
     pub(super) fn matches_pattern(&mut self, value: &str, pattern: &str) -> Option<bool> {
@@ -312,44 +354,55 @@ impl Shell<'_> {
 
     pub(super) fn arithmetic(&mut self, expression: &str) -> Option<i64> {
         let text: String = self.expand_text(expression).split_whitespace().collect();
-        // The length limits the recursion.
-        let value =
-            Some(&text).filter(|text| text.len() <= 200).and_then(|text| self.calculate(text));
+        let value = if text.len() <= EXPRESSION_BYTES_MAX { self.calculate(&text) } else { None };
         if value.is_none() {
             self.remark("a calculation");
         }
         value
     }
 
+    /// The value of an arithmetic expression without blanks, which may assign to a variable; `None`
+    /// if it is not supported, or overflows.
     fn calculate(&mut self, text: &str) -> Option<i64> {
         let mut after = text;
         if text.starts_with('(')
-            && let Some(inside) = take_parenthesized(&mut after).filter(|_| after.is_empty())
+            && let Some(inside) = take_parenthesized(&mut after)
+            && after.is_empty()
         {
             return self.calculate(inside);
         }
+
         let (name, rest) = split_name(text);
         let is_variable = name.starts_with(|first: char| !first.is_ascii_digit());
         let number =
             |digits: &str| digits.parse::<i64>().ok().filter(|number| number.to_string() == digits);
-        let old = self
-            .element(name, "0")
-            .filter(|value| !value.is_empty())
-            .map_or(Some(0), |value| number(&value));
+        if !is_variable {
+            return number(text).or_else(|| self.calculate_binary(text));
+        }
+
+        let old = match self.element(name, "0") {
+            Some(value) if !value.is_empty() => number(&value),
+            _ => Some(0),
+        };
+        if rest.is_empty() {
+            return old;
+        }
+
         let new = match rest.split_once('=') {
-            _ if !is_variable => return number(text).or_else(|| self.calculate_binary(text)),
-            _ if rest.is_empty() => return old,
-            _ if rest == "++" || rest == "--" => {
-                old?.checked_add(if rest == "++" { 1 } else { -1 })?
-            }
+            None if rest == "++" => old?.checked_add(1)?,
+            None if rest == "--" => old?.checked_sub(1)?,
             Some(("", value)) if !value.starts_with('=') => self.calculate(value)?,
             Some(("+", value)) => old?.checked_add(self.calculate(value)?)?,
             _ => return self.calculate_binary(text),
         };
         self.state.variables.insert(name.to_owned(), scalar(new.to_string()));
+
+        // An assignment has the new value, and `++` and `--` have the old one.
         if rest.contains('=') { Some(new) } else { old }
     }
 
+    /// Splits an expression at its last operator of the lowest precedence outside parentheses, and
+    /// applies that to the values of both sides.
     fn calculate_binary(&mut self, text: &str) -> Option<i64> {
         let is_outside =
             |at: &usize| text[..*at].matches('(').count() == text[..*at].matches(')').count();
@@ -359,6 +412,7 @@ impl Shell<'_> {
                 Some((at, *operators.iter().find(|operator| text[at..].starts_with(**operator))?))
             })
         })?;
+
         let left = self.calculate(&text[..at])?;
         let right = self.calculate(&text[at + operator.len()..])?;
         match operator {
@@ -404,11 +458,14 @@ fn take_parenthesized<'a>(rest: &mut &'a str) -> Option<&'a str> {
     let end = rest.find(|letter| {
         match (letter, quote) {
             ('"' | '\'', None) => quote = Some(letter),
-            (_, Some(_)) => _ = quote.take_if(|quote| *quote == letter),
-            _ => depth += i32::from(letter == '(') - i32::from(letter == ')'),
+            (_, Some(open)) if open == letter => quote = None,
+            ('(', None) => depth += 1,
+            (')', None) => depth -= 1,
+            _ => {}
         }
         depth == 0
     })?;
+
     let inside = &rest[1..end];
     *rest = &rest[end + 1..];
     Some(inside)
@@ -416,27 +473,39 @@ fn take_parenthesized<'a>(rest: &mut &'a str) -> Option<&'a str> {
 
 /// Expands the first `{a,b}` or `{1..3}` outside quotes; `None` if there is none.
 fn expand_braces(word: &str) -> Option<Vec<String>> {
-    word.match_indices('{').take(16).find_map(|(at, _)| {
+    for (at, _) in word.match_indices('{').take(BRACES_MAX) {
         let before = &word[..at];
         let is_plain = !before.ends_with(['$', '\\'])
             && !before.contains("$(")
             && ['"', '\''].iter().all(|quote| before.matches(*quote).count().is_multiple_of(2));
-        let (inside, after) = split_braced(&word[at + 1..]).filter(|_| is_plain)?;
-        let range = inside
-            .split_once("..")
-            .map(|(first, last)| (first, first.parse::<i64>().ok().zip(last.parse::<i64>().ok())));
-        let items: Vec<String> = match range {
-            _ if inside.contains('{') || word.len() > 1_000 => return Some(vec![UNKNOWN.into()]),
-            Some((digits, Some((first @ 0.., last @ ..=RANGE_MAX)))) if first <= last => (first
-                ..=last)
-                .map(|number| format!("{number:0width$}", width = digits.len()))
-                .collect(),
-            Some(_) => vec![UNKNOWN.into()],
+        if !is_plain {
+            continue;
+        }
+
+        let Some((inside, after)) = split_braced(&word[at + 1..]) else { continue };
+        if inside.contains('{') || word.len() > BRACED_WORD_BYTES_MAX {
+            return Some(vec![UNKNOWN.into()]);
+        }
+
+        let items = match inside.split_once("..") {
+            Some((first, last)) => expand_range(first, last),
             None if inside.contains(',') => inside.split(',').map(str::to_owned).collect(),
-            None => return None,
+            None => continue,
         };
-        Some(items.iter().map(|item| format!("{before}{item}{after}")).collect())
-    })
+        return Some(items.iter().map(|item| format!("{before}{item}{after}")).collect());
+    }
+    None
+}
+
+/// The numbers of a rising range, padded to the width of the first. Any other range is unknown.
+fn expand_range(first: &str, last: &str) -> Vec<String> {
+    let width = first.len();
+    match (first.parse::<i64>(), last.parse::<i64>()) {
+        (Ok(first @ 0..), Ok(last @ ..=RANGE_MAX)) if first <= last => {
+            (first..=last).map(|number| format!("{number:0width$}")).collect()
+        }
+        _ => vec![UNKNOWN.into()],
+    }
 }
 
 fn join(pieces: Vec<Piece>) -> String {
@@ -448,9 +517,12 @@ fn join(pieces: Vec<Piece>) -> String {
     pieces.into_iter().map(text).collect()
 }
 
+/// Joins the pieces of a word to fields. Only the separators in unquoted expansions split them, and
+/// only those that are not white space can leave an empty field.
 fn split_fields(pieces: Vec<Piece>, separators: &str) -> Vec<String> {
     let mut fields = Vec::new();
     let mut field: Option<String> = None;
+
     for piece in pieces {
         match piece {
             Piece::Quoted(text) => field.get_or_insert_default().push_str(&text),
@@ -460,15 +532,18 @@ fn split_fields(pieces: Vec<Piece>, separators: &str) -> Vec<String> {
             Piece::Boundary => fields.extend(field.take()),
             Piece::Unquoted(text) => {
                 for letter in text.chars() {
-                    match separators.contains(letter) {
-                        true if letter.is_whitespace() => fields.extend(field.take()),
-                        true => fields.push(field.take().unwrap_or_default()),
-                        false => field.get_or_insert_default().push(letter),
+                    if !separators.contains(letter) {
+                        field.get_or_insert_default().push(letter);
+                    } else if letter.is_whitespace() {
+                        fields.extend(field.take());
+                    } else {
+                        fields.push(field.take().unwrap_or_default());
                     }
                 }
             }
         }
     }
+
     fields.extend(field);
     fields
 }

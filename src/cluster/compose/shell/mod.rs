@@ -75,6 +75,7 @@ pub(crate) fn evaluate(
         folder: PathBuf::from("/").join(&service.working_dir),
         ..State::default()
     };
+
     let mut shell = Shell {
         service,
         on_program,
@@ -85,11 +86,12 @@ pub(crate) fn evaluate(
         output: String::new(),
         status: Some(true),
         is_in_condition: false,
-        place: ("its command".into(), 1),
+        place: Place { script: "its command".into(), line: 1 },
         depth: 0,
         work_left: WORK_BYTES_MAX,
         evaluation: Evaluation::default(),
     };
+
     let _ = shell.call(words);
     shell.evaluation
 }
@@ -121,6 +123,13 @@ struct State {
     exits_on_error: bool,
 }
 
+/// Where the present statement is written.
+#[derive(Clone)]
+struct Place {
+    script: Rc<str>,
+    line: usize,
+}
+
 struct Shell<'a> {
     service: &'a Service,
     on_program: &'a mut dyn FnMut(&[String]) -> ProgramResult,
@@ -134,8 +143,7 @@ struct Shell<'a> {
     output: String,
     status: Status,
     is_in_condition: bool,
-    /// The script, and the line in it.
-    place: (Rc<str>, usize),
+    place: Place,
     depth: usize,
     work_left: usize,
     evaluation: Evaluation,
@@ -143,7 +151,7 @@ struct Shell<'a> {
 
 impl Shell<'_> {
     fn remark(&mut self, what: &str) {
-        let (script, line) = &self.place;
+        let Place { script, line } = &self.place;
         self.evaluation
             .remarks
             .entry(what.to_owned())
@@ -162,14 +170,9 @@ impl Shell<'_> {
     }
 
     fn copy_state(&mut self) -> State {
-        let _ = self.spend(
-            self.state
-                .variables
-                .values()
-                .flatten()
-                .map(|(key, value)| key.len() + value.len())
-                .sum(),
-        );
+        let elements = self.state.variables.values().flatten();
+        let bytes = elements.map(|(key, value)| key.len() + value.len()).sum();
+        let _ = self.spend(bytes);
         self.state.clone()
     }
 
@@ -186,26 +189,33 @@ impl Shell<'_> {
         std::mem::replace(&mut self.output, outer)
     }
 
-    /// `name`: `None` for a part of the present line.
+    /// Parses and runs a script. One without a `name` is a part of the present line, and its lines
+    /// are counted from there.
     fn run_script(&mut self, name: Option<&str>, text: &str) -> Flow {
         self.spend(text.len() + STATEMENT_BYTES)?;
         self.evaluation.scripts.push_str(text);
+
         let outer = self.place.clone();
-        let blank_lines = if name.is_some() { 0 } else { outer.1 - 1 };
-        self.place.0 = name.map_or_else(|| Rc::clone(&outer.0), Rc::from);
+        let blank_lines = if name.is_some() { 0 } else { outer.line - 1 };
+        if let Some(name) = name {
+            self.place.script = Rc::from(name);
+        }
+
         // The grammar takes a NUL for the end of the text.
-        let flow = self
-            .run(&syntax::parse(&("\n".repeat(blank_lines) + &text.replace(UNKNOWN, "${RANDOM}"))));
+        let source = "\n".repeat(blank_lines) + &text.replace(UNKNOWN, "${RANDOM}");
+        let flow = self.run(&syntax::parse(&source));
         self.place = outer;
         flow
     }
 
+    /// Runs a statement within the limits, and ends the script if it fails under `set -e`.
     fn run(&mut self, statement: &Statement) -> Flow {
-        self.place.1 = statement.line;
+        self.place.line = statement.line;
         self.spend(STATEMENT_BYTES)?;
         self.depth += 1;
         let flow = self.run_kind(&statement.kind);
         self.depth -= 1;
+
         let can_fail = matches!(
             statement.kind,
             Kind::Command { .. } | Kind::Pipeline(_) | Kind::Arithmetic(_)
@@ -222,6 +232,7 @@ impl Shell<'_> {
         flow
     }
 
+    /// Runs a statement of any kind. Its result is left in `status`.
     fn run_kind(&mut self, kind: &Kind) -> Flow {
         match kind {
             Kind::Command { assignments, words } => self.run_command(assignments, words)?,
@@ -233,20 +244,28 @@ impl Shell<'_> {
             }
             Kind::Pipeline(parts) => self.run_pipeline(parts),
             Kind::Not(inner) => self.status = self.run_condition(inner)?.map(|status| !status),
+
             Kind::AndOr(first, rest) => {
                 self.run_condition(first)?;
                 for (needs_success, next) in rest {
                     match self.status {
                         Some(status) if status != *needs_success => {}
-                        Some(_) => _ = self.run_condition(next)?,
+                        Some(_) => {
+                            self.run_condition(next)?;
+                        }
                         None => self.run_perhaps([next]),
                     }
                 }
             }
-            Kind::If(parts) => match self.run_condition(&parts[0])? {
-                Some(status) => self.run(&parts[if status { 1 } else { 2 }])?,
-                None => self.run_perhaps(&parts[1..]),
-            },
+            Kind::If(parts) => {
+                let [condition, then, otherwise] = &**parts;
+                match self.run_condition(condition)? {
+                    Some(true) => self.run(then)?,
+                    Some(false) => self.run(otherwise)?,
+                    None => self.run_perhaps([then, otherwise]),
+                }
+            }
+
             Kind::For { name, words, body } => {
                 for value in self.expand_words(words) {
                     if value.contains(UNKNOWN) {
@@ -260,13 +279,17 @@ impl Shell<'_> {
             }
             Kind::While(parts) => self.run_while(parts)?,
             Kind::Case { word, items } => self.run_case(word, items)?,
+
             Kind::Function(name, body) => {
-                _ = self.functions.insert(name.clone(), (Rc::clone(&self.place.0), Rc::clone(body)))
+                let script = Rc::clone(&self.place.script);
+                self.functions.insert(name.clone(), (script, Rc::clone(body)));
             }
             Kind::Redirected(redirect, body) => self.run_redirected(redirect, body)?,
             Kind::Unsupported(statements) => {
                 self.remark("a statement beyond the supported part of Bash");
-                statements.iter().for_each(|statement| drop(self.run(statement)));
+                for statement in statements {
+                    let _ = self.run(statement);
+                }
             }
         }
         Ok(())
@@ -294,9 +317,10 @@ impl Shell<'_> {
                     .filter(|(name, value)| self.state.variables.get(name) != Some(value)),
             );
         }
-        self.state
-            .variables
-            .extend(changed.into_iter().map(|(name, _)| (name, scalar(UNKNOWN.into()))));
+
+        for (name, _) in changed {
+            self.state.variables.insert(name, scalar(UNKNOWN.into()));
+        }
         self.status = None;
     }
 
@@ -309,18 +333,20 @@ impl Shell<'_> {
         }
     }
 
+    /// Runs a loop until its condition is false or unknown, or a round changes nothing.
     fn run_while(&mut self, [condition, body, step]: &[Statement; 3]) -> Flow {
         loop {
             let before = self.copy_state();
             let unread = self.input.as_ref().map(VecDeque::len);
-            match self.run_condition(condition)? {
-                Some(true) if self.run_round(body)? => _ = self.run_condition(step)?,
-                Some(_) => break,
-                None => {
-                    self.run_perhaps([body]);
-                    break;
-                }
+            let Some(holds) = self.run_condition(condition)? else {
+                self.run_perhaps([body]);
+                break;
+            };
+            if !holds || !self.run_round(body)? {
+                break;
             }
+            self.run_condition(step)?;
+
             // Such a loop waits for another container, or keeps this one alive.
             if self.state == before && self.input.as_ref().map(VecDeque::len) == unread {
                 break;
@@ -362,6 +388,7 @@ impl Shell<'_> {
         flow
     }
 
+    /// Runs a statement with another input, or without its output. No file is written.
     fn run_redirected(&mut self, redirect: &Redirect, body: &Statement) -> Flow {
         let text = match redirect {
             Redirect::HereDocument { text, expands: false } => text.clone(),
@@ -376,20 +403,24 @@ impl Shell<'_> {
                 if !path.starts_with("/dev/") && path != "2" {
                     self.remark("a file that it writes");
                 }
+
                 let length = self.output.len();
                 let flow = self.run(body);
                 self.output.truncate(length);
                 return flow;
             }
         };
+
         self.run_with_input(&text, body)
     }
 
     fn read_file(&mut self, path: &str) -> Option<String> {
         let text = self.service.read_file(&self.state.folder.join(path))?;
-        self.spend(text.len()).ok().map(|()| text.replace("\r\n", "\n"))
+        self.spend(text.len()).ok()?;
+        Some(text.replace("\r\n", "\n"))
     }
 
+    /// Runs a simple command. Its assignments hold only while it runs, unless they stand alone.
     fn run_command(&mut self, assignments: &[Assignment], words: &[String]) -> Flow {
         if let [first, operands @ .., _] = words
             && first == "[["
@@ -397,13 +428,17 @@ impl Shell<'_> {
             self.status = self.test(operands, true);
             return Ok(());
         }
+
         let words = self.expand_words(words);
         let earlier = Vec::from_iter(
             assignments
                 .iter()
                 .map(|one| (one.name.clone(), self.state.variables.get(&one.name).cloned())),
         );
-        assignments.iter().for_each(|assignment| self.assign(assignment));
+        for assignment in assignments {
+            self.assign(assignment);
+        }
+
         if words.is_empty() {
             // An assignment has the status of its last substitution.
             if !assignments
@@ -415,6 +450,7 @@ impl Shell<'_> {
             }
             return Ok(());
         }
+
         self.state.exported.extend(earlier.iter().map(|(name, _)| name.clone()));
         let flow = self.call(&words);
         self.restore(earlier);
@@ -423,11 +459,14 @@ impl Shell<'_> {
 
     fn restore(&mut self, values: Vec<(String, Option<Elements>)>) {
         for (name, value) in values.into_iter().rev() {
-            self.state.variables.remove(&name);
-            self.state.variables.extend(value.map(|value| (name, value)));
+            match value {
+                Some(value) => self.state.variables.insert(name, value),
+                None => self.state.variables.remove(&name),
+            };
         }
     }
 
+    /// Runs `export`, `local`, `declare` or `readonly`, which is the first of the words.
     fn declare(&mut self, assignments: &[Assignment], words: &[String]) {
         let words = self.expand_words(words);
         let Some((keyword, rest)) = words.split_first() else { return };
@@ -437,43 +476,53 @@ impl Shell<'_> {
         {
             self.remark(keyword);
         }
+
         let has = |letter| options.iter().any(|option| option.contains(letter));
         for name in bare.iter().copied().chain(assignments.iter().map(|one| &one.name)) {
-            self.state.exported.extend((keyword == "export" || has('x')).then(|| name.clone()));
-            self.state.associative.extend(has('A').then(|| name.clone()));
+            if keyword == "export" || has('x') {
+                self.state.exported.insert(name.clone());
+            }
+            if has('A') {
+                self.state.associative.insert(name.clone());
+            }
             if keyword == "local" || (keyword == "declare" && !has('g')) {
                 self.locals.push((name.clone(), self.state.variables.get(name).cloned()));
             }
         }
-        bare.iter()
-            .filter(|_| keyword == "local")
-            .for_each(|name| drop(self.state.variables.remove(*name)));
-        assignments.iter().for_each(|assignment| self.assign(assignment));
+
+        if keyword == "local" {
+            for name in bare {
+                self.state.variables.remove(name);
+            }
+        }
+        for assignment in assignments {
+            self.assign(assignment);
+        }
         self.status = Some(true);
     }
 
+    /// Sets a variable, one of its elements or a whole array, or appends to it.
     fn assign(&mut self, assignment: &Assignment) {
         let (name, subscript) = assignment
             .name
             .trim_end_matches(']')
             .split_once('[')
             .unwrap_or((&assignment.name, "0"));
+
+        // An element without a key goes to the end of the array.
         let mut new: Vec<(Option<String>, String)> = Vec::new();
         for word in &assignment.words {
-            match word.strip_prefix('[').and_then(|rest| rest.split_once("]=")) {
-                _ if !assignment.is_array => {
-                    new.push((Some(self.subscript(name, subscript)), self.expand_text(word)))
-                }
-                Some((subscript, value)) => {
-                    new.push((Some(self.subscript(name, subscript)), self.expand_text(value)))
-                }
-                None => new.extend(
-                    self.expand_words(std::slice::from_ref(word))
-                        .into_iter()
-                        .map(|value| (None, value)),
-                ),
+            let keyed = word.strip_prefix('[').and_then(|rest| rest.split_once("]="));
+            if !assignment.is_array {
+                new.push((Some(self.subscript(name, subscript)), self.expand_text(word)));
+            } else if let Some((subscript, value)) = keyed {
+                new.push((Some(self.subscript(name, subscript)), self.expand_text(value)));
+            } else {
+                let values = self.expand_words(std::slice::from_ref(word));
+                new.extend(values.into_iter().map(|value| (None, value)));
             }
         }
+
         let elements = self.state.variables.entry(name.to_owned()).or_default();
         if assignment.is_array && !assignment.appends {
             elements.clear();
@@ -489,7 +538,8 @@ impl Shell<'_> {
         }
     }
 
-    /// Follows a command whose words are expanded.
+    /// Follows a command whose words are expanded. It is a function, a builtin, a script, a text
+    /// tool or another program, in that order.
     fn call(&mut self, words: &[String]) -> Flow {
         let wrappers = words
             .iter()
@@ -497,21 +547,14 @@ impl Shell<'_> {
             .count();
         let Some((program, arguments)) = words[wrappers..].split_first() else { return Ok(()) };
         if let Some((script, body)) = self.functions.get(program).cloned() {
-            let outer_arguments = std::mem::replace(&mut self.state.arguments, arguments.to_vec());
-            let outer_locals = std::mem::take(&mut self.locals);
-            let outer_script = std::mem::replace(&mut self.place.0, script);
-            let flow = self.run(&body);
-            let locals = std::mem::replace(&mut self.locals, outer_locals);
-            self.restore(locals);
-            self.state.arguments = outer_arguments;
-            self.place.0 = outer_script;
-            return flow
-                .or_else(|jump| if matches!(jump, Jump::Return) { Ok(()) } else { Err(jump) });
+            return self.call_function(script, &body, arguments);
         }
+
         let name = program.rsplit('/').next().unwrap_or_default();
         if self.run_builtin(name, arguments)? || self.run_child_shell(name, &words[wrappers..]) {
             return Ok(());
         }
+
         let result = match self.run_text_tool(name, arguments) {
             Some(result) => result,
             None => (self.on_program)(words),
@@ -524,23 +567,33 @@ impl Shell<'_> {
                 (Some(true), UNKNOWN.into())
             }
             ProgramResult::Unknown => {
-                let script = arguments
-                    .first()
-                    .filter(|first| first.ends_with(".sh"))
-                    .map(|script| format!(" {script}"));
-                // The rest may be the value of a variable.
-                let name = name
-                    .split([' ', '=', UNKNOWN])
-                    .next()
-                    .filter(|name| !name.is_empty())
-                    .unwrap_or("a command");
-                self.remark(&format!("{name}{}", script.unwrap_or_default().replace(UNKNOWN, "…")));
+                self.remark(&describe_program(name, arguments));
                 (None, UNKNOWN.into())
             }
         };
+
         self.status = status;
         self.output.push_str(&output);
         self.spend(output.len())
+    }
+
+    /// Runs the body of a function that `script` has defined, with its own arguments and local
+    /// variables.
+    fn call_function(&mut self, script: Rc<str>, body: &Statement, arguments: &[String]) -> Flow {
+        let outer_arguments = std::mem::replace(&mut self.state.arguments, arguments.to_vec());
+        let outer_locals = std::mem::take(&mut self.locals);
+        let outer_script = std::mem::replace(&mut self.place.script, script);
+        let flow = self.run(body);
+
+        let locals = std::mem::replace(&mut self.locals, outer_locals);
+        self.restore(locals);
+        self.state.arguments = outer_arguments;
+        self.place.script = outer_script;
+
+        match flow {
+            Err(Jump::Return) => Ok(()),
+            flow => flow,
+        }
     }
 
     /// Follows `sh -c` and mounted scripts. Returns whether the command is one.
@@ -557,30 +610,53 @@ impl Shell<'_> {
             })
         };
         let Some((first, arguments)) = rest.split_first() else { return false };
+
         let is_of_shell = |text: &String| {
             text.lines()
                 .next()
                 .is_none_or(|line| is_shell || !line.starts_with("#!") || line.contains("sh"))
         };
-        let script = match has('c') {
-            true => Some(first.clone()),
-            false => ["", "/usr/local/bin/", "/usr/bin/"]
+        let script = if has('c') {
+            Some(first.clone())
+        } else {
+            ["", "/usr/local/bin/", "/usr/bin/"]
                 .iter()
                 .find_map(|folder| self.read_file(&format!("{folder}{first}")))
-                .filter(is_of_shell),
+                .filter(is_of_shell)
         };
         let Some(script) = script else { return false };
+
         self.in_subshell(|shell| {
             let State { variables, exported, .. } = &mut shell.state;
             variables.retain(|name, _| exported.contains(name) && name != "IFS");
-            let own_name = if has('c') { arguments.first().unwrap_or(&words[0]) } else { first };
+
+            // After the script of `-c`, the first argument is `$0`.
+            let (own_name, arguments) = if has('c') {
+                arguments.split_first().unwrap_or((&words[0], &[]))
+            } else {
+                (first, arguments)
+            };
             variables.extend(
                 ["0", "BASH_SOURCE"].map(|name| (name.to_owned(), scalar(own_name.clone()))),
             );
-            shell.state.arguments = arguments.iter().skip(usize::from(has('c'))).cloned().collect();
+            shell.state.arguments = arguments.to_vec();
             shell.state.exits_on_error = has('e');
             shell.run_script((!has('c')).then_some(first), &script)
         });
         true
+    }
+}
+
+/// Names an unknown program for a remark, with the script that it gets.
+fn describe_program(name: &str, arguments: &[String]) -> String {
+    // The rest may be the value of a variable.
+    let name = name.split([' ', '=', UNKNOWN]).next().unwrap_or_default();
+    let name = if name.is_empty() { "a command" } else { name };
+
+    match arguments.first() {
+        Some(script) if script.ends_with(".sh") => {
+            format!("{name} {}", script.replace(UNKNOWN, "…"))
+        }
+        _ => name.to_owned(),
     }
 }

@@ -77,11 +77,13 @@ pub(super) fn parse(script: &str) -> Statement {
     let source = script.replace("\r\n", "\n") + "\n";
     let mut parser = Parser::new();
     parser.set_language(&tree_sitter_bash::LANGUAGE.into()).expect("the grammar fits the library");
+
     let mut reports = 0..PROGRESS_MAX;
     let mut on_progress = |_: &ParseState| {
         if reports.next().is_some() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
     let options = ParseOptions::new().progress_callback(&mut on_progress);
+
     match parser.parse_with_options(
         &mut |at, _| source.as_bytes().get(at..).unwrap_or_default(),
         None,
@@ -147,21 +149,24 @@ impl Converter<'_> {
         if self.depth >= DEPTH_MAX {
             return at(node, Kind::Unsupported(Vec::new()));
         }
+
         let inner = Converter { depth: self.depth + 1, ..self };
         let parts = children(node);
-        let statement = fields(node, "redirect")
-            .into_iter()
-            .fold(at(node, inner.kind(node, &parts)), |body, redirect| {
-                inner.redirect(body, redirect)
-            });
+        let mut statement = at(node, inner.kind(node, &parts));
+        for redirect in fields(node, "redirect") {
+            statement = inner.redirect(statement, redirect);
+        }
+
         let is_damaged = node.kind() != "program"
             && parts.iter().any(|part| part.is_error() || part.is_missing());
         if is_damaged { at(node, Kind::Unsupported(vec![statement])) } else { statement }
     }
 
+    /// Converts a node of the grammar, without its redirections. `parts` are its children.
     fn kind(self, node: Node<'_>, parts: &[Node<'_>]) -> Kind {
         let part = |name| self.sequence(node, &fields(node, name));
         let keyword = parts.first().map_or("", Node::kind);
+
         match node.kind() {
             "compound_statement" | "test_command" if keyword == "((" => {
                 Kind::Arithmetic(self.text(node.byte_range()))
@@ -176,18 +181,20 @@ impl Converter<'_> {
             "test_command" => {
                 Kind::Command { assignments: Vec::new(), words: self.words(&operands(node)) }
             }
-            "redirected_statement" => node
-                .child_by_field_name("body")
-                .map_or(Kind::Sequence(Vec::new()), |body| self.statement(body).kind),
+            "redirected_statement" => match node.child_by_field_name("body") {
+                Some(body) => self.statement(body).kind,
+                None => Kind::Sequence(Vec::new()),
+            },
+
             "subshell" => Kind::Pipeline(vec![self.sequence(node, parts)]),
-            "pipeline" => self
-                .statements(parts)
-                .into_iter()
-                .reduce(pipe)
-                .map_or(Kind::Sequence(Vec::new()), |joined| joined.kind),
+            "pipeline" => match self.statements(parts).into_iter().reduce(pipe) {
+                Some(joined) => joined.kind,
+                None => Kind::Sequence(Vec::new()),
+            },
             "negated_command" => Kind::Not(Box::new(self.sequence(node, parts))),
             "list" => self.list(node),
             "if_statement" => self.branches(node, parts).kind,
+
             "for_statement" if keyword == "for" => {
                 let has_list = parts.iter().any(|part| part.kind() == "in");
                 let words = if has_list {
@@ -217,6 +224,7 @@ impl Converter<'_> {
                 };
                 Kind::While(Box::new([condition, part("body"), self.sequence(node, &[])]))
             }
+
             "case_statement"
                 if parts.iter().all(|item| item.child_by_field_name("fallthrough").is_none()) =>
             {
@@ -235,7 +243,8 @@ impl Converter<'_> {
         }
     }
 
-    /// Without recursion, because a list can create hundreds of topics.
+    /// Converts a list with `&&` and `||`. It does not recurse, because a list can create hundreds
+    /// of topics.
     fn list(self, mut node: Node<'_>) -> Kind {
         let mut rest = Vec::new();
         while node.kind() == "list" {
@@ -245,41 +254,48 @@ impl Converter<'_> {
             rest.push((operator.kind() == "&&", self.statement(right)));
             node = left;
         }
-        rest.into_iter()
-            .rfold(self.statement(node), |list, (needs_success, next)| {
-                and_or(list, needs_success, next)
-            })
-            .kind
+
+        let mut list = self.statement(node);
+        for (needs_success, next) in rest.into_iter().rev() {
+            list = and_or(list, needs_success, next);
+        }
+        list.kind
     }
 
+    /// Divides the parts of a command or a declaration into its assignments and its other words.
     fn command(self, node: Node<'_>, parts: &[Node<'_>]) -> Kind {
         let mut assignments = Vec::new();
         let mut words = Vec::new();
         let parts = Vec::from_iter(
             parts.iter().copied().filter(|part| !part.kind().ends_with("_redirect")),
         );
+
         for word in parts.chunk_by(|one, next| one.end_byte() == next.start_byte()) {
             if word[0].kind() != "variable_assignment" {
                 words.extend(word);
                 continue;
             }
+
             let text = self.words(word).concat();
             let (name, value) = text.split_once('=').unwrap_or((&text, ""));
             let array =
                 word[0].child_by_field_name("value").filter(|value| value.kind() == "array");
-            let elements = array.map(|array| {
-                Vec::from_iter(
-                    children(array).into_iter().filter(|part| !matches!(part.kind(), "(" | ")")),
-                )
-            });
+            let values = match array {
+                Some(array) => {
+                    let mut elements = children(array);
+                    elements.retain(|part| !matches!(part.kind(), "(" | ")"));
+                    self.words(&elements)
+                }
+                None => vec![value.to_owned()],
+            };
             assignments.push(Assignment {
                 name: name.trim_end_matches('+').to_owned(),
                 appends: name.ends_with('+'),
                 is_array: array.is_some(),
-                words: elements
-                    .map_or_else(|| vec![value.to_owned()], |elements| self.words(&elements)),
+                words: values,
             });
         }
+
         let words = self.words(&words);
         if node.kind() == "declaration_command" {
             Kind::Declaration { assignments, words }
@@ -288,13 +304,15 @@ impl Converter<'_> {
         }
     }
 
-    /// `parts`: a condition, `then`, its statements, and the further clauses.
+    /// Converts an `if` or an `elif`. `parts` are a condition, `then`, its statements, and the
+    /// further clauses.
     fn branches(self, node: Node<'_>, parts: &[Node<'_>]) -> Statement {
         let (own, clauses) = parts.split_at(
             parts.iter().position(|part| part.kind().ends_with("_clause")).unwrap_or(parts.len()),
         );
         let (condition, body) =
             own.split_at(own.iter().position(|part| part.kind() == "then").unwrap_or(0));
+
         let otherwise = match clauses {
             [first, rest @ ..] if first.kind() == "elif_clause" && self.depth < DEPTH_MAX => {
                 Converter { depth: self.depth + 1, ..self }
@@ -302,16 +320,14 @@ impl Converter<'_> {
             }
             _ => self.sequence(node, clauses),
         };
-        at(
-            node,
-            Kind::If(Box::new([
-                self.sequence(node, condition),
-                self.sequence(node, body),
-                otherwise,
-            ])),
-        )
+
+        let condition = self.sequence(node, condition);
+        let then = self.sequence(node, body);
+        at(node, Kind::If(Box::new([condition, then, otherwise])))
     }
 
+    /// Applies the redirection `node` to the last command of `body`. One that names a descriptor
+    /// other than 1 is dropped.
     fn redirect(self, mut body: Statement, node: Node<'_>) -> Statement {
         let parts = children(node);
         let text_of = |kind| {
@@ -319,6 +335,7 @@ impl Converter<'_> {
         };
         let mut destinations = self.words(&fields(node, "destination")).into_iter();
         let target = destinations.next().unwrap_or_default();
+
         let redirect = match node.kind() {
             "heredoc_redirect" => Some(Redirect::HereDocument {
                 text: text_of("heredoc_body").unwrap_or_default(),
@@ -331,6 +348,7 @@ impl Converter<'_> {
             _ if text_of("<").is_some() => Some(Redirect::FromFile(target)),
             _ => Some(Redirect::ToFile(target)),
         };
+
         // The grammar gives a redirection to the whole list, and takes the words after it for its
         // own.
         let last = last_command(&mut body);
@@ -343,17 +361,17 @@ impl Converter<'_> {
             let inner = std::mem::replace(last, self.sequence(node, &[]));
             last.kind = Kind::Redirected(redirect, Box::new(inner));
         }
+
         // The rest of the line stands inside the node of a here-document.
-        body = fields(node, "redirect")
-            .into_iter()
-            .fold(body, |body, redirect| self.redirect(body, redirect));
-        match (
-            parts.iter().find(|part| part.kind() == "pipeline"),
-            node.child_by_field_name("right"),
-        ) {
-            (Some(next), _) => pipe(body, self.statement(*next)),
-            (_, Some(next)) => and_or(body, text_of("&&").is_some(), self.statement(next)),
-            _ => body,
+        for redirect in fields(node, "redirect") {
+            body = self.redirect(body, redirect);
+        }
+        if let Some(next) = parts.iter().find(|part| part.kind() == "pipeline") {
+            pipe(body, self.statement(*next))
+        } else if let Some(next) = node.child_by_field_name("right") {
+            and_or(body, text_of("&&").is_some(), self.statement(next))
+        } else {
+            body
         }
     }
 }

@@ -64,6 +64,7 @@ impl CertAuthority {
         let mut number = [0; 4];
         SystemRandom::new().fill(&mut number).expect("the system has randomness");
         let name = format!("kafkarium {:08x}", u32::from_be_bytes(number));
+
         let params =
             cert_params(&name, &[], CertPurpose::Authority, validity_for_hours(CA_VALIDITY_HOURS));
         let key = generate_key();
@@ -94,6 +95,7 @@ impl CertAuthority {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(files::error_with_path(path, &error)),
         }
+
         let made = CertAuthority::new();
         let text = certificate_pem(&made.certificate) + &made.issuer.key().serialize_pem();
         files::write_private(path, text.as_bytes())?;
@@ -103,11 +105,13 @@ impl CertAuthority {
     fn from_pem(text: &[u8]) -> Option<CertAuthority> {
         let certificate = CertificateDer::from_pem_slice(text).ok()?;
         let key = KeyPair::try_from(&PrivatePkcs8KeyDer::from_pem_slice(text).ok()?).ok()?;
+
         // Brokers check clients against it.
         RootCertStore::empty().add(certificate.clone()).ok()?;
         if x509::parse(&certificate)?.public_key().raw != key.subject_public_key_info() {
             return None;
         }
+
         // This takes name and key identifier from the certificate, which clients compare with those
         // in the issued ones.
         let issuer = Issuer::from_ca_cert_der(&certificate, key).ok()?;

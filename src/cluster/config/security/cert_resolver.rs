@@ -51,8 +51,8 @@ pub struct ListenerStores {
 
 impl PartialEq for ListenerStores {
     fn eq(&self, other: &ListenerStores) -> bool {
-        let [chain, other_chain] =
-            [self, other].map(|stores| stores.identity.as_ref().map(|identity| &identity.cert));
+        let chain = self.identity.as_ref().map(|identity| &identity.cert);
+        let other_chain = other.identity.as_ref().map(|identity| &identity.cert);
         chain == other_chain && self.trusted_cas == other.trusted_cas
     }
 }
@@ -70,6 +70,7 @@ impl ListenerStores {
             .map(|identity| identity.into_certified_key(&crypto_provider()));
         let identity =
             identity.transpose().map_err(|reason| format!("ssl.keystore.location: {reason}"))?;
+
         let trusted_cas = settings.load_trusted_certificates("")?;
         if trusted_cas
             .as_ref()
@@ -162,6 +163,8 @@ impl CertResolver {
     }
 }
 
+/// The TLS settings of a broker's listener. Its own `stores` take precedence over the issued
+/// certificate and the cluster's CA.
 fn build_server_config(
     authority: &CertAuthority,
     certified: &IssuedCert,
@@ -172,6 +175,7 @@ fn build_server_config(
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions();
     let builder = builder.expect("the cipher suites are those of both versions");
+
     let builder = if client_auth == SslClientAuth::None {
         builder.with_no_client_auth()
     } else {
@@ -181,6 +185,7 @@ fn build_server_config(
             CaClientCertVerifier::new(cas, client_auth == SslClientAuth::Required, provider);
         builder.with_client_cert_verifier(Arc::new(verifier))
     };
+
     let mut config = match &stores.identity {
         Some(identity) => {
             builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(identity))))
@@ -192,6 +197,7 @@ fn build_server_config(
                 .expect("a certificate and its key")
         }
     };
+
     // A session that is resumed shows no certificate, and its memory would be one for each client.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;

@@ -42,20 +42,25 @@ pub(crate) fn cert_params(
     let mut params = CertificateParams::new(hosts).expect("host names are ASCII");
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
+
     let time = |at: Timestamp| {
         ASN1Time::from_timestamp(at.as_second()).expect("before the year 10000").to_datetime()
     };
     params.not_before = time(validity.from);
     params.not_after = time(validity.until);
+
     params.use_authority_key_identifier_extension = true;
-    (params.is_ca, params.key_usages, params.extended_key_usages) = match purpose {
-        CertPurpose::Authority => {
-            (IsCa::Ca(BasicConstraints::Unconstrained), vec![KeyCertSign, CrlSign], Vec::new())
-        }
-        CertPurpose::Broker => {
-            (IsCa::ExplicitNoCa, vec![DigitalSignature], vec![ServerAuth, ClientAuth])
-        }
-        CertPurpose::Client => (IsCa::ExplicitNoCa, vec![DigitalSignature], vec![ClientAuth]),
+    if purpose == CertPurpose::Authority {
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.key_usages = vec![KeyCertSign, CrlSign];
+    } else {
+        params.is_ca = IsCa::ExplicitNoCa;
+        params.key_usages = vec![DigitalSignature];
+    }
+    params.extended_key_usages = match purpose {
+        CertPurpose::Authority => Vec::new(),
+        CertPurpose::Broker => vec![ServerAuth, ClientAuth],
+        CertPurpose::Client => vec![ClientAuth],
     };
     params
 }

@@ -67,39 +67,37 @@ impl UserClientFileInputs<'_> {
 
     /// For Kafka's own clients, with stores of a type at these places.
     fn java_properties(&self, kind: &str, trusted: &str, own: &str) -> String {
-        let jaas = format!(
-            "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{}\" \
-             password=\"{}\";",
-            self.user,
-            self.password()
-        );
-        let login = [("sasl.mechanism", MECHANISM.to_owned()), ("sasl.jaas.config", jaas)];
-        let login = if self.password.is_some() { format_properties(&login) } else { String::new() };
-        let common = format_properties(&[
+        let mut connection = vec![
             ("bootstrap.servers", self.servers.to_owned()),
             ("security.protocol", self.protocol()),
-        ]) + &login;
-        let trusted = format_properties(&[
-            ("ssl.truststore.type", kind.to_owned()),
-            ("ssl.truststore.location", self.shared_file_path(trusted)),
-        ]);
-        let is_store = kind == "PKCS12";
-        let trusted_password = if is_store {
-            format_properties(&[("ssl.truststore.password", STORE_PASSWORD.to_owned())])
-        } else {
-            String::new()
-        };
-        let own = [
+        ];
+        if self.password.is_some() {
+            let jaas = format!(
+                "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{}\" \
+                 password=\"{}\";",
+                self.user,
+                self.password()
+            );
+            connection.push(("sasl.mechanism", MECHANISM.to_owned()));
+            connection.push(("sasl.jaas.config", jaas));
+        }
+
+        connection.push(("ssl.truststore.type", kind.to_owned()));
+        connection.push(("ssl.truststore.location", self.shared_file_path(trusted)));
+        let mut identity = vec![
             ("ssl.keystore.type", kind.to_owned()),
             ("ssl.keystore.location", self.user_file_path(own)),
         ];
-        let own_password = [("ssl.keystore.password", STORE_PASSWORD.to_owned())];
-        let own = format_properties(&own)
-            + &if is_store { format_properties(&own_password) } else { String::new() };
+        if kind == "PKCS12" {
+            connection.push(("ssl.truststore.password", STORE_PASSWORD.to_owned()));
+            identity.push(("ssl.keystore.password", STORE_PASSWORD.to_owned()));
+        }
+
         format!(
-            "# {}\n{common}{trusted}{trusted_password}# Shown to brokers that ask for a \
-             certificate:\n{own}",
-            self.header_line()
+            "# {}\n{}# Shown to brokers that ask for a certificate:\n{}",
+            self.header_line(),
+            format_properties(&connection),
+            format_properties(&identity)
         )
     }
 
@@ -155,9 +153,11 @@ impl UserClientFileInputs<'_> {
         )
     }
 
+    /// A Go package with the servers, the login and the CA.
     fn go_source(&self) -> String {
         let servers: Vec<String> =
             self.servers.split(',').map(|server| format!("{server:?}")).collect();
+
         format!(
             "// Package settings connects a client to the cluster. {}\n//\n//\tfranz-go: \
              kgo.SeedBrokers(settings.Servers...), \
@@ -216,6 +216,7 @@ impl UserClientFileInputs<'_> {
         })
     }
 
+    /// The content of the file for a kind of client.
     fn render(&self, kind: ClientLibrary) -> String {
         match kind {
             ClientLibrary::Java => self.java_properties("PEM", CA_FILE, "identity.pem"),
@@ -225,6 +226,7 @@ impl UserClientFileInputs<'_> {
                     ("ssl.key.location", "key.pem"),
                 ];
                 let own = own.map(|(name, file)| (name, self.user_file_path(file)));
+
                 let title = self.header_line();
                 format!(
                     "# {title}\n{}# Shown to brokers that ask for a certificate:\n{}",
@@ -266,10 +268,12 @@ pub fn write_user_files(
 ) -> io::Result<()> {
     write_ca_files(root, authority)?;
     let authority_pem = certificate_pem(authority.certificate());
+
     for (user, permissions) in USERS {
         let password = passwords.get(user);
         let folder = root.join(user);
         files::create_private_dir(&folder)?;
+
         let own = authority.issue(user, &[], CertPurpose::Client, None);
         let certificate = certificate_pem(&own.certificate);
         let key = own.key.serialize_pem();
@@ -279,11 +283,13 @@ pub fn write_user_files(
             &[own.certificate, authority.certificate().clone()],
             STORE_PASSWORD,
         );
+
         files::write_private(&folder.join("keystore.p12"), &stored)?;
         files::write_private(&folder.join("certificate.pem"), certificate.as_bytes())?;
         files::write_private(&folder.join("key.pem"), key.as_bytes())?;
         // Java wants both in one file.
         files::write_private(&folder.join("identity.pem"), (key + &certificate).as_bytes())?;
+
         let settings = UserClientFileInputs {
             servers,
             user,
@@ -296,15 +302,13 @@ pub fn write_user_files(
             &folder.join("client-pkcs12.properties"),
             settings.java_properties("PKCS12", TRUSTSTORE_FILE, "keystore.p12").as_bytes(),
         )?;
+
         // These kinds of settings only support a login.
-        let logs_in = |kind: &ClientLibrary| {
-            matches!(kind, ClientLibrary::Python | ClientLibrary::Go | ClientLibrary::Node)
-        };
-        for kind in ClientLibrary::value_variants()
-            .iter()
-            .copied()
-            .filter(|kind| password.is_some() || !logs_in(kind))
-        {
+        let needs_login = [ClientLibrary::Python, ClientLibrary::Go, ClientLibrary::Node];
+        for &kind in ClientLibrary::value_variants() {
+            if password.is_none() && needs_login.contains(&kind) {
+                continue;
+            }
             files::write_private(
                 &folder.join(kind.settings_file_name()),
                 settings.render(kind).as_bytes(),

@@ -26,6 +26,7 @@ const SIZE_MAX: u64 = 1 << 20;
 pub fn load_validator(config: &ClusterConfig) -> Result<Option<JwtValidator>, String> {
     let setting = |name: &str| config.properties.get(name).filter(|value| !value.is_empty());
     let Some(url) = setting(JWKS_URL_KEY) else { return Ok(None) };
+
     let text = match url.strip_prefix("file:") {
         Some(path) => {
             let path = path.strip_prefix("//").unwrap_or(path);
@@ -34,6 +35,7 @@ pub fn load_validator(config: &ClusterConfig) -> Result<Option<JwtValidator>, St
         }
         None => fetch_key_set(url)?,
     };
+
     let audiences =
         setting("sasl.oauthbearer.expected.audience").map(String::as_str).unwrap_or_default();
     let clock_skew_s =
@@ -49,6 +51,7 @@ pub fn load_validator(config: &ClusterConfig) -> Result<Option<JwtValidator>, St
         subject: setting("sasl.oauthbearer.sub.claim.name").cloned(),
         clock_skew_ms: clock_skew_s.unwrap_or(CLOCK_SKEW_S) * 1_000,
     };
+
     JwtValidator::from_jwks(&text, expected).map(Some).map_err(|reason| format!("{url}: {reason}"))
 }
 
@@ -56,6 +59,7 @@ fn fetch_key_set(url: &str) -> Result<String, String> {
     if !url.starts_with("http://") && !url.starts_with("https://") {
         return Err(format!("{url} begins with none of https://, http:// and file:"));
     }
+
     let failed = |error: ureq::Error| format!("{url}: {error}");
     let mut response =
         http::build_agent(url, None, FETCH_TIMEOUT)?.get(url).call().map_err(failed)?;

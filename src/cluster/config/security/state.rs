@@ -50,8 +50,10 @@ impl ClusterSecrets {
         {
             return Ok(None);
         }
+
         files::create_private_dir(&folder)?;
         let authority = Arc::new(CertAuthority::open(&folder.join("authority.pem"))?);
+
         let mut passwords = if options.is_secure {
             users::load_or_create_passwords(&folder.join("passwords.json"))?
         } else {
@@ -60,8 +62,11 @@ impl ClusterSecrets {
         // The files for clients need the password that the settings give to `admin`, `app` or
         // `reader`.
         for (user, password) in &mut passwords {
-            *password = options.users.get(user).unwrap_or(password).clone();
+            if let Some(configured) = options.users.get(user) {
+                password.clone_from(configured);
+            }
         }
+
         let token_key = if options.is_secure {
             users::load_or_create_token_key(&folder.join("delegation-token.key"))?
         } else {
@@ -95,6 +100,7 @@ pub fn add_anonymous_super_user(
     {
         return Ok(());
     }
+
     let is_anonymous = |listener: &&ExtraListenerOptions| {
         !listener.protocol.uses_sasl() && listener.client_auth != SslClientAuth::Required
     };
@@ -108,6 +114,7 @@ pub fn add_anonymous_super_user(
              {name} without a certificate: add it, or use SSL with ssl.client.auth=required"
         ));
     }
+
     super_users.insert(ANONYMOUS.to_owned());
     Ok(())
 }

@@ -24,8 +24,11 @@ const KEYWORDS: [(&str, &str); 9] = [
 
 /// The text of a value. `None`: Java writes its type in hexadecimal.
 fn decode_string(value: &Any<'_>) -> Option<String> {
+    if value.class() != Class::Universal {
+        return None;
+    }
+
     match value.tag() {
-        _ if value.class() != Class::Universal => None,
         Tag::Utf8String => Some(String::from_utf8_lossy(value.data).into_owned()),
         Tag::PrintableString | Tag::T61String | Tag::Ia5String | Tag::GeneralString => {
             Some(value.data.iter().copied().map(char::from).collect())
@@ -44,6 +47,7 @@ fn escape_value(value: &str) -> String {
     const SPACES: [char; 2] = [' ', '\r'];
     let inner =
         value.len() - value.trim_start_matches(SPACES).len()..value.trim_end_matches(SPACES).len();
+
     let mut output = String::new();
     for (at, character) in value.char_indices() {
         match character {
@@ -63,6 +67,8 @@ fn format_oid(oid: &[u8]) -> Option<String> {
     let mut numbers = oid.split_inclusive(|byte| byte & 0x80 == 0).map(|bytes| {
         bytes.iter().fold(BigUint::default(), |number, byte| (number << 7_u8) + (byte & 0x7F))
     });
+
+    // The first number has two arcs: 40 times the root, which is at most 2, plus the second.
     let first = numbers.next()?;
     let root = (&first / 40_u8).min(BigUint::from(2_u8));
     Some(numbers.fold(format!("{root}.{}", first - &root * 40_u8), |arcs, number| {
@@ -74,7 +80,7 @@ fn format_attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
     let oid = format_oid(attribute.attr_type().as_bytes())?;
     let keyword = KEYWORDS.iter().find(|(known, _)| *known == oid).map(|(_, keyword)| *keyword);
     Some(match keyword.zip(decode_string(attribute.attr_value())) {
-        Some((keyword, decode_string)) => format!("{keyword}={}", escape_value(&decode_string)),
+        Some((keyword, text)) => format!("{keyword}={}", escape_value(&text)),
         // RFC 2253, section 2.4.
         None => {
             format!(

@@ -54,7 +54,7 @@ const PASSWORD_BYTES: usize = 18;
 pub fn generate_password() -> Secret {
     let mut bytes = [0; PASSWORD_BYTES];
     SystemRandom::new().fill(&mut bytes).expect("the system has randomness");
-    // Neither `-` at the beginning, which a program may take for an option.
+    // The letter keeps it from beginning with `-`, which a program may take for an option.
     Secret::from(format!("k{}", BASE64_URL_SAFE_NO_PAD.encode(bytes)).as_str())
 }
 
@@ -69,6 +69,7 @@ pub(crate) fn load_or_create_passwords(path: &Path) -> io::Result<BTreeMap<Strin
         Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
         Err(error) => return Err(files::error_with_path(path, &error)),
     };
+
     let mut all = stored.clone();
     for (user, _) in USERS {
         all.entry(user.to_owned()).or_insert_with(|| generate_password().reveal().to_owned());
@@ -156,7 +157,7 @@ pub fn provision_users(
     };
     let rights: Vec<_> = DEFAULT_ACLS.iter().filter(|(user, ..)| is_new(user)).map(right).collect();
     if !rights.is_empty() {
-        // First: a user that can log in before that would be refused.
+        // The rights come first, because a user that logs in without them would be refused.
         let request = Request::CreateAcls(CreateAclsRequest::default().with_creations(rights));
         let response =
             transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;

@@ -41,6 +41,7 @@ impl CaClientCertVerifier {
         let algorithms = provider.signature_verification_algorithms;
         let webpki = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
         let webpki = webpki.expect("the CAs were checked when they were read");
+
         let mut root_hints = webpki.root_hint_subjects().to_vec();
         let leaves = cas
             .iter()
@@ -68,17 +69,16 @@ impl ClientCertVerifier for CaClientCertVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let is_trusted = self.cas.iter().any(|trusted| trusted == end_entity);
-        match x509::parse_v1(end_entity) {
+        if is_trusted {
             // Java trusts a certificate that is in the trust store, whatever has signed it.
-            _ if is_trusted => {
-                x509::verify_validity_period(
-                    &x509::parse(end_entity).ok_or(CertificateError::BadEncoding)?,
-                    now,
-                )?;
-            }
-            Some(certificate) => x509::verify_v1(&certificate, &self.cas, now)?,
-            None => self.webpki.verify_client_cert(end_entity, intermediates, now).map(drop)?,
+            let certificate = x509::parse(end_entity).ok_or(CertificateError::BadEncoding)?;
+            x509::verify_validity_period(&certificate, now)?;
+        } else if let Some(certificate) = x509::parse_v1(end_entity) {
+            x509::verify_v1(&certificate, &self.cas, now)?;
+        } else {
+            self.webpki.verify_client_cert(end_entity, intermediates, now)?;
         }
+
         // Without a name the client would be `User:ANONYMOUS`, which may be a super user.
         distinguished_name(end_entity).ok_or(CertificateError::BadEncoding)?;
         Ok(ClientCertVerified::assertion())

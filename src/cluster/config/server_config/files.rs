@@ -184,6 +184,7 @@ fn assign_ports(
     let first = brokers[0];
     let declared_ports: BTreeSet<u16> =
         brokers.iter().flat_map(|node| &node.listeners).map(|own| own.port).collect();
+
     let mut taken = BTreeSet::new();
     let mut published = Vec::new();
     for listener in &first.listeners {
@@ -196,7 +197,10 @@ fn assign_ports(
             let is_free = |port: &u16| {
                 !taken.contains(port) && (*port == own.port || !declared_ports.contains(port))
             };
-            let port = (own.port..=u16::MAX).find(is_free).filter(|_| own.port != 0).unwrap_or(0);
+            let port = match own.port {
+                0 => 0,
+                declared => (declared..=u16::MAX).find(is_free).unwrap_or(0),
+            };
             taken.insert(port);
             ports.push(port);
 
@@ -243,7 +247,11 @@ impl BrokerSettings {
         is_broker: bool,
     ) -> Vec<&'a str> {
         // A controller need not repeat the settings of brokers.
-        let keys: BTreeSet<&str> = self.keys().chain(first.keys().filter(|_| is_broker)).collect();
+        let mut keys: BTreeSet<&str> = self.keys().collect();
+        if is_broker {
+            keys.extend(first.keys());
+        }
+
         let is_per_node = |key: &str| {
             key == "create.topics" || key.split('.').any(|word| NODE_WORDS.contains(&word))
         };

@@ -56,6 +56,8 @@ type SecuritySettings = BTreeMap<String, BrokerSetting>;
 pub(super) fn apply(options: &mut ClusterOptions, settings: &mut BrokerSettings) {
     let has_all_nodes = settings.nodes.is_some();
     let is_imported = settings.has_imported_listeners() || has_all_nodes;
+
+    // The controller's listeners get no port, and nor do those that are not published.
     let controllers = settings.take(CONTROLLER_NAMES).map(|names| names.value.to_ascii_uppercase());
     let mut portless: Vec<&str> = split_list(controllers.as_deref().unwrap_or_default()).collect();
     let declared = settings.listener_names();
@@ -68,10 +70,12 @@ pub(super) fn apply(options: &mut ClusterOptions, settings: &mut BrokerSettings)
         }
         None => parse_configured(options, settings, &portless),
     };
+
     let has_own_listeners = configured.is_some();
     let first_own = options.listeners.len();
     options.listeners.extend(configured.into_iter().flatten());
     apply_security(options, settings, &portless);
+
     if has_own_listeners {
         if is_imported && !has_all_nodes {
             // The image's command has it, and its ports would collide with those of the settings.
@@ -89,8 +93,10 @@ fn configure_published(
     options: &ClusterOptions,
     settings: &mut BrokerSettings,
 ) -> Vec<ExtraListenerOptions> {
-    let [listeners, advertised, protocols] =
-        [LISTENERS, ADVERTISED, PROTOCOLS].map(|key| settings.take(key));
+    let listeners = settings.take(LISTENERS);
+    let advertised = settings.take(ADVERTISED);
+    let protocols = settings.take(PROTOCOLS);
+
     for list in [listeners, advertised].iter().flatten().filter(|list| !list.is_imported()) {
         let reason = match options.project {
             Some(_) => {
@@ -101,21 +107,30 @@ fn configure_published(
         };
         settings.refuse(list, reason);
     }
-    let configure = |PublishedListener { name, host, ports }| {
-        let protocol = listener_protocol(&name, protocols.as_ref().map(|map| map.value.as_str()));
-        let protocol = protocol.map_err(|reason| settings.refuse_at(PROTOCOLS, reason)).ok()?;
+
+    let map = protocols.as_ref().map(|map| map.value.as_str());
+    let mut configured = Vec::new();
+    for PublishedListener { name, host, ports } in published {
+        let protocol = match listener_protocol(&name, map) {
+            Ok(protocol) => protocol,
+            Err(reason) => {
+                settings.refuse_at(PROTOCOLS, reason);
+                continue;
+            }
+        };
+
         let host = Some(options.advertise.clone().unwrap_or(host));
         let defaults = ExtraListenerOptions::sasl_ssl(ports.first().copied(), 0);
-        Some(ExtraListenerOptions {
+        configured.push(ExtraListenerOptions {
             name,
             protocol,
             host,
             ports,
             listen: Some(options.listen),
             ..defaults
-        })
-    };
-    published.into_iter().filter_map(configure).collect()
+        });
+    }
+    configured
 }
 
 /// The listeners for clients. `None`: the settings name none, or they are invalid.
@@ -124,44 +139,43 @@ fn parse_configured(
     settings: &mut BrokerSettings,
     controllers: &[&str],
 ) -> Option<Vec<ExtraListenerOptions>> {
-    let [listeners, advertised, protocols] =
-        [LISTENERS, ADVERTISED, PROTOCOLS].map(|key| settings.take(key));
+    let listeners = settings.take(LISTENERS);
+    let advertised = settings.take(ADVERTISED);
+    let protocols = settings.take(PROTOCOLS);
     let origin = listeners.as_ref().or(advertised.as_ref())?;
-    let mut parse = |list: &BrokerSetting| {
-        let specs =
-            parse_listeners(&list.value).map_err(|reason| settings.refuse(list, reason)).ok()?;
-        Some(
-            specs
-                .into_iter()
-                .filter(|spec| !controllers.contains(&spec.name.as_str()))
-                .collect::<Vec<_>>(),
-        )
+
+    // Both lists are parsed before either ends this, so that one error has all refusals.
+    let own = match &listeners {
+        Some(list) => parse_client_listeners(list, controllers, settings),
+        None => Some(vec![ListenerSpec {
+            name: "PLAINTEXT".to_owned(),
+            host: String::new(),
+            port: options.first_port,
+        }]),
     };
-    let default = ListenerSpec {
-        name: "PLAINTEXT".to_owned(),
-        host: String::new(),
-        port: options.first_port,
+    let public = match &advertised {
+        Some(list) => parse_client_listeners(list, controllers, settings),
+        None => Some(Vec::new()),
     };
-    let own = listeners.as_ref().map_or(Some(vec![default]), &mut parse);
-    let public = advertised.as_ref().map_or(Some(Vec::new()), &mut parse);
     let own = own?;
     let public = public?;
-    if let Some((list, unknown)) =
-        advertised.as_ref().zip(public.iter().find(|one| !is_named(&own, &one.name)))
+
+    if let Some(list) = &advertised
+        && let Some(unknown) = public.iter().find(|one| !is_named(&own, &one.name))
     {
         settings
             .refuse(list, format!("there is no listener {}: add it to {LISTENERS}", unknown.name));
     }
+
     let mut configured = Vec::new();
     for spec in &own {
         let public = public.iter().find(|one| one.name == spec.name);
         let protocol =
             listener_protocol(&spec.name, protocols.as_ref().map(|map| map.value.as_str()));
-        let protocol = protocol
-            .map_err(|reason| settings.refuse(protocols.as_ref().unwrap_or(origin), reason));
-        let listen =
-            listen_address(spec, options.listen).map_err(|reason| settings.refuse(origin, reason));
-        let (Ok(protocol), Ok(listen)) = (protocol, listen) else { continue };
+        let protocol = settings.ok_or_refuse(protocols.as_ref().unwrap_or(origin), protocol);
+        let listen = settings.ok_or_refuse(origin, listen_address(spec, options.listen));
+        let (Some(protocol), Some(listen)) = (protocol, listen) else { continue };
+
         let is_imported = advertised.as_ref().is_some_and(BrokerSetting::is_imported);
         configured.push(ExtraListenerOptions {
             name: spec.name.clone(),
@@ -172,9 +186,22 @@ fn parse_configured(
             ..ExtraListenerOptions::sasl_ssl(Some(spec.port), spec.port)
         });
     }
-    interleave_ports(&mut configured, options.brokers)
-        .unwrap_or_else(|reason| settings.refuse(origin, reason));
-    Some(configured).filter(|configured| !configured.is_empty())
+
+    if let Err(reason) = interleave_ports(&mut configured, options.brokers) {
+        settings.refuse(origin, reason);
+    }
+    (!configured.is_empty()).then_some(configured)
+}
+
+/// The listeners of a list, except for the `controllers`. `None`: the list is refused.
+fn parse_client_listeners(
+    list: &BrokerSetting,
+    controllers: &[&str],
+    settings: &mut BrokerSettings,
+) -> Option<Vec<ListenerSpec>> {
+    let mut specs = settings.ok_or_refuse(list, parse_listeners(&list.value))?;
+    specs.retain(|spec| !controllers.contains(&spec.name.as_str()));
+    Some(specs)
 }
 
 fn is_named(listeners: &[ListenerSpec], name: &str) -> bool {
@@ -210,27 +237,27 @@ pub(super) fn listener_protocol(name: &str, map: Option<&str>) -> Result<Securit
 /// The address that a listener binds. `default` is that of `--listen`.
 fn listen_address(spec: &ListenerSpec, default: IpAddr) -> Result<IpAddr, String> {
     let ListenerSpec { name, host, .. } = spec;
-    match host.parse() {
-        Ok(address) => Ok(address),
-        Err(_) if host == "localhost" => {
-            Ok(if default.is_loopback() { default } else { Ipv4Addr::LOCALHOST.into() })
-        }
-        // All addresses include that of the name, which a container may not resolve.
-        Err(_) if host.is_empty() || default.is_unspecified() => Ok(default),
-        Err(_) => {
-            let resolved = (host.as_str(), 0)
-                .to_socket_addrs()
-                .ok()
-                .and_then(|mut addresses| addresses.next());
-            let unknown = || {
-                format!(
-                    "{name} listens on {host}, which has no address here: write localhost, or use \
-                     --listen 0.0.0.0"
-                )
-            };
-            resolved.map(|address| address.ip()).ok_or_else(unknown)
-        }
+    if let Ok(address) = host.parse() {
+        return Ok(address);
     }
+    if host == "localhost" {
+        return Ok(if default.is_loopback() { default } else { Ipv4Addr::LOCALHOST.into() });
+    }
+
+    // All addresses include that of the name, which a container may not resolve.
+    if host.is_empty() || default.is_unspecified() {
+        return Ok(default);
+    }
+
+    if let Ok(mut addresses) = (host.as_str(), 0).to_socket_addrs()
+        && let Some(address) = addresses.next()
+    {
+        return Ok(address.ip());
+    }
+    Err(format!(
+        "{name} listens on {host}, which has no address here: write localhost, or use --listen \
+         0.0.0.0"
+    ))
 }
 
 /// The host that a listener's clients receive.
@@ -260,6 +287,7 @@ fn advertised_host(
 fn interleave_ports(listeners: &mut [ExtraListenerOptions], brokers: u8) -> Result<(), String> {
     let mut fixed: Vec<_> =
         listeners.iter_mut().filter(|listener| listener.first_port != 0).collect();
+
     let mut taken = BTreeSet::new();
     for index in 0..brokers {
         for listener in &mut fixed {
@@ -272,6 +300,8 @@ fn interleave_ports(listeners: &mut [ExtraListenerOptions], brokers: u8) -> Resu
             );
         }
     }
+
+    // Ports that follow each other need no list.
     for listener in
         fixed.iter_mut().filter(|one| one.ports.windows(2).all(|pair| pair[0] + 1 == pair[1]))
     {
@@ -289,11 +319,14 @@ fn choose_plain_listener(options: &mut ClusterOptions, first_own: usize, is_impo
             && listener.advertised_port.is_none()
             && (!is_imported || listener.advertises_loopback())
     };
+
+    // The earlier listeners keep the defaults that the plain listener is about to replace.
     let default_host = options.advertised_host();
     for listener in &mut options.listeners[..first_own] {
         listener.listen.get_or_insert(options.listen);
         listener.host.get_or_insert_with(|| default_host.clone());
     }
+
     match options.listeners[first_own..].iter().position(is_usable) {
         Some(index) => {
             let plain = options.listeners.remove(first_own + index);
@@ -327,11 +360,13 @@ fn apply_security(options: &mut ClusterOptions, settings: &mut BrokerSettings, p
         .map(|setting| (setting.key.clone(), setting))
         .collect();
     let mut own = take_prefixed(options, settings, portless);
+
     // Without a listener that uses them, invalid values are refused all the same.
     let general_auth =
         general.get(CLIENT_AUTH).and_then(|setting| parse_client_auth(setting, settings));
     let general_mechanisms =
         general.get(MECHANISMS).and_then(|setting| parse_mechanisms(setting, settings));
+
     for listener in &mut options.listeners {
         let own = own.remove(&listener.name).unwrap_or_default();
         if listener.protocol.uses_sasl() {
@@ -341,9 +376,11 @@ fn apply_security(options: &mut ClusterOptions, settings: &mut BrokerSettings, p
                 listener.mechanisms = mechanisms;
             }
         }
+
         if listener.protocol.uses_tls() {
             // `SASL_SSL` takes it only with the listener's prefix (KIP-684).
-            let general_auth = general_auth.filter(|_| listener.protocol == SecurityProtocol::Ssl);
+            let general_auth =
+                if listener.protocol == SecurityProtocol::Ssl { general_auth } else { None };
             let own_auth =
                 own.get(CLIENT_AUTH).and_then(|setting| parse_client_auth(setting, settings));
             listener.client_auth = own_auth.or(general_auth).unwrap_or_default();
@@ -351,6 +388,7 @@ fn apply_security(options: &mut ClusterOptions, settings: &mut BrokerSettings, p
         }
         ignore_unused(&own, listener.protocol.uses_tls(), listener.protocol.uses_sasl(), settings);
     }
+
     let any = |uses: fn(SecurityProtocol) -> bool| {
         options.listeners.iter().any(|listener| uses(listener.protocol))
     };
@@ -373,7 +411,8 @@ fn ignore_unused(
     settings: &mut BrokerSettings,
 ) {
     for (key, setting) in security {
-        if !(if key == MECHANISMS { uses_sasl } else { uses_tls }) {
+        let is_used = if key == MECHANISMS { uses_sasl } else { uses_tls };
+        if !is_used {
             settings.ignore(setting);
         }
     }
@@ -389,8 +428,9 @@ fn take_prefixed(
     let mut names: Vec<String> =
         options.listeners.iter().map(|listener| listener.name.clone()).collect();
     names.extend(portless.iter().map(|name| (*name).to_owned()));
-    // `SASL_SSL` before `SASL`.
+    // The longest name has to match first: `SASL_SSL` before `SASL`.
     names.sort_by_key(|name| std::cmp::Reverse(name.len()));
+
     let mut own = BTreeMap::<String, SecuritySettings>::new();
     let mut shared = BTreeMap::new();
     for setting in settings.take_where(|key| key.starts_with(LISTENER_PREFIX)) {
@@ -407,6 +447,7 @@ fn take_prefixed(
             }
             continue;
         };
+
         let key =
             MECHANISM_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix)).unwrap_or(key);
         if portless.contains(&name.as_str()) {
@@ -419,9 +460,8 @@ fn take_prefixed(
             settings.refuse(&setting, reason);
         } else if !SHARED_PREFIXES.iter().any(|prefix| key.starts_with(prefix)) {
             settings.ignore(&setting);
-        } else if shared
-            .insert(key.to_owned(), setting.value.clone())
-            .is_some_and(|other| other != setting.value)
+        } else if let Some(other) = shared.insert(key.to_owned(), setting.value.clone())
+            && other != setting.value
         {
             settings.refuse(
                 &setting,
@@ -451,7 +491,7 @@ fn parse_mechanisms(
 ) -> Option<Vec<SaslMechanism>> {
     let parsed: Result<Vec<SaslMechanism>, _> =
         split_list(&setting.value).map(str::parse).collect();
-    parsed.map_err(|reason| settings.refuse(setting, reason)).ok()
+    settings.ok_or_refuse(setting, parsed)
 }
 
 /// Reads the key store and the trust store of a listener. Of settings with the same key the last

@@ -23,17 +23,13 @@ const KNOWN_MODULES: [&str; 3] = ["OAuthBearerLoginModule", "PlainLoginModule", 
 /// Applies the JAAS settings that are for all listeners.
 pub(super) fn apply_general(options: &mut ClusterOptions, settings: &mut BrokerSettings) {
     for user in settings.take_where(|key| key.starts_with(USER_PREFIX)) {
-        add_user(
-            &user.key[USER_PREFIX.len()..],
-            user.value.as_str().into(),
-            &user,
-            options,
-            settings,
-        );
+        let name = &user.key[USER_PREFIX.len()..];
+        add_user(name, user.value.as_str().into(), &user, options, settings);
     }
     if let Some(line) = settings.take("sasl.jaas.config") {
         apply_line(&line, options, settings);
     }
+
     let Some(file) = settings.take(JAAS_FILE) else { return };
     let text = read_text_file(Path::new(&file.value)).map_err(|error| error.to_string());
     match text.and_then(|text| jaas::parse_file(&text)) {
@@ -71,8 +67,10 @@ fn apply_login(
     if !class.is_some_and(|class| KNOWN_MODULES.contains(&class)) {
         let reason = "the brokers cannot run its login module: use Kafka's PlainLoginModule with \
                       user_NAME=\"PASSWORD\", or `kafkarium users add`";
-        return settings.refuse(origin, reason);
+        settings.refuse(origin, reason);
+        return;
     }
+
     // `username` and `password` are the broker's login at other brokers, which it does not need
     // here.
     for (option, password) in &login.options {
@@ -90,13 +88,12 @@ fn add_user(
     settings: &mut BrokerSettings,
 ) {
     if user.is_empty() || password.reveal().is_empty() {
-        return settings.refuse(origin, "each user needs a name and a password");
+        settings.refuse(origin, "each user needs a name and a password");
+        return;
     }
-    if options
-        .users
-        .insert(user.to_owned(), password.clone())
-        .is_some_and(|other| other != password)
-    {
+
+    let earlier = options.users.insert(user.to_owned(), password.clone());
+    if earlier.is_some_and(|earlier| earlier != password) {
         settings.refuse(
             origin,
             format!("{user} has another password on another listener: a user has one for all"),
@@ -117,6 +114,7 @@ pub(super) fn check_provisioning(
     {
         return;
     }
+
     let mut super_users = config.access.super_users.clone();
     let is_added = add_anonymous_super_user(options, &mut super_users).is_ok();
     if !(is_added && super_users.contains("User:ANONYMOUS")) {

@@ -9,6 +9,7 @@
 //!
 //! Not here: the meaning of the settings that the engine reads (`base/static_config.rs`).
 
+mod declared_listeners;
 mod files;
 mod listeners;
 mod logins;
@@ -99,15 +100,20 @@ pub fn apply_settings(
     check_replication_factors(options.brokers, &mut settings);
     options.topics.extend(take_topics(&mut settings));
     listeners::apply(&mut options, &mut settings);
+
+    // The remaining settings are for the engine, and are tried on a configuration of it.
     let mut scratch = ClusterConfig::for_timing(options.timing, "", usize::from(options.brokers));
     for setting in settings.take_all() {
         let is_imported = setting.is_imported();
         let Some(setting) = check_engine_setting(setting, &mut scratch, &mut settings) else {
             continue;
         };
-        options.imported_keys.extend(is_imported.then(|| setting.key.clone()));
+        if is_imported {
+            options.imported_keys.push(setting.key.clone());
+        }
         options.settings.push(setting);
     }
+
     logins::check_provisioning(&options, &scratch, &mut settings);
     settings.finish(&mut options)?;
     Ok(options)
@@ -119,6 +125,7 @@ pub fn implied_broker_count(settings: &BrokerSettings) -> Option<u8> {
     if let Some(nodes) = &settings.nodes {
         return u8::try_from(nodes.ids.len()).ok();
     }
+
     let replicas =
         REPLICATION_FACTORS.iter().filter_map(|name| settings.get(name)?.value.trim().parse().ok());
     let count = voter_count(settings).or(settings.describes_node().then_some(1))?;
@@ -136,10 +143,13 @@ fn voter_count(settings: &BrokerSettings) -> Option<u8> {
     Some(u8::try_from(count).unwrap_or(u8::MAX))
 }
 
-/// Applies the settings about the node's identity and roles.
-fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettings) {
+/// Takes the voters from the settings, unless an option names them.
+fn apply_controllers(options: &mut ClusterOptions, settings: &BrokerSettings) {
+    if options.controllers.is_some() || options.dedicated_controllers.is_some() {
+        return;
+    }
+
     match &settings.nodes {
-        _ if options.controllers.is_some() || options.dedicated_controllers.is_some() => {}
         None => options.controllers = voter_count(settings).map(|count| count.min(options.brokers)),
         Some(nodes) if nodes.controllers.is_empty() => {}
         Some(nodes) => {
@@ -149,6 +159,11 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
             options.controller_ids.clone_from(&nodes.controllers);
         }
     }
+}
+
+/// Applies the settings about the node's identity and roles.
+fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettings) {
+    apply_controllers(options, settings);
     options.broker_ids = settings.nodes.as_ref().map(|nodes| nodes.ids.clone()).unwrap_or_default();
     for name in [
         "controller.quorum.voters",
@@ -157,8 +172,12 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
     ] {
         settings.take(name);
     }
-    for id in ["node.id", "broker.id"].map(|name| settings.take(name)).into_iter().flatten() {
-        if id.value.trim() != "1" && settings.nodes.is_none() {
+
+    for name in ["node.id", "broker.id"] {
+        if let Some(id) = settings.take(name)
+            && id.value.trim() != "1"
+            && settings.nodes.is_none()
+        {
             settings.ignore_because(&id, "the ids begin at 1");
         }
     }
@@ -171,26 +190,23 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
              too",
         );
     }
+
     if let Some(rack) = settings.take("broker.rack") {
+        // A compose file has one for each broker.
+        let has_all =
+            options.brokers == 1 || split_list(&rack.value).count() == usize::from(options.brokers);
         match rack.value.parse() {
-            // A compose file has one for each broker.
-            Ok(racks)
-                if (options.brokers == 1
-                    || split_list(&rack.value).count() == usize::from(options.brokers))
-                    && options.racks.is_none() =>
-            {
-                options.racks = Some(racks)
-            }
+            Ok(racks) if has_all && options.racks.is_none() => options.racks = Some(racks),
             _ => settings.ignore_because(&rack, "use --racks"),
         }
     }
-    for folder in ["log.dirs", "log.dir", "metadata.log.dir"]
-        .map(|name| settings.take(name))
-        .into_iter()
-        .flatten()
-    {
-        settings.note_unneeded(&folder);
+
+    for name in ["log.dirs", "log.dir", "metadata.log.dir"] {
+        if let Some(folder) = settings.take(name) {
+            settings.note_unneeded(&folder);
+        }
     }
+
     if let Some(id) = settings.take("cluster.id") {
         let text = id.value.trim();
         let is_plain =
@@ -206,6 +222,7 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
             );
         }
     }
+
     if let Some(protocols) = settings.take("group.coordinator.rebalance.protocols")
         && !["classic", "consumer", "streams"]
             .iter()
@@ -219,11 +236,12 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
 /// fails when it creates such a topic.
 fn check_replication_factors(brokers: u8, settings: &mut BrokerSettings) {
     for name in REPLICATION_FACTORS {
-        let too_many = settings.get(name).filter(|factor| factor.is_imported()).cloned();
-        let exceeds = |factor: &BrokerSetting| {
-            factor.value.trim().parse().is_ok_and(|n: u16| n > brokers.into())
-        };
-        let Some(factor) = too_many.filter(exceeds) else { continue };
+        let Some(factor) = settings.get(name).cloned() else { continue };
+        let is_too_high = factor.value.trim().parse().is_ok_and(|n: u16| n > brokers.into());
+        if !factor.is_imported() || !is_too_high {
+            continue;
+        }
+
         if settings.nodes.is_some() {
             // The number of brokers is no choice of the user here.
             settings.ignore_because(&factor, "it is more than the number of brokers");
@@ -237,23 +255,26 @@ fn check_replication_factors(brokers: u8, settings: &mut BrokerSettings) {
     }
 }
 
+/// Parses `NAME:PARTITIONS:REPLICAS:POLICY`, in which all but the name may be empty or missing.
+fn parse_topic(text: &str) -> Option<InitialTopic> {
+    let mut fields = text.split(':');
+    let mut next_field = || fields.next().filter(|field| !field.is_empty());
+
+    let name = next_field()?.to_owned();
+    let partitions = next_field().map(str::parse).transpose().ok()?;
+    let replicas = next_field().map(str::parse).transpose().ok()?;
+    let policy =
+        next_field().map(|value| KeyValueArg { key: "cleanup.policy".into(), value: value.into() });
+    Some(InitialTopic { name, partitions, replicas, config: policy.into_iter().collect() })
+}
+
 /// The topics of `KAFKA_CREATE_TOPICS`, each as `NAME:PARTITIONS:REPLICAS:POLICY`.
 fn take_topics(settings: &mut BrokerSettings) -> Vec<InitialTopic> {
     let separators = settings
         .take("create.topics.separator")
         .map_or_else(|| ",".to_owned(), |setting| setting.value);
     let Some(list) = settings.take("create.topics") else { return Vec::new() };
-    let parse = |text: &str| {
-        let mut fields = text.split(':').map(|field| Some(field).filter(|field| !field.is_empty()));
-        let name = fields.next()??.to_owned();
-        let partitions = fields.next().flatten().map(str::parse).transpose().ok()?;
-        let replicas = fields.next().flatten().map(str::parse).transpose().ok()?;
-        let policy = fields
-            .next()
-            .flatten()
-            .map(|value| KeyValueArg { key: "cleanup.policy".into(), value: value.into() });
-        Some(InitialTopic { name, partitions, replicas, config: policy.into_iter().collect() })
-    };
+
     let entries = list
         .value
         .split(|character: char| character.is_whitespace() || separators.contains(character));
@@ -263,13 +284,14 @@ fn take_topics(settings: &mut BrokerSettings) -> Vec<InitialTopic> {
         .filter(|entry| !["", "--config"].contains(entry))
     {
         // The image's script evaluates the policy, so files append `--config KEY=VALUE` to it.
-        if let Some(((key, value), topic)) =
-            entry.trim_start_matches("--config=").split_once('=').zip(topics.last_mut())
+        if let Some((key, value)) = entry.trim_start_matches("--config=").split_once('=')
+            && let Some(topic) = topics.last_mut()
         {
             topic.config.push(KeyValueArg { key: key.into(), value: value.into() });
             continue;
         }
-        match parse(entry) {
+
+        match parse_topic(entry) {
             Some(topic) => topics.push(topic),
             // The images start without such a topic too.
             None => {
@@ -295,6 +317,7 @@ fn check_engine_setting(
     {
         AUTHORIZER.clone_into(&mut setting.value);
     }
+
     match set_static_config(scratch, &setting.key, &setting.value) {
         Ok(()) => {
             if find_config_def(ConfigScope::Broker, &setting.key).is_some_and(has_no_effect) {
@@ -342,6 +365,7 @@ fn unsupported_reason(key: &str, value: &str) -> Option<String> {
             .eq_ignore_ascii_case("true")
             .then(|| format!("the brokers have no {feature}: remove the setting"));
     }
+
     let (_, built_in) = PLUGIN_SETTINGS.iter().find(|(name, _)| *name == key)?;
     let class = value.rsplit('.').next().unwrap_or_default();
     let is_supported =

@@ -225,6 +225,18 @@ impl BrokerSettings {
         self.refuse_at(&setting.location(), reason);
     }
 
+    /// The value of a result. Its error refuses the setting.
+    pub(super) fn ok_or_refuse<T>(
+        &mut self,
+        setting: &BrokerSetting,
+        result: Result<T, impl Display>,
+    ) -> Option<T> {
+        if let Err(reason) = &result {
+            self.refuse(setting, reason);
+        }
+        result.ok()
+    }
+
     pub(super) fn refuse_at(&mut self, location: &str, reason: impl Display) {
         let line = format!("{location}: {reason}");
         if !self.refused.contains(&line) {

@@ -87,9 +87,10 @@ impl ContainerFiles {
 
     /// The path on this machine; `None` if no mount has it.
     pub fn resolve(&self, path: impl AsRef<Path>) -> Option<PathBuf> {
-        let (path, Some(mounts)) = (path.as_ref(), &self.mounts) else {
-            return Some(path.as_ref().to_owned());
-        };
+        let path = path.as_ref();
+        let Some(mounts) = &self.mounts else { return Some(path.to_owned()) };
+
+        // The innermost mount counts.
         let below = mounts
             .iter()
             .filter_map(|(target, source)| Some((path.strip_prefix(target).ok()?, source)));
@@ -141,18 +142,22 @@ impl BrokerSettings {
             name.starts_with(BITNAMI_PREFIX) || BITNAMI_VARIABLES.contains(&name.as_str())
         };
         let is_bitnami = variables.keys().any(is_bitnami);
+
         let mut variables = self.resolve_variables(variables, files);
         let has_stores = self.add_bitnami_stores(&mut variables, files);
         self.add_bitnami_users(&mut variables);
+
         // Bitnami's image has variables of its own with the short prefix, so its settings come
         // last.
         let (bitnami, others): (Vec<_>, Vec<_>) =
             variables.iter().partition(|(name, _)| name.starts_with(BITNAMI_PREFIX));
         for (name, value) in others.into_iter().chain(bitnami) {
-            let of_debezium =
-                DEBEZIUM_VARIABLES.contains(&name.as_str()).then(|| format!("{PREFIX}{name}"));
-            let of_debezium = of_debezium.filter(|prefixed| !variables.contains_key(prefixed));
-            let Some(key) = setting_name(of_debezium.as_ref().unwrap_or(name)) else { continue };
+            let prefixed = format!("{PREFIX}{name}");
+            let is_of_debezium =
+                DEBEZIUM_VARIABLES.contains(&name.as_str()) && !variables.contains_key(&prefixed);
+            let full_name = if is_of_debezium { &prefixed } else { name };
+            let Some(key) = setting_name(full_name) else { continue };
+
             // The images write the value into a properties file, so users continue long lines with
             // a backslash.
             let value = unescape_property_value(value).unwrap_or_else(|| value.clone());
@@ -164,6 +169,7 @@ impl BrokerSettings {
                 self.add_variable(setting, files);
             }
         }
+
         if variables.contains_key("KAFKA_ADVERTISED_LISTENERS") && self.get("listeners").is_none() {
             self.derive_listeners();
         }
@@ -187,6 +193,7 @@ impl BrokerSettings {
                 base.starts_with(PREFIX)
                     && FILE_VARIABLE_ENDINGS.iter().any(|ending| base.ends_with(ending))
             };
+
             if value.trim().is_empty() {
                 // It resets the value of a `server.properties`. Without listeners the images keep
                 // those of the file.
@@ -195,7 +202,9 @@ impl BrokerSettings {
                 }
             } else if let Some(base) = name.strip_suffix("_FILE").filter(takes_file) {
                 match files.read_secret(value.trim()) {
-                    Ok(content) => drop(resolved.insert(base.to_owned(), content)),
+                    Ok(content) => {
+                        resolved.insert(base.to_owned(), content);
+                    }
                     Err(error) => self
                         .refuse_at(name, format!("name a file with the value of {base}: {error}")),
                 }
@@ -217,6 +226,8 @@ impl BrokerSettings {
         }
     }
 
+    /// Adds the setting of a variable. One that names a file in the folder of secrets becomes the
+    /// path of a store, or the password in that file.
     fn add_variable(&mut self, setting: BrokerSetting, files: &ContainerFiles) {
         let renamed = |table: &[(&str, &str)]| {
             table.iter().find_map(|(ending, name)| {
@@ -224,6 +235,7 @@ impl BrokerSettings {
             })
         };
         let path = Path::new(SECRETS_FOLDER).join(setting.value.trim());
+
         if let Some(key) = renamed(&STORE_FILES) {
             self.add(BrokerSetting { key, value: path.display().to_string(), ..setting });
         } else if let Some(key) = renamed(&PASSWORD_FILES) {
@@ -246,10 +258,12 @@ impl BrokerSettings {
     fn add_java_options(&mut self, setting: BrokerSetting, files: &ContainerFiles) {
         let options: Vec<&str> = setting.value.split_whitespace().collect();
         let file = options.iter().find_map(|option| option.strip_prefix(JAAS_FILE_OPTION));
-        if file.is_none() {
+        let Some(file) = file else {
             self.note_unneeded(&setting);
-        }
-        let Some(path) = file.map(|path| path.trim_matches(['"', '\''])) else { return };
+            return;
+        };
+
+        let path = file.trim_matches(['"', '\'']);
         match files.resolve(path).map(|path| path.display().to_string()) {
             Some(value) => self.add(BrokerSetting {
                 key: logins::JAAS_FILE.to_owned(),
@@ -290,6 +304,7 @@ impl BrokerSettings {
                 origin: SettingOrigin::Variable(name),
             });
         };
+
         let mut has_store = false;
         for (file, key) in [
             ("kafka.keystore.jks", "ssl.keystore.location"),
@@ -310,6 +325,7 @@ impl BrokerSettings {
         if !has_store {
             return false;
         }
+
         // The content of a store shows its type.
         variables.remove("KAFKA_TLS_TYPE");
         if let Some(password) = variables.remove(PASSWORD) {
@@ -326,15 +342,17 @@ impl BrokerSettings {
         const PASSWORDS: &str = "KAFKA_CLIENT_PASSWORDS";
         let Some(users) = variables.remove(USERS) else { return };
         let passwords = variables.remove(PASSWORDS).unwrap_or_default();
+
         let split = |list: &str| -> Vec<String> {
             list.split([',', ';', ' ']).filter(|item| !item.is_empty()).map(str::to_owned).collect()
         };
         let users = split(&users);
         let passwords = split(&passwords);
         if users.len() != passwords.len() {
-            return self
-                .refuse_at(PASSWORDS, format!("write one password for each user in {USERS}"));
+            self.refuse_at(PASSWORDS, format!("write one password for each user in {USERS}"));
+            return;
         }
+
         for (user, value) in users.into_iter().zip(passwords) {
             let key = format!("{}{user}", logins::USER_PREFIX);
             self.add(BrokerSetting {
