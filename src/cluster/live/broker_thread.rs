@@ -94,8 +94,8 @@ impl StoreCapacity {
             #[cfg(target_os = "linux")]
             StoreCapacity::Memory(None) => {
                 let machine = rustix::system::sysinfo();
-                let [total_bytes, usable_bytes] = [machine.totalram, machine.freeram]
-                    .map(|units| units.saturating_mul(machine.mem_unit.into()));
+                let total_bytes = machine.totalram.saturating_mul(machine.mem_unit.into());
+                let usable_bytes = machine.freeram.saturating_mul(machine.mem_unit.into());
                 Some(StoreSpace { total_bytes, usable_bytes })
             }
             #[cfg(not(target_os = "linux"))]
@@ -414,6 +414,7 @@ impl BrokerThread {
                     self.service.add_client_reports(
                         self.client_counters.take_reports(self.host.clock.now()),
                     );
+
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
                         // The caller may have given up.
                         drop(reply.send(broker.snapshot(&scope, store, self.host.clock.now())));
@@ -424,6 +425,7 @@ impl BrokerThread {
         None
     }
 
+    /// Passes one item of the mailbox to the engine, or to its handler on this thread.
     fn handle_mailbox_item(&mut self, item: BrokerMailboxItem) {
         match item {
             BrokerMailboxItem::Request { connection, token, header, request } => {
@@ -440,6 +442,7 @@ impl BrokerThread {
                     self.offer_to_interceptor(pending);
                 }
             }
+
             BrokerMailboxItem::InjectionStarted { api, error } => {
                 self.step(None, Input::InjectionStarted { api, error })
             }
@@ -448,12 +451,14 @@ impl BrokerThread {
                 // The caller may have given up.
                 let _ = done.send(());
             }
+
             BrokerMailboxItem::ConnectionOpened { connection, info } => {
                 self.step(None, Input::ConnectionOpened { connection, info });
             }
             BrokerMailboxItem::ConnectionClosed(connection) => {
                 self.on_connection_closed(&connection)
             }
+
             BrokerMailboxItem::Peer { from, message } => {
                 if self.host.wire.is_enabled() {
                     self.host.wire.record_peer_arrived(
@@ -468,6 +473,7 @@ impl BrokerThread {
             BrokerMailboxItem::LinkDown { peer, cause } => {
                 self.step(cause, Input::LinkDown { peer })
             }
+
             BrokerMailboxItem::Store(StorageThreadEvent::Persisted { seq }) => {
                 self.step(None, Input::Persisted { seq })
             }
@@ -480,6 +486,7 @@ impl BrokerThread {
             BrokerMailboxItem::Store(StorageThreadEvent::Failed { reason }) => {
                 self.on_storage_failed(reason)
             }
+
             BrokerMailboxItem::ControlledShutdown { cause } => {
                 self.step(cause, Input::ControlledShutdown)
             }
@@ -524,7 +531,8 @@ impl BrokerThread {
             );
         }
         if is_lost {
-            return connection.close(CloseMode::Reset);
+            connection.close(CloseMode::Reset);
+            return;
         }
 
         self.host.lock_request_counts().record(header);
@@ -538,7 +546,8 @@ impl BrokerThread {
         if let Some(response) =
             interceptor.and_then(|interceptor| interceptor.own_response(&pending.request))
         {
-            return pending.connection.respond(pending.token, Some(&response));
+            pending.connection.respond(pending.token, Some(&response));
+            return;
         }
 
         let action = match interceptor {
@@ -559,8 +568,14 @@ impl BrokerThread {
         };
 
         match action {
-            RequestAction::Hold => return self.held.push(pending),
-            RequestAction::Discard => return pending.connection.close(CloseMode::Reset),
+            RequestAction::Hold => {
+                self.held.push(pending);
+                return;
+            }
+            RequestAction::Discard => {
+                pending.connection.close(CloseMode::Reset);
+                return;
+            }
             RequestAction::Fail(error) => pending.error = Some(error),
             RequestAction::Execute => {
                 pending.error =
@@ -811,7 +826,8 @@ impl BrokerThread {
         }
         if is_lost {
             // A response that is lost takes its connection with it: nothing after it could arrive.
-            return connection.close(CloseMode::Reset);
+            connection.close(CloseMode::Reset);
+            return;
         }
 
         // Only a response that is sent acknowledges records.

@@ -206,7 +206,9 @@ fn interpreter_target(arguments: &[String]) -> Option<&str> {
     loop {
         match rest.next()? {
             "-jar" | "-m" | "--module" => return rest.next(),
-            option if OPTIONS_WITH_VALUE.contains(&option) => _ = rest.next()?,
+            option if OPTIONS_WITH_VALUE.contains(&option) => {
+                rest.next()?;
+            }
             option if option.starts_with('-') => {}
             target => return Some(target),
         }

@@ -273,7 +273,8 @@ impl ClientConnection {
             Err(error) => {
                 state.encode_error = Some(error);
                 drop(state);
-                return self.close(CloseMode::Graceful);
+                self.close(CloseMode::Graceful);
+                return;
             }
         }
 
@@ -376,7 +377,8 @@ impl ClientConnection {
     /// miss the reason.
     pub(crate) fn close_after_response(&self) {
         if self.endpoint.is_none() {
-            return self.close(CloseMode::Graceful);
+            self.close(CloseMode::Graceful);
+            return;
         }
         self.is_closing.store(true, Ordering::SeqCst);
         self.closed.notify_one();

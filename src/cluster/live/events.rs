@@ -223,6 +223,7 @@ fn legacy_what_field(event: &HostHistoryEvent) -> String {
         }
         HostHistoryEvent::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
         HostHistoryEvent::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
+
         HostHistoryEvent::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
         HostHistoryEvent::DiskFull { broker, .. } => {
             ("DiskFull", format!("broker: {}", id(broker)))
@@ -242,6 +243,7 @@ fn legacy_what_field(event: &HostHistoryEvent) -> String {
                 .map_or_else(|| "None".to_owned(), |broker| format!("Some({})", id(broker)));
             ("FaultEnded", format!("text: {text:?}, broker: {broker}"))
         }
+
         HostHistoryEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
         HostHistoryEvent::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),
         HostHistoryEvent::Speed { permille } => ("Speed", format!("permille: {permille}")),
@@ -251,6 +253,7 @@ fn legacy_what_field(event: &HostHistoryEvent) -> String {
         HostHistoryEvent::Warning { text } => ("Warning", format!("text: {text:?}")),
         HostHistoryEvent::Note { text } => ("Note", format!("text: {text:?}")),
     };
+
     format!("{name} {{ {fields} }}")
 }
 

@@ -186,6 +186,7 @@ impl ClusterCommandHost for LiveCluster {
             Command::Pause => self.execute_pause(true),
             Command::Run { far: RunCommandDuration::Unlimited } => self.execute_pause(false),
             Command::Speed { speed } => self.execute_speed(speed.permille),
+
             Command::Run { .. }
             | Command::Step { .. }
             | Command::Rewind { .. }

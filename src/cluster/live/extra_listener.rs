@@ -117,6 +117,7 @@ impl ExtraListener {
             .advertised_listener
             .as_ref()
             .map(|name| ExtraListener::from_advertised(name, port_order));
+
         let further = options.listeners.iter().map(|listener| ExtraListener {
             host: listener.host.clone().unwrap_or_else(|| options.advertised_host()),
             first_port: listener.first_port,
@@ -128,12 +129,13 @@ impl ExtraListener {
                 } else {
                     ListenerAuth::None
                 },
-                tls: authority.filter(|_| listener.protocol.uses_tls()).cloned(),
+                tls: if listener.protocol.uses_tls() { authority.cloned() } else { None },
                 options: listener.clone(),
                 names: certificate_hosts(options),
             }),
             ports: Mutex::default(),
         });
+
         second.into_iter().chain(further).map(Arc::new).collect()
     }
 

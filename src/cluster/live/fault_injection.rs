@@ -40,6 +40,7 @@ impl Supervisor {
             FaultTarget::Messages => self.host.enable_fault_checks(),
             FaultTarget::Requests(api) => {
                 self.host.enable_fault_checks();
+
                 // A fetch that already waits at a broker fails too.
                 let now = self.host.clock.now();
                 for (id, slot) in self.lock_brokers().iter() {
@@ -54,6 +55,7 @@ impl Supervisor {
                     }
                 }
             }
+
             FaultTarget::Disk(id) => {
                 let slots = self.lock_brokers();
                 let faults = self.host.with_faults(|faults| faults.disk_faults(*id));
@@ -61,6 +63,7 @@ impl Supervisor {
                 {
                     return Err(CommandError::NoDisks);
                 }
+
                 if let Some(store) =
                     slots.get(id).and_then(|slot| slot.status.storage_fault_control())
                 {
@@ -77,6 +80,7 @@ impl Supervisor {
                     );
                 }
             }
+
             FaultTarget::Certificate(id) => self.reissue_certificate(*id)?,
             FaultTarget::User(name) => self.update_credentials(name)?,
             FaultTarget::Consumer(name) => {

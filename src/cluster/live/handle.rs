@@ -125,8 +125,13 @@ impl LiveCluster {
         // chosen other voters.
         let has_voters =
             self.inner.lock_manifest().initial_voters().keys().eq(&options.controller_ids);
-        let controllers = options.controllers_notice.iter().filter(|_| has_voters);
-        options.notices.iter().chain(controllers).cloned().chain(options.listener_lines()).collect()
+
+        let mut notices = options.notices.clone();
+        if has_voters {
+            notices.extend(options.controllers_notice.clone());
+        }
+        notices.extend(options.listener_lines());
+        notices
     }
 
     /// What differs from its options: first because of the data folder, then because of the

@@ -219,10 +219,12 @@ impl LiveHostState {
 
         let Some(mailbox) = self.mailbox(to) else {
             self.record_lost_message(capture_key, from, "no listener");
-            return self.refuse_peer_connection(from, to);
+            self.refuse_peer_connection(from, to);
+            return;
         };
         if !self.has_faults.load(Ordering::Acquire) {
-            return mailbox.push_peer_message(from, message, &self.clock);
+            mailbox.push_peer_message(from, message, &self.clock);
+            return;
         }
 
         let now = self.clock.now();
@@ -234,7 +236,8 @@ impl LiveHostState {
         }
 
         if faults.take_peer_drop(from, &message) {
-            return self.record_lost_message(capture_key, from, "lost on the link");
+            self.record_lost_message(capture_key, from, "lost on the link");
+            return;
         }
         // Under the lock, so that two messages of a link keep their order.
         match links.decide_delivery((from, to), message, now, rng) {

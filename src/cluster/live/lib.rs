@@ -2,7 +2,8 @@
 //!
 //! [`LiveCluster`] is the handle. `supervisor.rs` starts and ends brokers, `broker_thread.rs` runs
 //! one, `connection.rs` handles a client's connection, and `mailbox.rs` queues its requests for the
-//! broker.
+//! broker. `ports.rs` binds a port on both loopback addresses, and `startup_gate.rs` holds the
+//! clients of other programs during `--init`.
 //!
 //! Invariants: a broker, client or console affects the others only through Kafka's protocol; no
 //! call of the handle waits for a broker longer than its documentation states.

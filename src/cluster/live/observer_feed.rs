@@ -183,6 +183,7 @@ impl LiveObserver {
         let mut state = |broker: BrokerId, state: BrokerState| {
             self.observer.set_broker_state(broker, state, cause)
         };
+
         match event {
             HostHistoryEvent::BrokerStarting { broker } => state(*broker, BrokerState::Starting),
             HostHistoryEvent::BrokerRunning { broker } | HostHistoryEvent::Resumed { broker } => {
@@ -193,6 +194,7 @@ impl LiveObserver {
             HostHistoryEvent::BrokerEnded { broker, reason } => {
                 state(*broker, state_after_exit(reason))
             }
+
             HostHistoryEvent::Wiped { broker } => self.observer.record_disk_replacement(*broker),
             HostHistoryEvent::DiskFull { broker, .. } => {
                 let text = format!("broker {broker}'s disk is full");
@@ -209,6 +211,7 @@ impl LiveObserver {
                 // The active faults show which ones are over.
                 self.record_host_note(TimelineEventKind::Healed, text.clone(), *broker, cause)
             }
+
             HostHistoryEvent::MachineStalled { by } => {
                 let text = format!("machine stalled {:.1} s", by.as_secs_f64());
                 self.observer.set_machine_notice(Some(text.clone()));
@@ -222,6 +225,7 @@ impl LiveObserver {
                 let text = format!("speed {}", f64::from(*permille) / 1_000.0);
                 self.record_host_note(TimelineEventKind::Clock, text, None, cause)
             }
+
             HostHistoryEvent::ClientRefused { peer, reason } => {
                 let text = format!("client {peer} refused: {reason}");
                 self.record_host_note(TimelineEventKind::Mark, text, None, cause)
@@ -411,10 +415,12 @@ impl Supervisor {
         }
     }
 
+    /// Collects the disk usage of the stores, and what ended brokers have left of logs and
+    /// metadata.
     fn store_states(&self) -> StoreStates {
-        let limit = self
-            .memory_limit_per_broker()
-            .filter(|_| self.options.durability == Durability::Memory);
+        let memory_limit = self.memory_limit_per_broker();
+        let limit = if self.options.durability == Durability::Memory { memory_limit } else { None };
+
         let mut states = StoreStates::default();
         for (id, slot) in self.lock_brokers().iter() {
             if matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_))
@@ -423,6 +429,7 @@ impl Supervisor {
                 states.dead_logs.push((*id, Arc::clone(&slot.logs)));
             }
             states.last_images.extend(slot.status.take_last_image());
+
             if let Some(store) = slot.status.storage_fault_control() {
                 let usage = DiskUsage {
                     bytes: store.store_size_bytes(),
@@ -473,8 +480,12 @@ impl Supervisor {
             for (id, connection) in service.lock_connections().iter() {
                 let (client, broker) = connection.socket_addrs(*address);
                 match client_processes.process_of(*id) {
-                    Some(process) => _ = processes.insert(process.pid),
-                    None if client.ip() != broker.ip() => _ = machines.insert(client.ip()),
+                    Some(process) => {
+                        processes.insert(process.pid);
+                    }
+                    None if client.ip() != broker.ip() => {
+                        machines.insert(client.ip());
+                    }
                     None => {}
                 }
             }

@@ -139,23 +139,25 @@ impl LiveCluster {
         if generated.is_none() && configured.is_empty() {
             return Ok(());
         }
+
         let admitted = self.inner.connect_plaintext().and_then(|mut transport| {
-            generated
-                .map_or(Ok(()), |passwords| users::provision_users(passwords, &mut transport))?;
+            if let Some(passwords) = generated {
+                users::provision_users(passwords, &mut transport)?;
+            }
             configured.iter().try_for_each(|(user, password)| {
                 users::set_credentials(user, password, &mut transport)
             })
         });
-        admitted.map_err(|reason| {
-            let text = format!("users cannot log in: {reason}");
-            self.inner.emit(HostHistoryEvent::FaultBegan {
-                category: FaultCategory::Access,
-                text: text.clone(),
-                brokers: Vec::new(),
-                ids: Vec::new(),
-            });
-            text
-        })
+        let Err(reason) = admitted else { return Ok(()) };
+
+        let text = format!("users cannot log in: {reason}");
+        self.inner.emit(HostHistoryEvent::FaultBegan {
+            category: FaultCategory::Access,
+            text: text.clone(),
+            brokers: Vec::new(),
+            ids: Vec::new(),
+        });
+        Err(text)
     }
 }
 
@@ -193,6 +195,7 @@ impl Supervisor {
         let own = passwords
             .get(name)
             .ok_or_else(|| format!("there is no user {name}, but {}", known()))?;
+
         let transport = &mut self.connect_plaintext()?;
         match self.host.with_faults(|faults| faults.login_fault(name)) {
             Some(LoginFault::Locked) => {

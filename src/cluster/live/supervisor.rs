@@ -436,11 +436,11 @@ impl Supervisor {
         // The first that advertises loopback, or else the first.
         let preferred = plain.min_by_key(|listener| !is_local(listener));
 
-        match preferred.filter(|_| self.options.is_plain_listener_internal) {
-            Some(listener) => {
+        match preferred {
+            Some(listener) if self.options.is_plain_listener_internal => {
                 Some((listener.host.clone(), listener.advertised_port_of(slot.member.id)))
             }
-            None => Some((self.options.advertised_host(), own.port())),
+            _ => Some((self.options.advertised_host(), own.port())),
         }
     }
 
@@ -534,7 +534,7 @@ impl Supervisor {
             slot.status.phase(),
             BrokerThreadLifecycleState::Ended(BrokerExitReason::PowerLost)
         );
-        if let Some(service) = slot.service.as_ref().filter(|_| has_power) {
+        if has_power && let Some(service) = &slot.service {
             service.wait_ports_closed();
         }
 
@@ -814,7 +814,7 @@ impl Supervisor {
             // Resuming time must not let a broker read that is suspended or without power.
             let is_halted = matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_))
                 || slot.status.is_suspended();
-            if let Some(service) = slot.service.as_ref().filter(|_| !is_halted) {
+            if !is_halted && let Some(service) = &slot.service {
                 service.read_gate.set_closed(is_paused);
             }
         }
