@@ -40,21 +40,21 @@ impl ClusterApi for AttachedCluster {
         Ok(self.inner.lock_state().observer.event_log_json())
     }
 
+    /// The observer's report, without the values that no broker has returned.
     fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
-        let (copy, described, addresses, knows_starts) = {
-            let observed = self.inner.lock_state();
-            let coverage = &observed.coverage;
-            (
-                observed.observer.clone_for_recording(),
-                coverage.described_groups.clone(),
-                coverage.addresses.clone(),
-                coverage.knows_start_offsets,
-            )
-        };
-        let mut report = copy.cluster_report(scope);
+        let observed = self.inner.lock_state();
+        let observer = observed.observer.clone_for_recording();
+        let described = observed.coverage.described_groups.clone();
+        let addresses = observed.coverage.addresses.clone();
+        let knows_starts = observed.coverage.knows_start_offsets;
+        drop(observed);
+
+        let mut report = observer.cluster_report(scope);
         for broker in &mut report.brokers {
             broker.address = addresses.get(&BrokerId(broker.id)).cloned();
         }
+
+        // The observer has 0 for a start offset or a size that is unknown.
         for partition in &mut report.partitions {
             partition.log_start = partition.log_start.filter(|start| *start > 0 || knows_starts);
             for replica in &mut partition.replicas {
@@ -62,8 +62,11 @@ impl ClusterApi for AttachedCluster {
                 replica.bytes = replica.bytes.filter(|bytes| *bytes > 0 || !has_records);
             }
         }
+
         for group in &mut report.groups {
-            group.members = group.members.take().filter(|_| described.contains(&group.name));
+            if !described.contains(&group.name) {
+                group.members = None;
+            }
         }
         report
     }

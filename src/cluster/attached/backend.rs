@@ -49,19 +49,20 @@ pub struct AttachedBackend {
 fn offered_commands(node_command: Option<&NodeCommand>) -> Vec<CommandDoc> {
     let mut supported = Vec::new();
     let mut unsupported = Vec::new();
-    for doc in
-        command_docs().into_iter().filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str()))
-    {
-        match parse_line(&doc.example)
-            .ok()
-            .and_then(|command| unsupported_reason(&command, node_command))
-        {
+    for doc in command_docs() {
+        if SIM_ONLY_COMMANDS.contains(&doc.name.as_str()) {
+            continue;
+        }
+
+        let example = parse_line(&doc.example).ok();
+        match example.and_then(|command| unsupported_reason(&command, node_command)) {
             Some(reason) => {
                 unsupported.push(CommandDoc { summary: format!("Not here: {reason}"), ..doc })
             }
             None => supported.push(doc),
         }
     }
+
     supported.append(&mut unsupported);
     supported
 }
@@ -100,6 +101,7 @@ impl Drop for AttachedBackend {
 }
 
 impl ConsoleBackend for AttachedBackend {
+    /// Builds the requested view. One that is paused, or that no broker updates, shows its age.
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.shown_age_s = self.view_age_seconds();
         let now_ms = self.cluster.inner.now_ms();
@@ -121,6 +123,7 @@ impl ConsoleBackend for AttachedBackend {
         self.shown_prompt = observed.faults.prompt().map(|prompt| prompt.id);
         let last_response_ms = observed.coverage.last_response_ms.unwrap_or(0);
         drop(observed);
+
         let stale_ms = if is_paused {
             now_ms.saturating_sub(view.at_ms)
         } else {
@@ -149,6 +152,7 @@ impl ConsoleBackend for AttachedBackend {
             summary: summary.to_owned(),
             output: Vec::new(),
         };
+
         match parse_line(line) {
             Ok(Command::Pause) => {
                 self.paused_at_ms = Some(self.cluster.inner.lock_state().observer.time().at_ms);
@@ -184,9 +188,10 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {
-        let command = parse_line(line).ok().filter(|command| {
-            is_node_fault(command) && self.cluster.command_rejection_reason(command).is_none()
-        })?;
+        let command = parse_line(line).ok()?;
+        if !is_node_fault(&command) || self.cluster.command_rejection_reason(&command).is_some() {
+            return None;
+        }
         command.undo_command().map(|opposite| opposite.to_string())
     }
 
@@ -263,14 +268,14 @@ impl ConsoleBackend for AttachedBackend {
 
     fn set_sql_query(&mut self, query: Option<&str>) {
         let cluster = self.cluster.clone();
-        let witness = Arc::new(move |_: Option<&str>| {
+        let read_events = Arc::new(move |_: Option<&str>| {
             Ok(cluster.inner.lock_state().observer.event_log_json())
         });
         self.requests.set_repeating_query(
             &self.cluster.inner.workload,
             query,
             SQL_MIN_INTERVAL,
-            witness,
+            read_events,
         );
     }
 

@@ -38,6 +38,7 @@ impl AttachedClusterRateLimiter {
         self.millitokens =
             self.millitokens.saturating_add(earned).min(self.per_second * 1_000 * BURST_S);
         self.refilled_ms = self.refilled_ms.max(now_ms);
+
         let has_one = self.millitokens >= 1_000;
         if has_one {
             self.millitokens -= 1_000;

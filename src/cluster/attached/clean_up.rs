@@ -5,8 +5,8 @@
 //!
 //! Not here: healing faults (`faults`).
 
+use super::change_log::CreatedResource;
 use super::changes::{Resource, ResourceKind};
-use super::consent::CreatedResource;
 use super::handle::AttachedCluster;
 use kafkarium_admin::configs::DescribedSetting;
 use kafkarium_admin::lookup::{self, TransactionalIdState};

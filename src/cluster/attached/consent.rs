@@ -7,19 +7,16 @@
 //!
 //! Not here: what a command changes (`changes`), and the removal of what was created (`clean_up`).
 
+use super::change_log::{CLOSED_REFUSAL, CreatedResource};
 use super::changes::{Change, Resource, ResourceKind, changes_of};
 use super::handle::AttachedCluster;
 use super::incident::CHANGE_REFUSAL;
+use super::permission::ChangePermission;
 use kafkarium_admin::{AdminError, AdminOutcome, TopicEffect, lookup};
-use kafkarium_command::{
-    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, PartitionArg,
-    ProduceOrStopCommand, Reply, TopicCommand,
-};
-use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_command::{Command, ProduceOrStopCommand, Reply, TopicCommand};
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{PartitionId, TopicId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::{Duration, Instant};
 
@@ -32,33 +29,6 @@ const CREATED_MAX: usize = 10_000;
 /// The most commands that are remembered because they have changed something that the lesson does
 /// not own.
 const FOREIGN_CHANGES_MAX: usize = 100;
-/// Why nothing is changed after [`AttachedCluster::close`].
-pub(super) const CLOSED_REFUSAL: &str = "kafkarium is ending, so it begins no further change";
-
-/// What the user allows this program to change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ChangePermission {
-    /// Nothing.
-    ReadOnly,
-    /// Everything: `attach --operate`.
-    Operator,
-    /// Faults, and the topics, groups and transactional ids that this run creates:
-    /// `play --attached`.
-    Lesson,
-    /// Everything, and what this run creates is removed at its end: `play --attached --operate`.
-    OperatingLesson,
-}
-
-impl ChangePermission {
-    /// Whether it covers resources that this run has not created.
-    pub(super) fn covers_foreign_resources(self) -> bool {
-        matches!(self, ChangePermission::Operator | ChangePermission::OperatingLesson)
-    }
-
-    fn is_for_lesson(self) -> bool {
-        matches!(self, ChangePermission::Lesson | ChangePermission::OperatingLesson)
-    }
-}
 
 /// Why a lesson is not played on a cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,36 +44,6 @@ impl fmt::Display for LessonRefusal {
         let (LessonRefusal::Unsuitable(reason) | LessonRefusal::NeedsOperate(reason)) = self;
         f.write_str(reason)
     }
-}
-
-/// What is known of a resource that this run has created.
-#[derive(Debug, Clone, Default)]
-pub(super) struct CreatedResource {
-    /// The id of a topic, once the cluster has reported one. A topic of that name with another id
-    /// belongs to somebody else.
-    topic_id: Option<TopicId>,
-    /// The id of a deleted topic of that name, which the observed metadata still had at the
-    /// creation.
-    earlier_topic_id: Option<TopicId>,
-    /// The topics in which this run has used a group. An offset in another topic shows that
-    /// somebody else uses it too.
-    pub(super) group_topics: BTreeSet<String>,
-    /// The names of the settings that this run has given a group. They outlast the group.
-    pub(super) group_settings: BTreeSet<String>,
-}
-
-/// What this run has changed, and whether it may go on.
-#[derive(Debug, Default)]
-pub(super) struct ChangeLog {
-    pub(super) created: BTreeMap<Resource, CreatedResource>,
-    /// The groups that its consumers have created, also outside a lesson.
-    pub(super) own_groups: BTreeSet<String>,
-    /// The commands with which a lesson has changed something that it does not own.
-    pub(super) foreign_changes: Vec<String>,
-    /// The number of commands that are changing something other than faults.
-    pub(super) in_flight: usize,
-    /// The user has left.
-    pub(super) is_closed: bool,
 }
 
 /// What the check of a command has found.
@@ -179,13 +119,13 @@ impl AttachedCluster {
         commands: impl Iterator<Item = &'a Command>,
     ) -> Result<(), LessonRefusal> {
         let may_operate = self.permission().covers_foreign_resources();
+        let refuse = |command: &Command, reason: String| {
+            LessonRefusal::NeedsOperate(format!("`{}`: {reason}", command.clone().redacted()))
+        };
         let mut checked = BTreeSet::new();
         let mut to_look_up = Vec::new();
 
         for command in commands {
-            let refuse = |reason| {
-                LessonRefusal::NeedsOperate(format!("`{}`: {reason}", command.clone().redacted()))
-            };
             for change in changes_of(command) {
                 match change {
                     Change::Create(topic) => {
@@ -206,13 +146,13 @@ impl AttachedCluster {
                         checked.insert(topic);
                     }
                     Change::Alter(resource) | Change::Use(resource) if may_operate => {
-                        _ = checked.insert(resource)
+                        checked.insert(resource);
                     }
                     Change::Shared(what) if !may_operate => {
-                        return Err(refuse(needs_operate(what)));
+                        return Err(refuse(command, needs_operate(what)));
                     }
                     Change::Alter(resource) if kafkarium_view::is_internal(&resource.name) => {
-                        return Err(refuse(not_created(&resource)));
+                        return Err(refuse(command, not_created(&resource)));
                     }
                     Change::Alter(resource) | Change::Use(resource) => {
                         if checked.insert(resource.clone()) {
@@ -233,10 +173,7 @@ impl AttachedCluster {
                 Ok(true) => not_created(&resource),
                 Err(reason) => reason,
             };
-            return Err(LessonRefusal::NeedsOperate(format!(
-                "`{}`: {reason}",
-                command.clone().redacted()
-            )));
+            return Err(refuse(command, reason));
         }
         Ok(())
     }
@@ -272,6 +209,7 @@ impl AttachedCluster {
         if self.is_closed() {
             return Err(CLOSED_REFUSAL.to_owned());
         }
+
         let mut consent = Consent::default();
         if self.permission().is_for_lesson() {
             for change in changes {
@@ -453,68 +391,5 @@ impl AttachedCluster {
     /// Whether [`AttachedCluster::close`] has been called.
     pub fn is_closed(&self) -> bool {
         self.inner.lock_state().change_log.is_closed
-    }
-}
-
-impl ChangeLog {
-    /// The partitions of the topics that this run has created.
-    pub(super) fn created_partitions(
-        &self,
-        image: &MetadataImage,
-    ) -> impl Iterator<Item = PartitionId> {
-        let names = self.created.keys().filter(|resource| resource.kind == ResourceKind::Topic);
-        let ids = names.filter_map(|topic| image.topic_ids.get(&topic.name));
-
-        ids.flat_map(|id| {
-            let numbers =
-                image.topics.get(id).into_iter().flat_map(|topic| topic.partitions.keys());
-            numbers.map(|number| PartitionId { topic: *id, partition: *number })
-        })
-    }
-
-    /// Notes the ids of created topics whose command has not returned one, such as `produce`.
-    pub(super) fn learn_topic_ids(&mut self, image: &MetadataImage) {
-        for (topic, created) in
-            self.created.iter_mut().filter(|(resource, _)| resource.kind == ResourceKind::Topic)
-        {
-            let present_id = image
-                .topic_ids
-                .get(&topic.name)
-                .filter(|id| Some(**id) != created.earlier_topic_id);
-            created.topic_id = created.topic_id.or(present_id.copied());
-        }
-    }
-
-    /// Notes the topics and settings of a command for a group that this run has created.
-    fn note_group_use(&mut self, command: &Command) {
-        let (group, topic, settings) = match command {
-            Command::Consume(ConsumeCommand::Records(consume)) => {
-                (consume.membership.group.as_ref(), Some(&consume.topic), &[][..])
-            }
-            Command::Consume(ConsumeCommand::Join(join)) => {
-                (join.consume.membership.group.as_ref(), Some(&join.consume.topic), &[][..])
-            }
-            Command::Group(GroupCommand::Reset { name, topic, .. }) => {
-                (Some(name), topic.as_ref(), &[][..])
-            }
-            Command::Config(ConfigCommand::Alter {
-                entity: ConfigResourceArg::Group(name),
-                set,
-                ..
-            }) => (Some(name), None, &set[..]),
-            _ => return,
-        };
-        let Some(created) = group.and_then(|name| self.created.get_mut(&Resource::group(name)))
-        else {
-            return;
-        };
-
-        created.group_topics.extend(topic.cloned());
-        created.group_settings.extend(settings.iter().map(|setting| setting.key.clone()));
-        if let (Command::Group(_), Some(Ok(partition))) =
-            (command, topic.map(|topic| topic.parse::<PartitionArg>()))
-        {
-            created.group_topics.insert(partition.topic);
-        }
     }
 }

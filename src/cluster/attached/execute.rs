@@ -47,7 +47,9 @@ pub fn unsupported_reason(
     command: &Command,
     node_command: Option<&NodeCommand>,
 ) -> Option<&'static str> {
-    if let Some(node_command) = node_command.filter(|_| is_node_fault(command)) {
+    if let Some(node_command) = node_command
+        && is_node_fault(command)
+    {
         return node_fault_refusal(command, node_command);
     }
 
@@ -205,6 +207,7 @@ impl AttachedCluster {
         let Ok(mut transport) = self.open_transport() else { return };
         let expected = usize::try_from(partitions.unwrap_or(1)).unwrap_or(1);
         let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), false);
+
         for broker in brokers {
             let is_known = |transport: &mut TcpTransport| match transport
                 .send(DestinationBroker::Broker(*broker), request.clone())
@@ -228,6 +231,7 @@ impl AttachedCluster {
         if let Some(reply) = self.published_reply(&command) {
             return reply;
         }
+
         let pinned = resolve_selector(command, |selector| self.resolve_brokers(selector));
         let command = match pinned {
             Ok(command) => command,
@@ -241,7 +245,6 @@ impl AttachedCluster {
 
     /// Executes a command whose brokers are resolved to ids, and whose changes are allowed.
     pub(super) fn execute_permitted(&self, command: &Command) -> Reply {
-        let mut clients = &self.inner.workload;
         match command {
             command if is_node_fault(command) => self.execute_node_fault(command),
             Command::Status(options) if options.why => {
@@ -258,24 +261,19 @@ impl AttachedCluster {
             Command::Pipelines { name, tapping } => {
                 self.execute_pipelines_command(name.as_deref(), tapping)
             }
+
             Command::Produce(command) => {
-                match (commands::execute_produce(&mut clients, command, false), command) {
-                    (reply, ProduceOrStopCommand::Records(produce)) => self.explain_missing_acl(
-                        reply,
-                        RequiredAcl::topic_write(&produce.topic),
-                        None,
-                    ),
-                    (reply, _) => reply,
-                }
+                let reply = commands::execute_produce(&mut &self.inner.workload, command, false);
+                let ProduceOrStopCommand::Records(produce) = command else { return reply };
+                self.explain_missing_acl(reply, RequiredAcl::topic_write(&produce.topic), None)
             }
-            Command::Consume(command) => match (self.execute_consume(command), command) {
-                (reply, ConsumeCommand::Records(consume)) => self.explain_missing_acl(
-                    reply,
-                    RequiredAcl::topic_read(&consume.topic),
-                    consume.membership.group.as_deref(),
-                ),
-                (reply, _) => reply,
-            },
+            Command::Consume(command) => {
+                let reply = self.execute_consume(command);
+                let ConsumeCommand::Records(consume) = command else { return reply };
+                let group = consume.membership.group.as_deref();
+                self.explain_missing_acl(reply, RequiredAcl::topic_read(&consume.topic), group)
+            }
+
             other => self.execute_admin_command(other).reply,
         }
     }
@@ -371,6 +369,7 @@ impl AttachedCluster {
         self.inner.wait_until(RESPONSE_TIMEOUT, |observed| !observed.coverage.attached.is_loading);
     }
 
+    /// Executes `wait`. It fails at once if the predicate can never hold.
     fn wait_for_predicate(&self, predicate: &ClusterPredicate, within: Duration) -> Reply {
         if let Some(reason) = predicate.never_holds_reason(|selector| {
             self.inner.lock_state().observer.resolve_brokers(selector)
@@ -379,11 +378,12 @@ impl AttachedCluster {
         }
 
         let mut last = String::new();
-        let is_satisfied = self.inner.wait_until(within, |watch| {
-            let PredicateResult { holds, observed } = predicate.evaluate_on(&watch.observer);
+        let is_satisfied = self.inner.wait_until(within, |state| {
+            let PredicateResult { holds, observed } = predicate.evaluate_on(&state.observer);
             last = observed;
             holds
         });
+
         match is_satisfied {
             true => Reply::success_with_data(format!("{last}."), json!({ "seen": last })),
             false => {

@@ -74,21 +74,72 @@ fn election_reason(
 ) -> PartitionElectionReason {
     let Some(leader) = after.leader else { return PartitionElectionReason::NoneEligible };
     let had_live_leader = before.leader.is_some_and(|old| !is_silent(old) && old != leader);
-    match () {
-        () if before.isr.contains(&leader)
-            && had_live_leader
-            && after.preferred_leader() == Some(leader) =>
-        {
+
+    if before.isr.contains(&leader) {
+        if had_live_leader && after.preferred_leader() == Some(leader) {
             PartitionElectionReason::Preferred
+        } else {
+            PartitionElectionReason::InSync
         }
-        () if before.isr.contains(&leader) => PartitionElectionReason::InSync,
-        () if before.elr.contains(&leader) => PartitionElectionReason::EligibleLeaderReplica,
-        // Before it was among those in sync: it may have come back in between.
-        () if before.leader.is_none() && before.isr.is_empty() => {
-            PartitionElectionReason::LastKnownLeader
+    } else if before.elr.contains(&leader) {
+        PartitionElectionReason::EligibleLeaderReplica
+    } else if before.leader.is_none() && before.isr.is_empty() {
+        // It may have been the last replica in sync, and have come back since.
+        PartitionElectionReason::LastKnownLeader
+    } else if !before.replicas.contains(&leader) {
+        PartitionElectionReason::Reassignment
+    } else {
+        PartitionElectionReason::Unclean
+    }
+}
+
+/// The state of a dedicated controller by the description of the quorum; `None`: that omits it.
+fn polled_controller_state(remote: &PolledClusterState, id: BrokerId) -> Option<BrokerState> {
+    // Only the active controller reports the others.
+    if remote.lacks_controller() || remote.is_quorum_outdated {
+        return Some(BrokerState::Unknown);
+    }
+
+    let member = remote.quorum.as_ref()?.members.get(&id)?;
+    if member.is_absent {
+        Some(BrokerState::Silent { reason: "it fetches no metadata".to_owned() })
+    } else {
+        Some(BrokerState::Running)
+    }
+}
+
+/// The state of a broker by the results of requests; `None`: they do not show it yet.
+fn polled_broker_state(poller: &ClusterPoller, id: BrokerId) -> Option<BrokerState> {
+    let remote = &poller.remote;
+    if let Some(failure) = poller.unresponsive.get(&id) {
+        let message = &failure.error.message;
+        let reason = match remote.nodes.get(&id) {
+            // The bootstrap address has answered, and this one never has.
+            Some(node) if node.is_listed && failure.last_response_ms.is_none() => {
+                let address = format_host_port(&node.host, node.port);
+                format!("{message} at its advertised address {address}")
+            }
+            _ => message.clone(),
+        };
+        return Some(BrokerState::Silent { reason });
+    }
+
+    // The metadata from before its return may still name it as a leader.
+    if remote.returning_brokers.contains(&id) {
+        return None;
+    }
+    if poller.responding.contains_key(&id) {
+        return Some(BrokerState::Running);
+    }
+
+    match remote.nodes.get(&id) {
+        None if poller.is_locating_brokers() => None,
+        None => Some(BrokerState::Silent { reason: BrokerState::NOT_LISTED.to_owned() }),
+        // There are too many to ask at once, and the metadata omits the fenced ones.
+        Some(node) if node.is_listed && remote.nodes.len() > INITIAL_POLL_BROKERS_MAX => {
+            Some(BrokerState::Running)
         }
-        () if !before.replicas.contains(&leader) => PartitionElectionReason::Reassignment,
-        () => PartitionElectionReason::Unclean,
+        Some(_) => None,
     }
 }
 
@@ -119,6 +170,7 @@ impl PolledClusterEventEmitter {
         observer.set_real_time(ClusterTime { at_ms: now_ms, wall_ms, clock });
         self.report_nodes(&poller.remote, observer);
         self.report_liveness(poller, observer);
+
         observer.set_unlimited_min_isr(poller.remote.has_unlimited_min_isr());
         let is_correction = std::mem::take(&mut poller.remote.is_metadata_corrected);
         let has_changed = self.report_metadata_if_new(poller, observer, now_ms, is_correction);
@@ -132,6 +184,7 @@ impl PolledClusterEventEmitter {
                 is_ongoing: false,
             });
         }
+
         observer.refresh_detail_range();
         let mut updated = std::mem::take(&mut poller.remote.updated_brokers);
         if has_changed {
@@ -139,28 +192,9 @@ impl PolledClusterEventEmitter {
             // starting.
             updated.extend(self.states.keys());
         }
-        let is_responding =
-            |broker: &BrokerId| self.states.get(broker).is_some_and(BrokerState::is_responsive);
-        let responding: Vec<BrokerId> = updated.iter().copied().filter(is_responding).collect();
-        for broker in &responding {
-            self.report_rebalances(&poller.remote, observer, *broker);
-        }
-        self.forget_deleted_groups(&poller.remote);
-        let groups =
-            responding.iter().filter_map(|broker| poller.remote.groups.get(broker)).flatten();
-        let offset_times =
-            groups.filter_map(|(name, group)| Some((Arc::clone(name), group.offsets_ms?)));
-        observer.set_offsets_reported_at(offset_times.collect());
-        observer.set_ends_reported_at(poller.remote.ends_polled_ms.clone());
-        let snapshots: Vec<_> = responding
-            .iter()
-            .map(|broker| self.build_broker_snapshot(&poller.remote, *broker, now_ms))
-            .collect();
-        if let Some(broker) = responding.first() {
-            observer.set_offsets_period_ms(poller.offsets_period_ms(*broker, now_ms));
-        }
-        observer.apply_snapshots(&snapshots);
+        self.report_snapshots(poller, observer, &updated, now_ms);
         observer.set_without_quotas(poller.remote.is_without_quotas);
+
         let is_down = |id| {
             self.states
                 .get(&id)
@@ -171,6 +205,7 @@ impl PolledClusterEventEmitter {
         {
             observer.on_controller_missing(self.controller.map(|(id, _)| id));
         }
+
         for broker in updated {
             if let Some(disk) = poller.remote.disks.get(&broker) {
                 observer.set_disk_usage(broker, *disk);
@@ -184,10 +219,46 @@ impl PolledClusterEventEmitter {
                 poller.remote.stale_leaderships.get(&broker).into_iter().flat_map(BTreeMap::keys);
             observer.set_stale_leaderships(broker, claimed.copied().collect());
         }
+
         if has_changed {
             poller.remote.prune_stale_replicas();
             poller.poll_faster_temporarily(now_ms);
         }
+    }
+
+    /// Reports the rebalances and the snapshots of those `updated` brokers that answer.
+    fn report_snapshots(
+        &mut self,
+        poller: &ClusterPoller,
+        observer: &mut Observer,
+        updated: &BTreeSet<BrokerId>,
+        now_ms: u64,
+    ) {
+        let remote = &poller.remote;
+        let is_responding =
+            |broker: &BrokerId| self.states.get(broker).is_some_and(BrokerState::is_responsive);
+        let responding: Vec<BrokerId> = updated.iter().copied().filter(is_responding).collect();
+
+        for broker in &responding {
+            self.report_rebalances(remote, observer, *broker);
+        }
+        self.forget_deleted_groups(remote);
+
+        // The offsets in a snapshot are as old as the responses that had them.
+        let groups = responding.iter().filter_map(|broker| remote.groups.get(broker)).flatten();
+        let offset_times =
+            groups.filter_map(|(name, group)| Some((Arc::clone(name), group.offsets_ms?)));
+        observer.set_offsets_reported_at(offset_times.collect());
+        observer.set_ends_reported_at(remote.ends_polled_ms.clone());
+
+        let snapshots: Vec<_> = responding
+            .iter()
+            .map(|broker| self.build_broker_snapshot(remote, *broker, now_ms))
+            .collect();
+        if let Some(broker) = responding.first() {
+            observer.set_offsets_period_ms(poller.offsets_period_ms(*broker, now_ms));
+        }
+        observer.apply_snapshots(&snapshots);
     }
 
     /// Reports brokers in the metadata or with replicas, and controllers that are not brokers.
@@ -199,6 +270,7 @@ impl PolledClusterEventEmitter {
             }
             observer.set_broker_port(*id, node.port);
         }
+
         // The quorum's response can come after the metadata.
         let voters: BTreeSet<BrokerId> =
             remote.quorum.iter().flat_map(PolledQuorum::voters).copied().collect();
@@ -209,6 +281,7 @@ impl PolledClusterEventEmitter {
         {
             return;
         }
+
         let hosts: BTreeSet<BrokerId> = remote
             .image
             .partitions()
@@ -252,119 +325,115 @@ impl PolledClusterEventEmitter {
 
     /// Reports which brokers answer.
     fn report_liveness(&mut self, poller: &ClusterPoller, observer: &mut Observer) {
-        let silent = |reason: &str| Some(BrokerState::Silent { reason: reason.to_owned() });
         let refusing = poller
             .unresponsive
             .iter()
             .filter(|(_, failure)| failure.error.kind == ClientRequestErrorKind::ConnectionRefused);
         observer.set_refusing_brokers(refusing.map(|(id, _)| *id).collect());
+
         let members: Vec<(BrokerId, bool)> = observer.nodes().collect();
         for (id, is_controller_only) in members {
-            let member = poller.remote.quorum.as_ref().and_then(|quorum| quorum.members.get(&id));
-            let state = match (poller.unresponsive.get(&id), is_controller_only) {
-                // Only the active controller reports the others.
-                (_, true)
-                    if poller.remote.lacks_controller() || poller.remote.is_quorum_outdated =>
-                {
-                    Some(BrokerState::Unknown)
-                }
-                (_, true) => match member.map(|member| member.is_absent) {
-                    Some(true) => silent("it fetches no metadata"),
-                    Some(false) => Some(BrokerState::Running),
-                    None => None,
-                },
-                (Some(silence), false) => match poller.remote.nodes.get(&id) {
-                    // The bootstrap address has answered, and this one never has.
-                    Some(node) if node.is_listed && silence.last_response_ms.is_none() => {
-                        silent(&format!(
-                            "{} at its advertised address {}",
-                            silence.error.message,
-                            format_host_port(&node.host, node.port)
-                        ))
-                    }
-                    _ => silent(&silence.error.message),
-                },
-                // The metadata from before its return may still name it as a leader.
-                (None, false) if poller.remote.returning_brokers.contains(&id) => None,
-                (None, false) if poller.responding.contains_key(&id) => Some(BrokerState::Running),
-                (None, false) if !poller.remote.nodes.contains_key(&id) => {
-                    silent(BrokerState::NOT_LISTED).filter(|_| !poller.is_locating_brokers())
-                }
-                (None, false) if !poller.remote.is_listed(id) => None,
-                // Too many to ask at once: the metadata names only brokers that are not fenced.
-                (None, false) if poller.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX => {
-                    Some(BrokerState::Running)
-                }
-                (None, false) => None,
-            };
-            // A broker that was known only as a voter has registered, and has yet to answer.
-            let was_voter_only =
-                !is_controller_only && self.states.get(&id) == Some(&BrokerState::Unknown);
-            let Some(state) = state.or(was_voter_only.then_some(BrokerState::Starting)) else {
-                continue;
-            };
-            let state = match self.known_states.get(&id) {
-                Some(known) if !state.is_responsive() => known.clone(),
-                _ => state,
-            };
-            let before = self.states.get(&id);
-            // A broker with another error is in the same outage. A controller changes its reason
-            // when the quorum returns.
-            if before.is_some_and(|before| {
-                if is_controller_only { *before == state } else { before.name() == state.name() }
-            }) {
-                continue;
+            if let Some(state) = self.changed_state(poller, id, is_controller_only) {
+                self.report_state(poller, observer, id, is_controller_only, state);
             }
-            let was_silent = self.unresponsive_events.contains_key(&id);
-
-            // A node that a command has failed to bring back keeps the outage that it had.
-            let is_known_outage = matches!(
-                before,
-                Some(BrokerState::Killed | BrokerState::Stopped | BrokerState::Suspended)
-            );
-            if is_known_outage && !state.is_responsive() && !self.known_states.contains_key(&id) {
-                continue;
-            }
-
-            let last_response_ms = poller
-                .unresponsive
-                .get(&id)
-                .map_or_else(|| poller.responding.get(&id).copied(), |one| one.last_response_ms);
-            let earliest_ms = if is_controller_only {
-                // The previous description of the quorum has the last fetch up to this long ago.
-                let age_ms = if state.is_responsive() { 0 } else { ABSENT_MS };
-                Some(self.controller_confirmed_ms.unwrap_or(0).saturating_sub(age_ms))
-            } else {
-                last_response_ms.or(self.metadata_ms)
-            };
-            observer.set_earliest_event_time(before.and(earliest_ms));
-            let event = observer.set_broker_state(id, state.clone(), None);
-            if matches!(state, BrokerState::Starting | BrokerState::Unknown) {
-                // Neither is an outage, or the cause of an election.
-            } else if !state.is_responsive() {
-                self.unresponsive_events.insert(id, event);
-                self.unresponsive_from_start.extend(before.is_none().then_some(id));
-            } else if was_silent {
-                self.unresponsive_events.remove(&id);
-                self.unresponsive_from_start.remove(&id);
-                self.returned.insert(id);
-                if is_controller_only || poller.remote.is_listed(id) {
-                    self.emit_event(
-                        observer,
-                        CausalEventId::HOST,
-                        None,
-                        EventKind::BrokerUnfenced { broker: id },
-                    );
-                }
-            }
-            observer.set_earliest_event_time(None);
-
-            match state.is_responsive() {
-                true => self.responsive_since_ms.insert(id, observer.time().at_ms),
-                false => self.responsive_since_ms.remove(&id),
-            };
-            self.states.insert(id, state);
         }
+    }
+
+    /// The new state of a node; `None`: the reported one stays.
+    fn changed_state(
+        &self,
+        poller: &ClusterPoller,
+        id: BrokerId,
+        is_controller_only: bool,
+    ) -> Option<BrokerState> {
+        let before = self.states.get(&id);
+        let polled = if is_controller_only {
+            polled_controller_state(&poller.remote, id)?
+        } else if before == Some(&BrokerState::Unknown) {
+            // A broker that was known only as a voter has registered, and may have yet to answer.
+            polled_broker_state(poller, id).unwrap_or(BrokerState::Starting)
+        } else {
+            polled_broker_state(poller, id)?
+        };
+        let state = match self.known_states.get(&id) {
+            Some(known) if !polled.is_responsive() => known.clone(),
+            _ => polled,
+        };
+        let Some(before) = before else { return Some(state) };
+
+        // A broker with another error is in the same outage. A controller changes its reason when
+        // the quorum returns.
+        let is_same =
+            if is_controller_only { *before == state } else { before.name() == state.name() };
+        if is_same {
+            return None;
+        }
+
+        // A node that a command has failed to bring back keeps the outage that it had.
+        let is_known_outage =
+            matches!(before, BrokerState::Killed | BrokerState::Stopped | BrokerState::Suspended);
+        if is_known_outage && !state.is_responsive() && !self.known_states.contains_key(&id) {
+            return None;
+        }
+        Some(state)
+    }
+
+    /// Reports the new state of a node. An outage is remembered as the cause of later events.
+    fn report_state(
+        &mut self,
+        poller: &ClusterPoller,
+        observer: &mut Observer,
+        id: BrokerId,
+        is_controller_only: bool,
+        state: BrokerState,
+    ) {
+        let is_first_report = !self.states.contains_key(&id);
+        let was_silent = self.unresponsive_events.contains_key(&id);
+
+        let last_response_ms = match poller.unresponsive.get(&id) {
+            Some(failure) => failure.last_response_ms,
+            None => poller.responding.get(&id).copied(),
+        };
+        let earliest_ms = if is_first_report {
+            None
+        } else if is_controller_only {
+            // The previous description of the quorum has the last fetch up to this long ago.
+            let age_ms = if state.is_responsive() { 0 } else { ABSENT_MS };
+            Some(self.controller_confirmed_ms.unwrap_or(0).saturating_sub(age_ms))
+        } else {
+            last_response_ms.or(self.metadata_ms)
+        };
+
+        observer.set_earliest_event_time(earliest_ms);
+        let event = observer.set_broker_state(id, state.clone(), None);
+        if matches!(state, BrokerState::Starting | BrokerState::Unknown) {
+            // Neither is an outage, or the cause of an election.
+        } else if !state.is_responsive() {
+            self.unresponsive_events.insert(id, event);
+            if is_first_report {
+                self.unresponsive_from_start.insert(id);
+            }
+        } else if was_silent {
+            self.unresponsive_events.remove(&id);
+            self.unresponsive_from_start.remove(&id);
+            self.returned.insert(id);
+            if is_controller_only || poller.remote.is_listed(id) {
+                self.emit_event(
+                    observer,
+                    CausalEventId::HOST,
+                    None,
+                    EventKind::BrokerUnfenced { broker: id },
+                );
+            }
+        }
+        observer.set_earliest_event_time(None);
+
+        if state.is_responsive() {
+            self.responsive_since_ms.insert(id, observer.time().at_ms);
+        } else {
+            self.responsive_since_ms.remove(&id);
+        }
+        self.states.insert(id, state);
     }
 
     fn emit_event(
@@ -403,21 +472,24 @@ impl PolledClusterEventEmitter {
                 None => None,
             };
         }
+
         if Arc::ptr_eq(&before, &self.image) || remote.metadata_ms.is_none() {
             return false;
         }
+
         // What the first metadata contains happened before it.
         if metadata_ms.is_some() && !is_correction {
-            observer.set_earliest_event_time(
-                complete_until_ms.or(Some(0)).filter(|until_ms| *until_ms < now_ms),
-            );
+            let earliest_ms = complete_until_ms.unwrap_or(0);
+            observer.set_earliest_event_time((earliest_ms < now_ms).then_some(earliest_ms));
             self.report_metadata_changes(&before, poller, observer);
             observer.set_earliest_event_time(None);
         }
+
         observer.set_metadata_image(Arc::clone(&self.image));
         true
     }
 
+    /// Reports how topics, brokers and partitions differ from the metadata `before`.
     fn report_metadata_changes(
         &mut self,
         before: &MetadataImage,
@@ -426,6 +498,7 @@ impl PolledClusterEventEmitter {
     ) {
         let after = &self.image;
         let delta = MetadataImage::diff(before, after);
+
         for topic in
             delta.removed_topics.values().filter(|topic| !after.topic_ids.contains_key(&topic.name))
         {
@@ -436,6 +509,7 @@ impl PolledClusterEventEmitter {
                 EventKind::TopicDeleted { topic: topic.name.clone() },
             );
         }
+
         let new = after.topics.iter().filter(|(id, _)| !before.topics.contains_key(id));
         for (id, topic) in new {
             let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
@@ -450,6 +524,7 @@ impl PolledClusterEventEmitter {
             observer.on_controller_decision();
             self.election_ms = self.metadata_ms;
         }
+
         // New leaders are reported before replicas out of sync.
         for (id, old, new) in &changed {
             self.report_leader_change(*id, old, new, poller, observer);
@@ -519,9 +594,10 @@ impl PolledClusterEventEmitter {
         let same = |one: &[BrokerId], other: &[BrokerId]| {
             one.len() == other.len() && one.iter().all(|broker| other.contains(broker))
         };
+
         if !same(&old.isr, &new.isr) {
-            let left = old.isr.iter().filter(|broker| !new.isr.contains(broker));
-            let cause = left.into_iter().find_map(|broker| self.unresponsive_event_id(broker));
+            let mut left = old.isr.iter().filter(|broker| !new.isr.contains(broker));
+            let cause = left.find_map(|broker| self.unresponsive_event_id(broker));
             let isr = new.isr.clone();
             let elr = new.elr.clone();
             let shrunk = old.isr.iter().any(|broker| !new.isr.contains(broker));
@@ -532,6 +608,7 @@ impl PolledClusterEventEmitter {
                 EventKind::IsrChanged { partition, isr, elr, shrunk },
             );
         }
+
         let was_cancelled = old.adding.iter().any(|broker| !new.replicas.contains(broker));
         if old.is_reassigning()
             && !new.is_reassigning()
@@ -561,13 +638,12 @@ impl PolledClusterEventEmitter {
         let before = self.controller.replace((leader, epoch));
         let seen_ms = self.controller_confirmed_ms;
         self.controller_confirmed_ms = seen_ms.max(quorum.confirmed_ms);
+
         if before.is_some_and(|before| before != (leader, epoch)) {
             observer.set_earliest_event_time(seen_ms.filter(|seen_ms| *seen_ms < now_ms));
-            let from = QuorumRole::Follower;
-            let to = QuorumRole::Leader;
             let kind = EventKind::QuorumRole {
-                from,
-                to,
+                from: QuorumRole::Follower,
+                to: QuorumRole::Leader,
                 epoch,
                 leader: Some(leader),
                 reason: "seen from outside",
@@ -591,6 +667,7 @@ impl PolledClusterEventEmitter {
                 .rebalances
                 .iter()
                 .filter(|rebalance| rebalance.at.as_millis() > reported_ms);
+
             for RebalanceStart { at, cause, .. } in new {
                 observer.set_earliest_event_time(group.before_rebalance_ms);
                 let event = GroupCoordinatorEvent::Rebalancing {
@@ -638,8 +715,11 @@ impl PolledClusterEventEmitter {
             producers: producers.clone(),
             producer_count: producers.len(),
         });
+
         // A fenced broker does not learn that other coordinators have ended its transactions.
-        let transactions = remote.transactions.get(&broker).filter(|_| remote.is_listed(broker));
+        let transactions =
+            if remote.is_listed(broker) { remote.transactions.get(&broker) } else { None };
+
         BrokerSnapshot {
             broker,
             at: Instant::from_millis(now_ms),

@@ -19,6 +19,7 @@ impl AttachedCluster {
                 format!("{reason}."),
             ));
         }
+
         let observed = self.inner.lock_state();
         match observed.unknown_data_warning(command) {
             Some((severity, text)) => Some(PredictedCommandEffect::new(severity, text)),
@@ -42,7 +43,9 @@ impl AttachedObserverState {
                 };
                 Some((severity, text.to_owned()))
             }
+
             Command::Group(group) if group.is_mutating() => self.unknown_group_warning(group),
+
             Command::Topic(topic) if !self.coverage.knows_topics => {
                 let name = match topic {
                     TopicCommand::Delete { names, .. } => names.first()?,
@@ -63,8 +66,11 @@ impl AttachedObserverState {
         let (ConfigResourceArg::Topic(topic), set, delete) = command.config_changes()? else {
             return None;
         };
-        let settings =
-            self.coverage.settings.get(&topic).filter(|_| self.scope.topics.contains(&topic))?;
+        if !self.scope.topics.contains(&topic) {
+            return None;
+        }
+
+        let settings = self.coverage.settings.get(&topic)?;
         let before =
             |name: &str| settings.iter().find(|setting| setting.name == name)?.value.as_deref();
         let after = |name: &str| match set.iter().rfind(|setting| setting.key == name) {
@@ -94,22 +100,23 @@ impl AttachedObserverState {
         }
     }
 
+    /// The warning for a command with this `effect` on a group's offsets, while those are unknown.
     fn unknown_offsets_warning(
         &self,
         name: &str,
         effect: &str,
     ) -> Option<(CommandEffectSeverity, String)> {
         let is_listed = self.observer.group_names(usize::MAX).iter().any(|known| **known == *name);
-        match is_listed {
-            false if !self.coverage.knows_groups => Some((
-                CommandEffectSeverity::Notice,
-                format!("What {name} has committed {effect}. How much that is is not known yet."),
-            )),
-            true if !self.coverage.groups_with_offsets.contains(name) => Some((
-                CommandEffectSeverity::Severe,
-                format!("What {name} has committed {effect}. How much that is is not known yet."),
-            )),
-            _ => None,
-        }
+        let severity = match is_listed {
+            false if !self.coverage.knows_groups => CommandEffectSeverity::Notice,
+            true if !self.coverage.groups_with_offsets.contains(name) => {
+                CommandEffectSeverity::Severe
+            }
+            _ => return None,
+        };
+
+        let text =
+            format!("What {name} has committed {effect}. How much that is is not known yet.");
+        Some((severity, text))
     }
 }

@@ -1,7 +1,7 @@
 //! [`AttachedCluster`]: the handle, and the task that observes the cluster while a handle exists.
 
-use super::consent::ChangePermission;
 use super::observer_state::AttachedObserverState;
+use super::permission::ChangePermission;
 use super::poller::ClusterPoller;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::address::{BrokerAddress, format_host_port};
@@ -101,6 +101,7 @@ impl AttachedCluster {
         let may_change = permission != ChangePermission::ReadOnly;
         let config = ConnectionConfig { is_read_only: !may_change, ..options.config };
         let options = AttachOptions { config, name, permission, ..options };
+
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
         let handle = runtime.handle().clone();
@@ -110,6 +111,7 @@ impl AttachedCluster {
                 .with_bootstrap_servers(options.config.addresses.clone());
             TcpClientDriver::from_config(poller, options.config.clone())
         };
+
         let status = AttachedClusterStatus {
             may_change,
             is_limited_to_lesson: permission == ChangePermission::Lesson,
@@ -120,6 +122,7 @@ impl AttachedCluster {
         };
         let observed =
             AttachedObserverState::new(&options.name, options.config.bootstrap_servers(), status);
+
         let inner = Arc::new(AttachedClusterInner {
             workload: WorkloadTasks::with_config(
                 handle.clone(),
@@ -192,6 +195,7 @@ impl AttachedCluster {
 async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDriver<ClusterPoller>) {
     let mut updated_at = None::<Instant>;
     loop {
+        // The handle is released before the wait, so that this task does not keep it alive.
         {
             let Some(inner) = inner.upgrade() else { break };
             if std::mem::take(&mut inner.lock_state().needs_refresh) {
@@ -199,6 +203,7 @@ async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDrive
                 // Callers that wait learn at once that responses are awaited.
                 updated_at = None;
             }
+
             if updated_at.is_none_or(|at| at.elapsed() >= UPDATE_INTERVAL) {
                 updated_at = Some(Instant::now());
                 inner.workload.set_cluster_time(inner.now_ms());
@@ -206,11 +211,13 @@ async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDrive
                     &inner.options.config,
                     &driver.client,
                 ));
+
                 let mut observed = inner.lock_state();
                 observed.coverage.awaits_token = driver.awaits_token();
                 observed.update(&mut driver.client, &inner.workload, inner.now_ms());
                 let scope = observed.compute_poll_scope(inner.now_ms());
                 drop(observed);
+
                 inner.updated.notify_all();
                 driver.client.set_scope(scope);
             }

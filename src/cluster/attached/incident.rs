@@ -3,7 +3,7 @@
 //! Not here: the format (`kafkarium_cluster::published_incident`), and a student's progress
 //! (`kafkarium_player`).
 
-use crate::AttachedCluster;
+use super::handle::AttachedCluster;
 use kafkarium_admin::Transport;
 use kafkarium_client::DestinationBroker;
 use kafkarium_cluster::published_incident::{MEASUREMENTS, PublishedIncident};
@@ -21,23 +21,28 @@ impl AttachedCluster {
 
     /// Requests the incident. `None` if there is none, it is still starting, or no broker answers.
     pub fn fetch_incident(&self) -> Option<PublishedIncident> {
-        let mut transport = self.runs_incident().then(|| self.open_transport().ok())??;
-        PublishedIncident::from_response(
-            &transport.send(DestinationBroker::Any, PublishedIncident::request()).ok()?,
-        )
+        if !self.runs_incident() {
+            return None;
+        }
+
+        let mut transport = self.open_transport().ok()?;
+        let response = transport.send(DestinationBroker::Any, PublishedIncident::request()).ok()?;
+        PublishedIncident::from_response(&response)
     }
 
     /// The reply to a query that the incident's brokers publish; `None` for any other command or
     /// cluster.
     pub(super) fn published_reply(&self, command: &Command) -> Option<Reply> {
-        (MEASUREMENTS.contains(command) && self.runs_incident()).then(|| {
-            let text = self
-                .fetch_incident()
-                .and_then(|mut incident| incident.measurements.remove(&command.to_string()));
-            text.map_or_else(
-                || Reply::failed("the incident has no measurements yet"),
-                Reply::success,
-            )
-        })
+        if !MEASUREMENTS.contains(command) || !self.runs_incident() {
+            return None;
+        }
+
+        if let Some(mut incident) = self.fetch_incident()
+            && let Some(text) = incident.measurements.remove(&command.to_string())
+        {
+            Some(Reply::success(text))
+        } else {
+            Some(Reply::failed("the incident has no measurements yet"))
+        }
     }
 }

@@ -1,8 +1,13 @@
 //! The attached host: an existing cluster in the console, observed through requests that every
 //! client may send.
 //!
-//! [`AttachedCluster`] is the handle. `poller` sends the requests, `remote_state` stores the
-//! responses, and `feed` passes them to the observer from which every screen is drawn.
+//! [`AttachedCluster`] is the handle. `poller` sends the requests, and its `metadata_source`
+//! decides whose metadata counts. `remote_state` stores the responses, and `feed` passes them to
+//! the observer from which every screen is drawn.
+//!
+//! `execute` runs commands. Every change passes through `consent`, which knows what is allowed and
+//! notes in `change_log` what a lesson has created. `faults` and `restart` act on nodes through the
+//! user's node command, which `node_actions` calls.
 //!
 //! Invariants: no request changes the cluster unless the user allows it (`consent`). Data that the
 //! cluster refuses to return is missing, with a message, and the rest is shown. The request rate
@@ -18,6 +23,7 @@ mod api;
 mod assessment_tests;
 mod backend;
 mod budget;
+mod change_log;
 mod changes;
 mod clean_up;
 mod consent;
@@ -29,9 +35,12 @@ mod feed;
 mod forecast;
 mod handle;
 mod incident;
+mod injected_faults;
+mod node_actions;
 mod node_command;
 mod node_faults;
 mod observer_state;
+mod permission;
 mod pipelines;
 mod poller;
 mod preview;
@@ -45,8 +54,9 @@ mod tests;
 
 pub use backend::AttachedBackend;
 pub use clean_up::CleanUpReport;
-pub use consent::{ChangePermission, LessonRefusal};
+pub use consent::LessonRefusal;
 pub use execute::unsupported_reason;
 pub use handle::{AttachOptions, AttachedCluster};
 pub use kafkarium_cluster::status::ClusterHealth;
 pub use node_command::NodeCommand;
+pub use permission::ChangePermission;

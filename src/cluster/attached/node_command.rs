@@ -4,7 +4,7 @@
 //! Invariants: only numbers and the fixed verbs are put into the command. It gets `cut` and `heal`
 //! only if it has `{peer}`.
 //!
-//! Not here: when it runs, and what has to be undone (`faults`).
+//! Not here: when it runs, and what has to be undone (`node_actions`, `faults`).
 
 use kafkarium_protocol::ids::BrokerId;
 use rustix::process::{Pid, Signal, kill_process_group};

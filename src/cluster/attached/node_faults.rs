@@ -3,7 +3,7 @@
 //! Invariant: a node that this program may have taken down is remembered until it answers again,
 //! also if a command has failed.
 //!
-//! Not here: running the command (`faults`).
+//! Not here: running the command (`node_actions`).
 
 use super::node_command::NodeAction;
 use kafkarium_faults::{BrokerExit, Fault};

@@ -3,17 +3,20 @@
 //!
 //! Not here: the handle and its task (`handle`), and the requests (`poller`).
 
-use super::consent::ChangeLog;
-use super::faults::InjectedFaults;
+use super::change_log::ChangeLog;
 use super::feed::PolledClusterEventEmitter;
+use super::injected_faults::InjectedFaults;
 use super::node_command::NodeCommand;
+use super::node_faults::NodeObservation;
 use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
-use super::remote_state::{MIN_ISR, PolledBroker};
+use super::remote_state::{AttachedClusterGroup, MIN_ISR, PolledBroker};
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_base::config::{ClusterConfig, Timing};
+use kafkarium_base::time::Instant;
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind};
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_faults::LinkFaultTable;
 use kafkarium_net::address::format_host_port;
 use kafkarium_net::wall_ms;
 use kafkarium_observer::observation::file::ClusterStateRecording;
@@ -21,13 +24,11 @@ use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::observation::{HostEventDescription, ObservedClusterInfo, Observer};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_tasks::WorkloadTasks;
-use kafkarium_view::GroupDetail;
-use kafkarium_view::Measured;
 use kafkarium_view::{
-    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupSort, GroupState,
-    GroupSummaryOrder, HostCapabilities, PartitionName, ReplicaSyncStatus, ReplicaView,
-    TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView, TopicSort,
-    ViewRequest,
+    AttachedClusterDataKind, AttachedClusterStatus, BrokerState, ClusterView, GroupDetail,
+    GroupRow, GroupSort, GroupState, GroupSummaryOrder, HostCapabilities, Measured, PartitionName,
+    ReplicaSyncStatus, ReplicaView, TimelineEventKind, TopicConfigRow, TopicConfigSourceView,
+    TopicListView, TopicSort, ViewRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -102,6 +103,11 @@ pub(super) struct AttachedClusterPollStatus {
 }
 
 impl AttachedClusterPollStatus {
+    /// Whether the cluster refuses this kind of data, or cannot return it.
+    pub(super) fn is_missing(&self, kind: AttachedClusterDataKind) -> bool {
+        self.attached.missing.iter().any(|missing| missing.kind == kind)
+    }
+
     /// Notes whose offsets are no longer requested, and whose are current again. `polled` is
     /// sorted.
     fn note_polled_partitions(&mut self, polled: &[PartitionId], image: &MetadataImage) {
@@ -111,8 +117,11 @@ impl AttachedClusterPollStatus {
             self.outdated_partitions.retain(|id| image.partition(*id).is_some());
             self.outdated_partitions.extend(before.into_iter().filter(|id| !is_polled(id)));
         }
+
         if !self.attached.is_loading && !self.outdated_partitions.is_empty() {
-            polled.iter().for_each(|id| _ = self.outdated_partitions.remove(id));
+            for id in polled {
+                self.outdated_partitions.remove(id);
+            }
         }
     }
 }
@@ -202,6 +211,7 @@ impl AttachedObserverState {
             self.refresh_faults(now_ms);
         }
         self.feed.report_changes(poller, &mut self.observer, now_ms, wall_ms());
+
         if workload.take_throttles_cleared() {
             let text = "throttles that an earlier move had left are removed".to_owned();
             self.observer.record_host_event(HostEventDescription {
@@ -212,20 +222,69 @@ impl AttachedObserverState {
                 is_ongoing: false,
             });
         }
+
         self.observer.set_own_clients(workload.own_clients());
         let deleted = self.observer.take_deleted_topics();
         if deleted.is_empty() {
             self.observer.set_ledger_report(workload.ledger_report());
         }
-        deleted.iter().for_each(|topic| workload.on_topic_deleted(topic));
+        for topic in &deleted {
+            workload.on_topic_deleted(topic);
+        }
+
         self.change_log.learn_topic_ids(self.observer.metadata_image());
         self.recorder.record_if_due(&self.observer);
         self.update_coverage(poller, now_ms);
     }
 
+    /// Updates the faults of nodes from what the cluster shows, and passes all active faults to the
+    /// observer.
+    pub(super) fn refresh_faults(&mut self, now_ms: u64) {
+        let now = Instant::from_millis(now_ms);
+        let awaits_quorum = self.awaits_quorum();
+        let faults = &mut self.faults;
+
+        faults.nodes.update(now_ms, |node| {
+            let is_responsive = self.feed.state_of(node).is_some_and(BrokerState::is_responsive);
+            let has_returned = self.feed.has_returned(node);
+            (!faults.running.contains_key(&node)).then_some(NodeObservation {
+                is_responsive,
+                has_returned,
+                awaits_quorum,
+            })
+        });
+
+        faults
+            .active
+            .set_observed(faults.nodes.down().map(|(_, fault)| fault.clone()).collect(), now);
+        self.observer.set_faults(faults.active.list(&LinkFaultTable::default(), now));
+        self.observer.set_machine_notice(faults.slow_command_notice(now_ms));
+        self.feed.known_states = faults.known_states(now_ms);
+    }
+
+    pub(super) fn is_responsive(&self, node: BrokerId) -> bool {
+        self.feed.state_of(node).is_some_and(BrokerState::is_responsive)
+    }
+
+    /// Whether nodes that the node command has taken down may be why there is no controller.
+    /// Without one no broker starts, and no dedicated controller is reported.
+    pub(super) fn awaits_quorum(&self) -> bool {
+        self.coverage.lacks_controller && self.faults.nodes.down().next().is_some()
+    }
+
     /// Notes which data the poller has received, and which brokers do not answer.
     pub(super) fn update_coverage(&mut self, poller: &ClusterPoller, now_ms: u64) {
         let scope = self.compute_poll_scope(now_ms);
+        self.coverage.attached.is_loading = !poller.has_polled_scope(&scope);
+
+        self.update_connection_status(poller, now_ms);
+        self.update_cluster_coverage(poller);
+        self.update_log_coverage(poller, &scope, now_ms);
+        self.update_group_coverage(poller, now_ms);
+    }
+
+    /// Notes when a broker has last answered, and if that is long ago, why none does.
+    fn update_connection_status(&mut self, poller: &ClusterPoller, now_ms: u64) {
         let remote = &poller.remote;
         let coverage = &mut self.coverage;
 
@@ -238,30 +297,10 @@ impl AttachedObserverState {
         coverage.last_response_ms =
             responses.chain(remote.metadata_ms).chain(coverage.last_response_ms).max();
         coverage.request_count = poller.request_count;
-        coverage.attached.is_loading = !poller.has_polled_scope(&scope);
-        coverage.note_polled_partitions(&scope.partitions, &remote.image);
-        coverage.outdated_high_watermarks = self
-            .observer
-            .partitions_to_poll()
-            .into_iter()
-            .filter(|id| poller.is_high_watermark_outdated(*id, now_ms))
-            .collect();
-        let unpolled_leaders = coverage
-            .outdated_high_watermarks
-            .iter()
-            .filter_map(|id| Some((*id, remote.leader_without_log_end(*id)?)));
-        coverage.outdated_log_ends = remote
-            .outdated_log_ends
-            .iter()
-            .copied()
-            .chain(unpolled_leaders)
-            .filter(|(_, broker)| poller.responding.contains_key(broker))
-            .collect();
-        coverage.attached.missing = poller.missing_data();
-        coverage.attached.has_no_quorum = remote.is_zookeeper;
-        coverage.missing_rights.clone_from(&remote.missing_rights);
+        coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
         coverage.attached.silent_from_start =
             self.feed.unresponsive_from_start.iter().copied().collect();
+
         let is_silent = coverage
             .last_response_ms
             .is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
@@ -273,6 +312,17 @@ impl AttachedObserverState {
             coverage.attached.connection_errors =
                 errors.into_iter().map(|(address, error)| (address, error.message)).collect();
         }
+    }
+
+    /// Notes what is known of the brokers, the controller and the settings, and what is refused.
+    fn update_cluster_coverage(&mut self, poller: &ClusterPoller) {
+        let remote = &poller.remote;
+        let coverage = &mut self.coverage;
+
+        coverage.attached.missing = poller.missing_data();
+        coverage.attached.has_no_quorum = remote.is_zookeeper;
+        coverage.missing_rights.clone_from(&remote.missing_rights);
+
         let is_known =
             |id: &_| poller.responding.contains_key(id) || poller.unresponsive.contains_key(id);
         let is_unavailable = |kind| remote.unavailable.contains_key(&kind);
@@ -290,28 +340,15 @@ impl AttachedObserverState {
             && coverage.knows_quorum
             && coverage.has_compared_brokers
             && knows_reassignments;
+
         coverage.has_responding_broker = !poller.responding.is_empty();
         coverage.lacks_controller = remote.lacks_controller() || !coverage.has_responding_broker;
         coverage.attached.is_controller_silent = remote.lacks_controller();
         coverage.knows_disks |= coverage.is_complete && poller.has_polled_disks_and_settings();
-        coverage.knows_offsets = poller.scope == scope && poller.has_polled_offsets();
-        coverage.unconfirmed_stall_ms = remote.oldest_unconfirmed_stall_ms();
-        coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
         coverage.settings.clone_from(&remote.settings);
-        let groups =
-            remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
-        coverage.described_groups = groups.clone().map(|(name, _)| Arc::clone(name)).collect();
-        let outdated = groups
-            .filter(|(_, group)| group.described_ms.is_some_and(|at_ms| at_ms + STALE_MS < now_ms));
-        coverage.outdated_groups = outdated.map(|(name, _)| Arc::clone(name)).collect();
-        let groups = remote.groups.values().flatten();
-        let groups = groups.filter(|(_, group)| {
-            group.offsets_ms.is_some() || !poller.can_fetch_offsets(group.kind)
-        });
-        coverage.groups_with_offsets = groups.map(|(name, _)| Arc::clone(name)).collect();
-        coverage.knows_groups = poller.has_listed_all_groups();
         coverage.knows_topics = remote.metadata_ms.is_some();
         coverage.runs_incident = remote.runs_incident;
+
         if self.polls_everything {
             let address = |(id, node): (&BrokerId, &PolledBroker)| {
                 (*id, format_host_port(&node.host, node.port))
@@ -319,6 +356,35 @@ impl AttachedObserverState {
             coverage.addresses = remote.nodes.iter().map(address).collect();
             coverage.knows_start_offsets = remote.knows_start_offsets();
         }
+    }
+
+    /// Notes which offsets and sizes of logs are unknown or old, and counts the records of the
+    /// topics in view.
+    fn update_log_coverage(
+        &mut self,
+        poller: &ClusterPoller,
+        scope: &AttachedClusterPollScope,
+        now_ms: u64,
+    ) {
+        let remote = &poller.remote;
+        let coverage = &mut self.coverage;
+
+        coverage.note_polled_partitions(&scope.partitions, &remote.image);
+        coverage.knows_offsets = poller.scope == *scope && poller.has_polled_offsets();
+        coverage.unconfirmed_stall_ms = remote.oldest_unconfirmed_stall_ms();
+
+        let in_view = self.observer.partitions_to_poll().into_iter();
+        coverage.outdated_high_watermarks =
+            in_view.filter(|id| poller.is_high_watermark_outdated(*id, now_ms)).collect();
+
+        let unpolled_leaders = coverage
+            .outdated_high_watermarks
+            .iter()
+            .filter_map(|id| Some((*id, remote.leader_without_log_end(*id)?)));
+        let outdated = remote.outdated_log_ends.iter().copied().chain(unpolled_leaders);
+        coverage.outdated_log_ends =
+            outdated.filter(|(_, broker)| poller.responding.contains_key(broker)).collect();
+
         let is_current = |id: PartitionId| {
             let is_polled = scope.partitions.binary_search(&id).is_ok()
                 && !coverage.outdated_partitions.contains(&id);
@@ -328,23 +394,33 @@ impl AttachedObserverState {
             |name: &String| Some((name.clone(), remote.count_records(name, is_current)?));
         coverage.record_counts = self.scope.topics.iter().filter_map(record_count).collect();
 
-        let offsets_times = remote
-            .groups
-            .values()
-            .flatten()
-            .filter(|(_, group)| poller.can_fetch_offsets(group.kind));
-        let offsets_times = offsets_times.map(|(_, group)| group.offsets_ms);
-        coverage.attached.unmeasured_groups = offsets_times.filter(Option::is_none).count();
+        let without_sizes = self.scope.topics.iter().filter(|name| !remote.knows_log_sizes(name));
+        coverage.unsized_topics = without_sizes.cloned().collect();
+    }
+
+    /// Notes of which groups the members and the offsets are known, and which of those are old.
+    fn update_group_coverage(&mut self, poller: &ClusterPoller, now_ms: u64) {
+        let coverage = &mut self.coverage;
+        let groups = || poller.remote.groups.values().flatten();
+        coverage.knows_groups = poller.has_listed_all_groups();
+
+        let described = groups().filter(|(_, group)| group.described_ms.is_some());
+        coverage.described_groups = described.map(|(name, _)| Arc::clone(name)).collect();
+        let outdated = groups()
+            .filter(|(_, group)| group.described_ms.is_some_and(|at_ms| at_ms + STALE_MS < now_ms));
+        coverage.outdated_groups = outdated.map(|(name, _)| Arc::clone(name)).collect();
+
+        let awaits_offsets = |group: &AttachedClusterGroup| {
+            group.offsets_ms.is_none() && poller.can_fetch_offsets(group.kind)
+        };
+        let measured = groups().filter(|(_, group)| !awaits_offsets(group));
+        coverage.groups_with_offsets = measured.map(|(name, _)| Arc::clone(name)).collect();
+        coverage.attached.unmeasured_groups =
+            groups().filter(|(_, group)| awaits_offsets(group)).count();
+
         let lags = coverage.groups_with_offsets.iter().map(|name| self.observer.group_lag(name));
         coverage.attached.stale_groups =
             lags.filter(|lag| matches!(lag, Measured::Old { .. })).count();
-        coverage.unsized_topics = self
-            .scope
-            .topics
-            .iter()
-            .filter(|name| !remote.knows_log_sizes(name))
-            .cloned()
-            .collect();
     }
 
     /// Polls the data that decides a predicate from now on. Returns an id for `unwatch_predicate`.
@@ -357,11 +433,12 @@ impl AttachedObserverState {
     }
 
     /// Stops polling for a predicate of `watch_predicate`.
-    pub(super) fn unwatch_predicate(&mut self, number: u64) {
-        self.predicates.retain(|watched| watched.id != number);
+    pub(super) fn unwatch_predicate(&mut self, id: u64) {
+        self.predicates.retain(|watched| watched.id != id);
     }
 
-    /// The data that is wanted now.
+    /// The data that is wanted now: what is in view, and what predicates, a restart or a lesson
+    /// need.
     pub(super) fn compute_poll_scope(&mut self, now_ms: u64) -> AttachedClusterPollScope {
         if self.polls_everything {
             let partitions = self.observer.partition_ids();
@@ -374,11 +451,13 @@ impl AttachedObserverState {
                 ..self.scope.clone()
             };
         }
-        let mut partitions = self.observer.partitions_to_poll();
+
         if now_ms < self.all_groups_until_ms {
             self.scope.groups = Some(self.observer.group_names(usize::MAX));
             self.scope.transactions = true;
         }
+
+        let mut partitions = self.observer.partitions_to_poll();
         partitions.extend(
             self.predicates
                 .iter()
@@ -396,6 +475,7 @@ impl AttachedObserverState {
         partitions.extend(self.partitions_of_topics_in_view());
         partitions.sort();
         partitions.dedup();
+
         let mut groups = self.scope.groups.clone();
         for group in self.predicates.iter().filter_map(|watched| watched.predicate.group()) {
             let groups = groups.get_or_insert_default();
@@ -404,17 +484,22 @@ impl AttachedObserverState {
                 groups.sort();
             }
         }
+
+        // The order by lag also depends on the groups that are not in view.
         let offscreen =
             if self.sorts_by_lag { self.observer.group_names(usize::MAX) } else { Vec::new() };
         let offscreen_groups: Vec<Arc<str>> = offscreen
             .into_iter()
             .filter(|name| !groups.iter().flatten().any(|shown| shown == name))
             .collect();
-        let ends = match offscreen_groups.is_empty() && !self.shows_topic_rates {
-            true => self.observer.partitions_read_by(groups.as_deref().unwrap_or(&[])),
+
+        let ends = if offscreen_groups.is_empty() && !self.shows_topic_rates {
+            self.observer.partitions_read_by(groups.as_deref().unwrap_or(&[]))
+        } else {
             // The greatest lag and the rates of topics follow only from the ends of all logs.
-            false => self.observer.partition_ids(),
+            self.observer.partition_ids()
         };
+
         AttachedClusterPollScope {
             partitions,
             ends,
@@ -446,7 +531,8 @@ impl AttachedObserverState {
         self.recorder.to_recording(&self.observer)
     }
 
-    /// The present, or the moment of the recording that is wanted.
+    /// The view of the present, or of the requested moment of the recording, without the values
+    /// that are unknown or old. What a view of the present shows is polled from now on.
     pub(super) fn build_view(&mut self, request: &ViewRequest, now_ms: u64) -> ClusterView {
         let past = request
             .at_ms
@@ -456,6 +542,7 @@ impl AttachedObserverState {
             let recorded = self.recorder.range_until_now();
             ClusterView { recorded, ..self.observer.view(request) }
         });
+
         if is_present {
             self.record_data_in_view(request, &view);
             self.mask_outdated_offsets(&mut view);
@@ -463,6 +550,7 @@ impl AttachedObserverState {
                 row.records = self.coverage.record_counts.get(&*row.name).copied();
             }
         }
+
         let summaries = view
             .group_summaries
             .iter_mut()
@@ -472,32 +560,29 @@ impl AttachedObserverState {
             view.groups.iter_mut().flat_map(|groups| &mut groups.rows).chain(summaries),
             is_present,
         );
-        if let Some(detail) =
-            view.groups.as_mut().and_then(|groups| groups.detail.as_mut()).filter(|_| is_present)
+        if is_present
+            && let Some(groups) = &mut view.groups
+            && let Some(detail) = &mut groups.detail
         {
             self.mask_outdated_commits(detail);
         }
+
         if !can_poll_all_ends(&view) {
-            view.rows
-                .rows
-                .iter_mut()
-                .filter(|row| row.summary.is_some())
-                .for_each(|row| row.records_per_s = None);
+            for row in view.rows.rows.iter_mut().filter(|row| row.summary.is_some()) {
+                row.records_per_s = None;
+            }
         }
-        view.topics.iter_mut().for_each(|topics| self.mask_unknown_topic_values(topics));
-        if let Some(xray) = &mut view.partition_detail {
+        if let Some(topics) = &mut view.topics {
+            self.mask_unknown_topic_values(topics);
+        }
+        if let Some(detail) = &mut view.partition_detail {
             // If the cluster does not return `min.insync.replicas`, it counts as 0.
-            let settings = self.coverage.settings.get(&*xray.name.topic);
-            let min_isr = settings
-                .into_iter()
-                .flat_map(|settings| settings.iter())
-                .find(|one| one.name == MIN_ISR);
-            let min_isr = min_isr
-                .and_then(|setting| setting.value.as_ref()?.parse::<usize>().ok())
-                .unwrap_or(0);
-            let limit = xray.replicas.len().max(xray.min_isr as usize);
-            xray.min_isr = u32::try_from(min_isr.min(limit)).unwrap_or(0);
+            let setting = self.topic_setting(&detail.name.topic, MIN_ISR);
+            let min_isr = setting.and_then(|value| value.parse::<usize>().ok()).unwrap_or(0);
+            let limit = detail.replicas.len().max(detail.min_isr as usize);
+            detail.min_isr = u32::try_from(min_isr.min(limit)).unwrap_or(0);
         }
+
         let last_response_age_ms = self
             .coverage
             .last_response_ms
@@ -517,34 +602,41 @@ impl AttachedObserverState {
         view
     }
 
+    /// The value that the cluster has last returned for a setting of a topic.
+    pub(super) fn topic_setting(&self, topic: &str, name: &str) -> Option<&str> {
+        let settings = self.coverage.settings.get(topic)?;
+        settings.iter().find(|setting| setting.name == name)?.value.as_deref()
+    }
+
+    /// The groups that a view shows; `None`: it has no part with groups. They are sorted by name,
+    /// because a new order in the view is no reason to ask again.
+    fn groups_in_view(&self, request: &ViewRequest, view: &ClusterView) -> Option<Vec<Arc<str>>> {
+        if view.groups.is_none() && request.pipelines.is_none() && view.group_summaries.is_none() {
+            return None;
+        }
+
+        let mut names = BTreeSet::new();
+        if let Some(groups) = &view.groups {
+            names.extend(groups.detail.iter().map(|detail| Arc::clone(&detail.name)));
+            names.extend(groups.rows.iter().map(|row| Arc::clone(&row.name)));
+        } else if request.pipelines.is_some() {
+            names.extend(self.observer.group_names(usize::MAX));
+        }
+        if let Some(worst) = &view.group_summaries {
+            names.extend(worst.rows.iter().map(|group| Arc::clone(&group.row.name)));
+        }
+        Some(names.into_iter().collect())
+    }
+
     /// Remembers what is in view, so that it is requested.
     fn record_data_in_view(&mut self, request: &ViewRequest, view: &ClusterView) {
-        let groups = view.groups.as_ref().map(|groups| {
-            let detail = groups.detail.iter().map(|detail| Arc::clone(&detail.name));
-            let names: BTreeSet<Arc<str>> =
-                detail.chain(groups.rows.iter().map(|row| Arc::clone(&row.name))).collect();
-            // Sorted by name: a new order in the view is no reason to ask again.
-            names.into_iter().collect()
-        });
-        let groups =
-            groups.or_else(|| request.pipelines.map(|_| self.observer.group_names(usize::MAX)));
-        let worst = view
-            .group_summaries
-            .as_ref()
-            .map(|groups| groups.rows.iter().map(|group| Arc::clone(&group.row.name)));
-        let groups = match (groups, worst) {
-            (None, None) => None,
-            (shown, worst) => {
-                let names: BTreeSet<Arc<str>> =
-                    shown.into_iter().flatten().chain(worst.into_iter().flatten()).collect();
-                Some(names.into_iter().collect())
-            }
-        };
+        let groups = self.groups_in_view(request, view);
 
         // An open transaction can be the cause of a lag, and is a finding of its own.
         let transactions = groups.is_some()
             || !view.health.lagging.is_empty()
             || view.health.long_transaction.is_some();
+
         let sorts_topics_by_offsets = request.topics.as_ref().is_some_and(|request| {
             matches!(request.sort, TopicSort::Records | TopicSort::Lag | TopicSort::Rate)
         });
@@ -556,6 +648,7 @@ impl AttachedObserverState {
                 .groups
                 .as_ref()
                 .is_some_and(|request| matches!(request.sort, GroupSort::Lag | GroupSort::Members));
+
         let topics = view.topics.iter().flat_map(|topics| {
             let detail = topics.detail.iter().map(|detail| detail.row.name.to_string());
             detail.chain(topics.rows.iter().map(|row| row.name.to_string()))
@@ -578,6 +671,7 @@ impl AttachedObserverState {
             is_continuous: self.scope.is_continuous,
             predicates: Vec::new(),
         };
+
         // What is requested from now on is not answered yet.
         self.coverage.attached.is_loading |= self.scope != scope;
         self.scope = scope;
@@ -660,11 +754,9 @@ impl AttachedObserverState {
         rows: impl Iterator<Item = &'a mut GroupRow>,
         is_present: bool,
     ) {
-        let is_denied = |part| {
-            self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part)
-        };
-        let is_available = !is_denied(AttachedClusterDataKind::Groups)
-            && !is_denied(AttachedClusterDataKind::Offsets);
+        let is_available = !self.coverage.is_missing(AttachedClusterDataKind::Groups)
+            && !self.coverage.is_missing(AttachedClusterDataKind::Offsets);
+
         for row in rows {
             // No response is to be expected without a coordinator, or without the right to it.
             let has_coordinator = row.state != GroupState::NoCoordinator;
@@ -693,25 +785,28 @@ impl AttachedObserverState {
 
     /// Removes unknown values of topics, and adds the settings that the cluster returns.
     fn mask_unknown_topic_values(&self, topics: &mut TopicListView) {
-        let has_sizes = !self
-            .coverage
-            .attached
-            .missing
-            .iter()
-            .any(|unavailable| unavailable.kind == AttachedClusterDataKind::Sizes);
+        let has_sizes = !self.coverage.is_missing(AttachedClusterDataKind::Sizes);
         let is_sized = |name: &str| has_sizes && !self.coverage.unsized_topics.contains(name);
+
         let details = topics.detail.iter_mut().map(|detail| &mut detail.row);
         for row in topics.rows.iter_mut().chain(details) {
-            row.bytes = row.bytes.filter(|_| is_sized(&row.name));
+            if !is_sized(&row.name) {
+                row.bytes = None;
+            }
+
             let settings = self.coverage.settings.get(&*row.name);
             row.has_settings = settings.is_some();
             let own = settings.into_iter().flat_map(|settings| settings.iter());
             let own = own.filter(|setting| setting.set_by == TopicConfigSourceView::Topic).count();
             row.changed = u32::try_from(own).unwrap_or(u32::MAX);
         }
-        let all = has_sizes && topics.rows.iter().all(|row| row.bytes.is_some());
-        topics.own.bytes = topics.own.bytes.filter(|_| all);
-        topics.internal.bytes = topics.internal.bytes.filter(|_| all);
+
+        // A total would be too small without the size of one topic.
+        if !has_sizes || topics.rows.iter().any(|row| row.bytes.is_none()) {
+            topics.own.bytes = None;
+            topics.internal.bytes = None;
+        }
+
         if let Some(detail) = &mut topics.detail {
             detail.settings = match self.coverage.settings.get(&*detail.row.name) {
                 Some(settings) => settings.to_vec(),
@@ -739,14 +834,14 @@ fn unresponsive_brokers(
     poller: &ClusterPoller,
     servers: &str,
 ) -> Vec<(String, ClientRequestError)> {
-    let of_broker =
-        |(id, node): (&kafkarium_protocol::ids::BrokerId, &super::remote_state::PolledBroker)| {
-            let silence = poller.unresponsive.get(id)?;
-            Some((format!("{}:{}", node.host, node.port), silence.error.clone()))
-        };
+    let of_broker = |(id, node): (&BrokerId, &PolledBroker)| {
+        let silence = poller.unresponsive.get(id)?;
+        Some((format!("{}:{}", node.host, node.port), silence.error.clone()))
+    };
     let mut all: Vec<_> = poller.remote.nodes.iter().filter_map(of_broker).collect();
-    if let Some(reason) =
-        poller.login_error.as_ref().or(poller.bootstrap_error.as_ref()).filter(|_| all.is_empty())
+
+    if all.is_empty()
+        && let Some(reason) = poller.login_error.as_ref().or(poller.bootstrap_error.as_ref())
     {
         all.push((servers.to_owned(), reason.clone()));
     }

@@ -16,17 +16,16 @@ impl AttachedCluster {
         records_args: &ShowPipelineRecordsArgs,
     ) -> Reply {
         let now_ms = self.inner.now_ms();
-        {
-            let mut watch = self.inner.lock_state();
-            watch.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
-            watch.coverage.attached.is_loading = true;
-        }
+        let mut observed = self.inner.lock_state();
+        observed.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
+        observed.coverage.attached.is_loading = true;
+        drop(observed);
         self.wait_for_responses();
-        let observed = self.inner.lock_state().observer.pipeline_graph_with(name);
+
+        let graph = self.inner.lock_state().observer.pipeline_graph_with(name);
         let read = &mut |request: &TopicTailRequest, max| {
             self.inner.workload.read_existing_records(request, max)
         };
-        pipelines::execute_pipelines(&observed, name, records_args, read)
-            .unwrap_or_else(Reply::from)
+        pipelines::execute_pipelines(&graph, name, records_args, read).unwrap_or_else(Reply::from)
     }
 }

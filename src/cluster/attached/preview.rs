@@ -28,10 +28,10 @@ fn format_leader(partition: &PartitionArg, observer: &Observer) -> String {
     let leader =
         kafkarium_command::predicate::ClusterPredicateValueSource::leader(observer, partition)
             .flatten();
-    leader.map_or_else(
-        || format!("the leader of {partition}"),
-        |leader| format!("its leader, broker {leader}"),
-    )
+    match leader {
+        Some(leader) => format!("its leader, broker {leader}"),
+        None => format!("the leader of {partition}"),
+    }
 }
 
 /// The option that names a file of offsets, and what is in it.
@@ -53,7 +53,7 @@ pub(super) fn format_controller_route(observer: &Observer) -> String {
     format!("any broker, which passes it on to the controller{controller}")
 }
 
-/// New settings that may make the cluster delete records.
+/// The preview of a command that changes settings; `None` for any other command.
 pub(super) fn preview_config_change(
     command: &Command,
     observer: &Observer,
@@ -76,6 +76,7 @@ pub(super) fn preview_config_change(
             ("brokers".to_owned(), "brokers", "--entity-default".to_owned())
         }
     };
+
     let values = set
         .iter()
         .map(|setting| format!("{}={}", setting.key, setting.value))
@@ -87,6 +88,7 @@ pub(super) fn preview_config_change(
         .filter(|(_, list)| !list.is_empty());
     let options =
         options.map(|(option, list)| format!("{option} {list}")).collect::<Vec<_>>().join(" ");
+
     let users = if let ConfigResourceArg::Topic(name) = &entity {
         observer.describe_topic_usage(name)
     } else {
@@ -107,7 +109,7 @@ pub(super) fn preview_config_change(
     })
 }
 
-/// A transaction that another client than its producer ends.
+/// The preview of `transaction abort`, which ends the transaction of another client.
 fn preview_transaction_abort(
     command: &TransactionCommand,
     observer: &Observer,
@@ -124,6 +126,7 @@ fn preview_transaction_abort(
             to: format_coordinator(name),
             same_as: String::new(),
         },
+
         TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => {
             DeleteCommandPreview {
                 effect: String::new(),
@@ -158,6 +161,7 @@ fn preview_destructive_command(
     if command.may_expire_records() {
         return preview_config_change(command, observer, server);
     }
+
     Some(match command {
         Command::Topic(TopicCommand::Delete { names, .. }) => DeleteCommandPreview {
             effect: String::new(),
@@ -195,6 +199,7 @@ fn preview_destructive_command(
                 "--offset-json-file FILE, with the offset -1 for each partition".to_owned(),
             ),
         },
+
         Command::Elect(ElectCommand::Unclean { partitions }) => DeleteCommandPreview {
             effect: String::new(),
             name: join_partitions(partitions),
@@ -206,6 +211,7 @@ fn preview_destructive_command(
                 format!("--election-type unclean {}", format_election_flags(partitions)),
             ),
         },
+
         Command::Group(GroupCommand::Delete { names, .. }) => DeleteCommandPreview {
             effect: String::new(),
             name: names.join(" "),
@@ -241,6 +247,7 @@ fn preview_destructive_command(
                     ("every partition of its topics".to_owned(), "--all-topics".to_owned())
                 }
             };
+
             DeleteCommandPreview {
                 effect: String::new(),
                 name: name.clone(),
@@ -256,6 +263,7 @@ fn preview_destructive_command(
                 ),
             }
         }
+
         Command::Transaction(transaction) => {
             return preview_transaction_abort(transaction, observer, server);
         }
@@ -263,7 +271,7 @@ fn preview_destructive_command(
     })
 }
 
-/// The same for ACLs, users and quotas.
+/// The preview of a command that removes ACLs, a user or quotas; `None` for any other command.
 fn preview_access_change(
     command: &Command,
     observer: &Observer,
@@ -271,6 +279,7 @@ fn preview_access_change(
 ) -> Option<DeleteCommandPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
     let controller = || format_controller_route(observer);
+
     Some(match command {
         Command::Acl(AclCommand::Remove(change)) => DeleteCommandPreview {
             effect: String::new(),
@@ -323,6 +332,7 @@ fn format_election_flags(partitions: &[PartitionArg]) -> String {
     if let [PartitionArg { topic, partition }] = partitions {
         return format!("--topic {topic} --partition {partition}");
     }
+
     let one = |PartitionArg { topic, partition }: &PartitionArg| {
         format!(r#"{{"topic":"{topic}","partition":{partition}}}"#)
     };
@@ -337,6 +347,7 @@ fn format_reset_flag(to: &ResetPosition) -> String {
         ResetPosition::Forward(count) => return format!("--shift-by {count}"),
         ResetPosition::Back(count) => return format!("--shift-by -{count}"),
     };
+
     match position {
         ConsumeStartPosition::Earliest => "--to-earliest".to_owned(),
         ConsumeStartPosition::Latest => "--to-latest".to_owned(),
@@ -363,7 +374,7 @@ fn format_reset_flag(to: &ResetPosition) -> String {
 impl AttachedObserverState {
     /// Why a topic may have users that are not known.
     fn unknown_consumers_warning(&self, command: &Command) -> Option<String> {
-        let is_read = matches!(
+        let deletes_records = matches!(
             command,
             Command::Topic(
                 TopicCommand::Delete { .. }
@@ -371,26 +382,24 @@ impl AttachedObserverState {
                     | TopicCommand::Empty { .. }
             )
         );
-        let unavailable = |part| {
-            self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part)
-        };
-        let text = match () {
-            () if !is_read => return None,
-            () if unavailable(AttachedClusterDataKind::Groups) => {
-                "Its consumer groups are not known: Describe on the groups shows them"
-            }
+        if !deletes_records {
+            return None;
+        }
+
+        let coverage = &self.coverage;
+        let lacks_quorum =
+            coverage.attached.has_no_quorum || coverage.is_missing(AttachedClusterDataKind::Quorum);
+        let text = if coverage.is_missing(AttachedClusterDataKind::Groups) {
+            "Its consumer groups are not known: Describe on the groups shows them"
+        } else if lacks_quorum && coverage.is_missing(AttachedClusterDataKind::Reassignments) {
             // A cluster omits groups that the client may not describe, without an error.
-            () if (self.coverage.attached.has_no_quorum
-                || unavailable(AttachedClusterDataKind::Quorum))
-                && unavailable(AttachedClusterDataKind::Reassignments) =>
-            {
-                "Other groups may read it: Describe on the cluster shows all"
-            }
-            () if !self.coverage.knows_groups => "Its consumer groups are not known yet",
-            () if self.coverage.attached.unmeasured_groups > 0 => {
-                "Not all consumer groups have been checked yet"
-            }
-            () => return None,
+            "Other groups may read it: Describe on the cluster shows all"
+        } else if !coverage.knows_groups {
+            "Its consumer groups are not known yet"
+        } else if coverage.attached.unmeasured_groups > 0 {
+            "Not all consumer groups have been checked yet"
+        } else {
+            return None;
         };
         Some(text.to_owned())
     }
@@ -406,6 +415,7 @@ impl AttachedCluster {
         let mut preview = side_effect
             .or_else(|| preview_destructive_command(command, &observed.observer, &server))?;
         preview.users.extend(observed.unknown_consumers_warning(command));
+
         // Groups are requested from now on, and are not known yet.
         observed.coverage.attached.is_loading |= observed.all_groups_until_ms <= now_ms;
         observed.all_groups_until_ms = now_ms + POLL_GROUPS_MS;

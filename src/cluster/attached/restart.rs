@@ -5,8 +5,9 @@
 //!
 //! Not here: the restart of a cluster that kafkarium hosts (`kafkarium_cluster::execute`).
 
-use super::faults::done_on;
 use super::handle::AttachedCluster;
+use super::injected_faults::RollingRestart;
+use super::node_actions::done_on;
 use super::node_command::NodeAction;
 use super::observer_state::AttachedObserverState;
 use kafkarium_base::format::{format_counted_noun, format_thousands};
@@ -26,16 +27,6 @@ const LAG_WINDOW_MS: u64 = 60_000;
 const MEASURED_PARTITIONS_MAX: usize = 1_000;
 /// How often the progress is updated.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The state of the restart that is running.
-#[derive(Debug, Default)]
-pub(super) struct RollingRestart {
-    /// What it waits for, while it does.
-    pub(super) progress: Option<String>,
-    /// The partitions whose offsets are requested for the lag.
-    pub(super) measured_partitions: Vec<PartitionId>,
-    is_cancelled: bool,
-}
 
 /// Why a broker is not back yet, from the earliest reason to the last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -293,12 +284,12 @@ impl AttachedCluster {
             return None;
         }
 
-        let started = self.change_process(NodeAction::Start(node));
-        Some(started.map_or_else(Reply::failed, |()| {
-            Reply::success(format!(
+        Some(match self.change_process(NodeAction::Start(node)) {
+            Ok(()) => Reply::success(format!(
                 "Broker {node} is started again, because the restart had stopped it."
-            ))
-        }))
+            )),
+            Err(reason) => Reply::failed(reason),
+        })
     }
 }
 

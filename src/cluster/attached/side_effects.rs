@@ -42,7 +42,10 @@ fn consumer_of(command: &Command) -> Option<&ConsumeOptions> {
 impl AttachedCluster {
     /// The preview of a command with such an effect; `None`: it has none, or is refused anyway.
     pub(super) fn preview_side_effect(&self, command: &Command) -> Option<DeleteCommandPreview> {
-        let is_own = |change: &Change| matches!(change, Change::Use(resource) | Change::Alter(resource) if self.owns(resource));
+        let is_own = |change: &Change| match change {
+            Change::Use(resource) | Change::Alter(resource) => self.owns(resource),
+            _ => false,
+        };
         if changes_of(command).iter().all(is_own)
             || self.command_rejection_reason(command).is_some()
         {
@@ -107,6 +110,8 @@ impl AttachedObserverState {
         })
     }
 
+    /// The preview of a `produce` that affects the topic's consumers; `None` for a single record
+    /// with a value of the user's, or a new topic, unless it opens a transaction.
     fn preview_write(&self, produce: &ProduceRecordsCommandArgs) -> Option<DeleteCommandPreview> {
         let ProduceRecordsCommandArgs { topic, records, .. } = produce;
         let is_new = self.coverage.knows_topics
@@ -143,6 +148,7 @@ impl AttachedObserverState {
         })
     }
 
+    /// The preview of a reassignment; `None` unless some partition ends up with fewer replicas.
     fn preview_fewer_replicas(&self, goal: &ReassignmentGoal<'_>) -> Option<DeleteCommandPreview> {
         let after = match goal {
             ReassignmentGoal::ReplicationFactor { count, .. } => *count,
@@ -187,6 +193,7 @@ impl AttachedObserverState {
         })
     }
 
+    /// How the new settings of a command put records at risk; `None`: they do not.
     fn effect_of_settings(&self, command: &Command) -> Option<&'static str> {
         let (entity, set, deleted) = command.config_changes()?;
         let new_value = |key: &str| Some(set.iter().rfind(|one| one.key == key)?.value.trim());
@@ -209,7 +216,6 @@ impl AttachedObserverState {
     /// The present `min.insync.replicas`, if it is known.
     fn min_isr_of(&self, entity: &ConfigResourceArg) -> Option<u32> {
         let ConfigResourceArg::Topic(topic) = entity else { return None };
-        let settings = self.coverage.settings.get(topic)?;
-        settings.iter().find(|setting| setting.name == MIN_ISR)?.value.as_ref()?.parse().ok()
+        self.topic_setting(topic, MIN_ISR)?.parse().ok()
     }
 }

@@ -21,6 +21,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> ClusterStatus {
     let knows_quorum = cluster.inner.wait_until(QUORUM_TIMEOUT, |observed| {
         observed.coverage.knows_quorum || !observed.coverage.has_responding_broker
     });
+
     let mut observed = cluster.inner.lock_state();
     let view = observed.build_view(&ViewRequest::default(), cluster.inner.now_ms());
     let connection = view.host.attached.clone().unwrap_or_default();
@@ -113,6 +114,7 @@ impl AttachedCluster {
         let limit_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
         self.inner.lock_state().all_groups_until_ms =
             started_ms.saturating_add(limit_ms).saturating_add(STALL_TREND_MS);
+
         self.inner.wait_until(limit, |observed| {
             let is_settled = self.inner.now_ms() >= started_ms + STALL_TREND_MS
                 && !observed.coverage.attached.is_loading;

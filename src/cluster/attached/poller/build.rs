@@ -4,7 +4,7 @@ use super::super::remote_state::DescribedGroupType;
 use super::super::requests::{
     self, CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic,
 };
-use super::poll_kind::AttachedClusterPollKind;
+use super::poll_kind::PollKind;
 use super::{
     ClusterPoller, DETAILS_MAX, FULL_POLL_PARTITIONS_MAX, GROUPS_TOPIC, TRANSACTIONS_TOPIC,
     bootstrap_server_id,
@@ -17,134 +17,172 @@ use kafkarium_view::AttachedClusterDataKind;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// The request of a poll, and its receiver.
+pub(super) struct PollRequest {
+    pub(super) to: DestinationBroker,
+    pub(super) request: Request,
+    /// The groups that it asks about.
+    pub(super) groups: Vec<Arc<str>>,
+}
+
+impl PollRequest {
+    fn new(to: DestinationBroker, request: Request) -> PollRequest {
+        PollRequest { to, request, groups: Vec::new() }
+    }
+
+    fn for_broker(broker: BrokerId, request: Request) -> PollRequest {
+        PollRequest::new(DestinationBroker::Broker(broker), request)
+    }
+}
+
+/// A ListOffsets request; `None` without partitions.
+fn build_offsets_poll(
+    broker: BrokerId,
+    partitions: PartitionsByTopic<'_>,
+    replica: i32,
+    timestamp: i64,
+) -> Option<PollRequest> {
+    if partitions.is_empty() {
+        return None;
+    }
+    Some(PollRequest::for_broker(
+        broker,
+        requests::build_list_offsets(partitions, replica, timestamp),
+    ))
+}
+
+/// A request about groups to their coordinator; `None` without groups.
+fn build_groups_poll(
+    broker: BrokerId,
+    groups: Vec<Arc<str>>,
+    build: fn(&[Arc<str>]) -> Request,
+) -> Option<PollRequest> {
+    if groups.is_empty() {
+        return None;
+    }
+    Some(PollRequest { to: DestinationBroker::Broker(broker), request: build(&groups), groups })
+}
+
 impl ClusterPoller {
-    /// The request for a kind of poll, and its target; `None`: there is nothing to request.
-    pub(super) fn build_request(
-        &self,
-        poll_kind: AttachedClusterPollKind,
-    ) -> Option<(DestinationBroker, Request, Vec<Arc<str>>)> {
-        use AttachedClusterPollKind as Kind;
-        let some = |partitions: PartitionsByTopic<'_>, replica, timestamp| {
-            (!partitions.is_empty())
-                .then(|| requests::build_list_offsets(partitions, replica, timestamp))
+    /// The request for a kind of poll; `None`: there is nothing to request, or no broker to ask.
+    pub(super) fn build_request(&self, kind: PollKind) -> Option<PollRequest> {
+        let metadata_without_topics = || ClientMetadataCache::build_request(Some(&[]), false);
+        let replica_offsets = |broker, timestamp| {
+            let hosted = self.hosted_partitions_in_view(broker);
+            build_offsets_poll(broker, hosted, DEBUGGING_REPLICA_ID, timestamp)
         };
-        let describe = |broker, wanted: DescribedGroupType, request: fn(&[Arc<str>]) -> Request| {
-            let names = self.groups_in_view(broker, |kind| kind == wanted);
-            (!names.is_empty()).then(|| (DestinationBroker::Broker(broker), request(&names), names))
+        let describe = |broker, wanted: DescribedGroupType, build: fn(&[Arc<str>]) -> Request| {
+            build_groups_poll(broker, self.groups_in_view(broker, |kind| kind == wanted), build)
         };
-        let shows_groups = self.scope.groups.is_some();
-        let alone = |to: DestinationBroker, request: Request| Some((to, request, Vec::new()));
-        let hosted = |broker, timestamp| {
-            let request =
-                some(self.hosted_partitions_in_view(broker), DEBUGGING_REPLICA_ID, timestamp)?;
-            alone(DestinationBroker::Broker(broker), request)
-        };
-        match poll_kind {
-            Kind::Metadata => {
-                alone(self.any_broker(), ClientMetadataCache::build_request(None, false))
+
+        Some(match kind {
+            PollKind::Metadata => {
+                PollRequest::new(self.any_broker(), ClientMetadataCache::build_request(None, false))
             }
-            Kind::MetadataInView => {
-                alone(self.any_broker(), self.build_metadata_in_view_request()?)
+            PollKind::MetadataInView => {
+                PollRequest::new(self.any_broker(), self.build_metadata_in_view_request()?)
             }
-            Kind::Probe(broker) => alone(
-                DestinationBroker::Broker(broker),
-                ClientMetadataCache::build_request(Some(&[]), false),
-            ),
-            Kind::HighWatermarks(broker) => alone(
-                DestinationBroker::Broker(broker),
-                some(self.led_partitions_in_scope(broker), CONSUMER_REPLICA_ID, LATEST)?,
-            ),
-            Kind::EndOffsets(broker) => hosted(broker, LATEST),
-            Kind::StartOffsets(broker) => hosted(broker, EARLIEST),
+            PollKind::BrokerMetadata(broker) => {
+                PollRequest::for_broker(broker, self.build_comparison_request(broker))
+            }
+            PollKind::Probe(broker) => PollRequest::for_broker(broker, metadata_without_topics()),
+            PollKind::BootstrapServer(index) => {
+                PollRequest::for_broker(bootstrap_server_id(index), metadata_without_topics())
+            }
+            PollKind::FencedBrokers => {
+                PollRequest::for_broker(self.sources.source()?, requests::build_describe_cluster())
+            }
+
             // A broker holds a forwarded request until the controller answers, so those have a
             // connection of their own.
-            Kind::Quorum(broker) => {
-                alone(DestinationBroker::Coordinator(broker), requests::build_describe_quorum())
-            }
-            Kind::BrokerMetadata(broker) => {
-                alone(DestinationBroker::Broker(broker), self.build_comparison_request(broker))
-            }
-            Kind::FencedBrokers => alone(
-                DestinationBroker::Broker(self.sources.source()?),
-                requests::build_describe_cluster(),
+            PollKind::Quorum(broker) => PollRequest::new(
+                DestinationBroker::Coordinator(broker),
+                requests::build_describe_quorum(),
             ),
-            Kind::BootstrapServer(index) => alone(
-                DestinationBroker::Broker(bootstrap_server_id(index)),
-                ClientMetadataCache::build_request(Some(&[]), false),
-            ),
-            Kind::Groups(broker) => {
-                let has_some =
-                    self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
-                let is_due = shows_groups
-                    && self.remote.is_listed(broker)
-                    && (has_some || self.may_lead_topic(broker, GROUPS_TOPIC));
-                is_due.then(|| {
-                    (DestinationBroker::Broker(broker), requests::build_list_groups(), Vec::new())
-                })
+            PollKind::Reassignments => {
+                // With ZooKeeper, no broker forwards it.
+                let broker = if self.remote.is_zookeeper {
+                    self.remote.controller?
+                } else {
+                    self.sources.controller_path()?
+                };
+                if !self.responding.contains_key(&broker) {
+                    return None;
+                }
+                PollRequest::new(
+                    DestinationBroker::Coordinator(broker),
+                    requests::build_list_reassignments(),
+                )
             }
-            Kind::ClassicGroups(broker) => {
-                describe(broker, DescribedGroupType::Classic, requests::build_describe_groups)
+
+            PollKind::HighWatermarks(broker) => {
+                let led = self.led_partitions_in_scope(broker);
+                build_offsets_poll(broker, led, CONSUMER_REPLICA_ID, LATEST)?
             }
-            Kind::ConsumerGroups(broker) => describe(
+            PollKind::EndOffsets(broker) => replica_offsets(broker, LATEST)?,
+            PollKind::StartOffsets(broker) => replica_offsets(broker, EARLIEST)?,
+            PollKind::LogDirs(broker) => {
+                let is_large = self.partition_count() > FULL_POLL_PARTITIONS_MAX;
+                let partitions = is_large.then(|| self.hosted_partitions_in_view(broker));
+                PollRequest::for_broker(broker, requests::build_describe_log_dirs(partitions))
+            }
+
+            PollKind::Groups(broker) => self.build_group_list_poll(broker)?,
+            PollKind::ClassicGroups(broker) => {
+                describe(broker, DescribedGroupType::Classic, requests::build_describe_groups)?
+            }
+            PollKind::ConsumerGroups(broker) => describe(
                 broker,
                 DescribedGroupType::Consumer,
                 requests::build_consumer_group_describe,
-            ),
-            Kind::ShareGroups(broker) => {
-                describe(broker, DescribedGroupType::Share, requests::build_share_group_describe)
+            )?,
+            PollKind::ShareGroups(broker) => {
+                describe(broker, DescribedGroupType::Share, requests::build_share_group_describe)?
             }
-            Kind::StreamsGroups(broker) => describe(
+            PollKind::StreamsGroups(broker) => describe(
                 broker,
                 DescribedGroupType::Streams,
                 requests::build_streams_group_describe,
-            ),
-            Kind::ShareStartOffsets(broker) => {
-                describe(broker, DescribedGroupType::Share, requests::build_describe_share_offsets)
+            )?,
+            PollKind::ShareStartOffsets(broker) => {
+                describe(broker, DescribedGroupType::Share, requests::build_describe_share_offsets)?
             }
-            Kind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
-            Kind::TopicConfigs => {
-                alone(self.zookeeper_poll_target()?, self.build_topic_configs_request()?)
+            PollKind::CommittedOffsets(broker) => self.build_offset_fetch(broker)?,
+
+            PollKind::TopicConfigs => {
+                PollRequest::new(self.zookeeper_poll_target()?, self.build_topic_configs_request()?)
             }
-            Kind::Quotas => alone(self.zookeeper_poll_target()?, self.build_quotas_request()?),
-            // Without the overrides of the topics, their default `min.insync.replicas` would cause
-            // false alarms.
-            Kind::BrokerConfigs
-                if self.remote.is_zookeeper
-                    && self.remote.settings.is_empty()
-                    && !self
-                        .remote
-                        .unavailable
-                        .contains_key(&AttachedClusterDataKind::Settings) =>
-            {
-                None
+            PollKind::Quotas => {
+                PollRequest::new(self.zookeeper_poll_target()?, self.build_quotas_request()?)
             }
-            Kind::BrokerConfigs => {
-                let broker = *self.responding.keys().next()?;
-                alone(
-                    DestinationBroker::Broker(broker),
-                    requests::build_describe_broker_configs(broker),
-                )
-            }
-            Kind::LogDirs(broker) => {
-                let all = self.partition_count() <= FULL_POLL_PARTITIONS_MAX;
-                let partitions = (!all).then(|| self.hosted_partitions_in_view(broker));
-                alone(
-                    DestinationBroker::Broker(broker),
-                    requests::build_describe_log_dirs(partitions),
-                )
-            }
-            Kind::Reassignments => {
-                // With ZooKeeper, no broker forwards it.
-                let broker = if self.remote.is_zookeeper {
-                    self.remote.controller
-                } else {
-                    self.sources.controller_path()
-                };
-                let broker = broker.filter(|broker| self.responding.contains_key(broker))?;
-                alone(DestinationBroker::Coordinator(broker), requests::build_list_reassignments())
-            }
-            poll_kind => self.build_detail_request(poll_kind),
+            PollKind::BrokerConfigs => self.build_broker_configs_poll()?,
+
+            kind => self.build_detail_request(kind)?,
+        })
+    }
+
+    /// A ListGroups request, while groups are in view and the broker may coordinate some.
+    fn build_group_list_poll(&self, broker: BrokerId) -> Option<PollRequest> {
+        let has_some = self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
+        let is_due = self.scope.groups.is_some()
+            && self.remote.is_listed(broker)
+            && (has_some || self.may_lead_topic(broker, GROUPS_TOPIC));
+        is_due.then(|| PollRequest::for_broker(broker, requests::build_list_groups()))
+    }
+
+    /// The request for the settings of one broker, which has the defaults of all topics.
+    fn build_broker_configs_poll(&self) -> Option<PollRequest> {
+        // Without the overrides of the topics, their default `min.insync.replicas` would cause
+        // false alarms.
+        let awaits_overrides = self.remote.is_zookeeper
+            && self.remote.settings.is_empty()
+            && !self.remote.unavailable.contains_key(&AttachedClusterDataKind::Settings);
+        if awaits_overrides {
+            return None;
         }
+
+        let broker = *self.responding.keys().next()?;
+        Some(PollRequest::for_broker(broker, requests::build_describe_broker_configs(broker)))
     }
 
     /// On a large cluster, the metadata of the topics in view is requested more often than that of
@@ -177,86 +215,62 @@ impl ClusterPoller {
     }
 
     /// [`ClusterPoller::build_request`] for what only one screen shows.
-    fn build_detail_request(
-        &self,
-        kind: AttachedClusterPollKind,
-    ) -> Option<(DestinationBroker, Request, Vec<Arc<str>>)> {
+    fn build_detail_request(&self, kind: PollKind) -> Option<PollRequest> {
         match kind {
-            AttachedClusterPollKind::Transactions(broker) => {
+            PollKind::Transactions(broker) => {
                 let has_some =
                     self.remote.transactions.get(&broker).is_some_and(|known| !known.is_empty());
                 let is_due = self.scope.transactions
                     && (has_some || self.may_lead_topic(broker, TRANSACTIONS_TOPIC));
-                is_due.then(|| {
-                    (
-                        DestinationBroker::Broker(broker),
-                        requests::build_list_transactions(),
-                        Vec::new(),
-                    )
-                })
+                is_due.then(|| PollRequest::for_broker(broker, requests::build_list_transactions()))
             }
-            AttachedClusterPollKind::TransactionDetails(broker) => {
-                let known =
-                    self.remote.transactions.get(&broker).filter(|_| self.scope.transactions);
-                let open = known
-                    .into_iter()
-                    .flatten()
-                    .filter(|(_, one)| one.is_open())
-                    .map(|(id, _)| Arc::clone(id));
-                let open: Vec<Arc<str>> = open.take(DETAILS_MAX).collect();
-                let request =
-                    (!open.is_empty()).then(|| requests::build_describe_transactions(&open))?;
-                Some((DestinationBroker::Broker(broker), request, Vec::new()))
+            PollKind::TransactionDetails(broker) if self.scope.transactions => {
+                let known = self.remote.transactions.get(&broker)?;
+                let open = known.iter().filter(|(_, one)| one.is_open()).take(DETAILS_MAX);
+                let ids: Vec<Arc<str>> = open.map(|(id, _)| Arc::clone(id)).collect();
+                if ids.is_empty() {
+                    return None;
+                }
+
+                Some(PollRequest::for_broker(broker, requests::build_describe_transactions(&ids)))
             }
-            AttachedClusterPollKind::Producers => {
+            PollKind::Producers => {
                 let id = self.scope.detail?;
                 let topic = self.remote.image.topics.get(&id.topic)?;
                 let leader = topic.partitions.get(&id.partition)?.leader?;
-                let is_responding = !self.unresponsive.contains_key(&leader);
-                is_responding.then(|| {
-                    (
-                        DestinationBroker::Broker(leader),
-                        requests::build_describe_producers(&topic.name, id.partition),
-                        Vec::new(),
-                    )
-                })
+                if self.unresponsive.contains_key(&leader) {
+                    return None;
+                }
+
+                let request = requests::build_describe_producers(&topic.name, id.partition);
+                Some(PollRequest::for_broker(leader, request))
             }
-            AttachedClusterPollKind::EligibleLeaders => {
+            PollKind::EligibleLeaders => {
                 let topics = self.under_replicated_topics();
-                (!topics.is_empty()).then(|| {
-                    (
-                        self.any_broker(),
-                        requests::build_describe_topic_partitions(
-                            &topics,
-                            self.eligible_leaders_cursor.clone(),
-                        ),
-                        Vec::new(),
-                    )
-                })
+                if topics.is_empty() {
+                    return None;
+                }
+
+                let cursor = self.eligible_leaders_cursor.clone();
+                let request = requests::build_describe_topic_partitions(&topics, cursor);
+                Some(PollRequest::new(self.any_broker(), request))
             }
             _ => None,
         }
     }
 
-    fn build_offset_fetch(
-        &self,
-        broker: BrokerId,
-    ) -> Option<(DestinationBroker, Request, Vec<Arc<str>>)> {
+    fn build_offset_fetch(&self, broker: BrokerId) -> Option<PollRequest> {
         if !self.one_group_at_a_time {
             let names = self.next_offset_fetch_groups(broker);
-            return (!names.is_empty()).then(|| {
-                (DestinationBroker::Broker(broker), requests::build_offset_fetch(&names), names)
-            });
+            return build_groups_poll(broker, names, requests::build_offset_fetch);
         }
+
         // The group that was asked for longest ago comes next, so that a group whose offsets are
         // denied holds up no other.
         let groups = self.groups_with_offsets_in_scope(broker);
         let name = Arc::clone(groups.min_by_key(|(_, group)| group.offsets_requested_ms)?.0);
-        Some((
-            DestinationBroker::Broker(broker),
-            requests::build_single_offset_fetch(&name),
-            vec![name],
-        ))
+        let request = requests::build_single_offset_fetch(&name);
+        Some(PollRequest { to: DestinationBroker::Broker(broker), request, groups: vec![name] })
     }
 
     fn topics_in_view(&self) -> Vec<String> {

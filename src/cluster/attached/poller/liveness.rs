@@ -4,18 +4,19 @@
 //! Invariant: a broker that holds a forwarded request is not silent. That request only says
 //! something about the controller.
 
-use super::poll_kind::AttachedClusterPollKind;
+use super::poll_kind::PollKind;
 use super::{BrokerPollFailure, ClusterPoller, InFlightClusterPoll};
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, DestinationBroker};
 use kafkarium_net::address::BrokerAddress;
 use kafkarium_protocol::ids::BrokerId;
 
 /// The bounds of the timeout after which a broker counts as unresponsive, in milliseconds.
-const TIMEOUT_MS: (u64, u64) = (1_500, 15_000);
+const TIMEOUT_MS_MIN: u64 = 1_500;
+const TIMEOUT_MS_MAX: u64 = 15_000;
 /// The timeout is this multiple of the slowest recent response time.
 const TIMEOUT_FACTOR: u64 = 4;
 /// The response time that is assumed before any is measured, in milliseconds.
-pub(super) const INITIAL_RESPONSE_TIME_MS: u64 = TIMEOUT_MS.1 / TIMEOUT_FACTOR;
+pub(super) const INITIAL_RESPONSE_TIME_MS: u64 = TIMEOUT_MS_MAX / TIMEOUT_FACTOR;
 /// The least timeout of a request that is likely to get no response, in milliseconds.
 const SHORT_TIMEOUT_MS_MIN: u64 = 3_000;
 
@@ -28,9 +29,9 @@ impl ClusterPoller {
     /// The timeout of a request, in milliseconds. A health check waits for the controller and for
     /// brokers that the metadata omits, so their timeout depends only on measured times.
     pub(super) fn request_timeout_ms(&self, to: DestinationBroker) -> u64 {
-        let usual_ms = (self.slowest_ms * TIMEOUT_FACTOR).clamp(TIMEOUT_MS.0, TIMEOUT_MS.1);
+        let usual_ms = (self.slowest_ms * TIMEOUT_FACTOR).clamp(TIMEOUT_MS_MIN, TIMEOUT_MS_MAX);
         let short_ms =
-            (self.slowest_measured_ms * TIMEOUT_FACTOR).clamp(SHORT_TIMEOUT_MS_MIN, TIMEOUT_MS.1);
+            (self.slowest_measured_ms * TIMEOUT_FACTOR).clamp(SHORT_TIMEOUT_MS_MIN, TIMEOUT_MS_MAX);
         match to {
             DestinationBroker::Coordinator(_) => short_ms,
             DestinationBroker::Broker(broker) if !self.remote.is_listed(broker) => {
@@ -70,15 +71,17 @@ impl ClusterPoller {
             // Metadata in flight is too old, and a request to the bootstrap servers may wait for
             // its timeout.
             self.in_flight.retain(|_, poll| {
-                poll.kind != AttachedClusterPollKind::Metadata && poll.to != DestinationBroker::Any
+                poll.kind != PollKind::Metadata && poll.to != DestinationBroker::Any
             });
-            self.last_sent_ms.remove(&AttachedClusterPollKind::LogDirs(broker));
+            self.last_sent_ms.remove(&PollKind::LogDirs(broker));
         }
         if was_silent || was_suspect {
             self.poll_leaders_now();
         }
     }
 
+    /// Notes what a failure shows: a request that the cluster does not support, a problem with our
+    /// login, a missing controller, or a broker that does not answer.
     pub(super) fn on_request_failure(
         &mut self,
         now_ms: u64,
@@ -88,13 +91,11 @@ impl ClusterPoller {
         // The broker has responded nevertheless.
         match (error.kind, pending.kind) {
             (ClientRequestErrorKind::UnsupportedApi, _)
-            | (ClientRequestErrorKind::UnsupportedField, AttachedClusterPollKind::FencedBrokers) => {
-                return self.mark_unsupported(pending.kind, error.message);
+            | (ClientRequestErrorKind::UnsupportedField, PollKind::FencedBrokers) => {
+                self.mark_unsupported(pending.kind, error.message);
+                return;
             }
-            (
-                ClientRequestErrorKind::UnsupportedField,
-                AttachedClusterPollKind::CommittedOffsets(_),
-            ) => {
+            (ClientRequestErrorKind::UnsupportedField, PollKind::CommittedOffsets(_)) => {
                 self.one_group_at_a_time = true;
                 return;
             }
@@ -117,21 +118,16 @@ impl ClusterPoller {
         }
 
         let has_timed_out = now_ms >= pending.at_ms + pending.timeout_ms;
+        let half_timeout_at_ms = pending.at_ms + pending.timeout_ms / 2;
+        let has_answered_since =
+            |broker| self.responding.get(&broker).is_some_and(|at_ms| *at_ms > half_timeout_at_ms);
         let error = ClientRequestError::new(error.kind, short_failure_reason(&error.message));
         match (pending.kind, pending.broker()) {
             // The timeout of an earlier request on the connection ends this one too.
-            (AttachedClusterPollKind::Quorum(broker), _)
-                if now_ms >= pending.at_ms + pending.timeout_ms / 2 =>
-            {
+            (PollKind::Quorum(broker), _) if now_ms >= half_timeout_at_ms => {
                 self.on_controller_failure(pending.at_ms, broker, false);
             }
-            // It has answered a later request.
-            (_, Some(broker))
-                if has_timed_out
-                    && self
-                        .responding
-                        .get(&broker)
-                        .is_some_and(|at_ms| *at_ms > pending.at_ms + pending.timeout_ms / 2) => {}
+            (_, Some(broker)) if has_timed_out && has_answered_since(broker) => {}
             (_, Some(broker)) => self.on_broker_failure(now_ms, broker, pending, error),
             (_, None) if pending.to == DestinationBroker::Any => self.bootstrap_error = Some(error),
             _ => {}
@@ -139,7 +135,7 @@ impl ClusterPoller {
 
         // Either the broker is gone, or the connection has become slower.
         if has_timed_out && !matches!(pending.to, DestinationBroker::Coordinator(_)) {
-            self.slowest_ms = self.slowest_ms.saturating_mul(2).min(TIMEOUT_MS.1);
+            self.slowest_ms = self.slowest_ms.saturating_mul(2).min(TIMEOUT_MS_MAX);
         }
     }
 
@@ -163,11 +159,10 @@ impl ClusterPoller {
         // One failure is enough for a broker that has never answered, if the controller has fenced
         // it or the request has had the longest timeout.
         let was_suspect = !self.suspect.insert(broker);
-        let has_waited_longest = now_ms >= pending.at_ms + TIMEOUT_MS.1;
+        let has_waited_longest = now_ms >= pending.at_ms + TIMEOUT_MS_MAX;
         let needs_no_probe = !self.responding.contains_key(&broker)
             && (!self.remote.is_listed(broker) || has_waited_longest);
-        let has_probe_failed =
-            was_suspect && matches!(pending.kind, AttachedClusterPollKind::Probe(_));
+        let has_probe_failed = was_suspect && matches!(pending.kind, PollKind::Probe(_));
         if !needs_no_probe && !has_probe_failed {
             return;
         }
@@ -211,7 +206,7 @@ impl ClusterPoller {
     /// Chooses the broker whose metadata counts, and requests that of a new one at once.
     pub(super) fn choose_metadata_source(&mut self) {
         if self.sources.choose_source() {
-            self.last_sent_ms.remove(&AttachedClusterPollKind::Metadata);
+            self.last_sent_ms.remove(&PollKind::Metadata);
         }
     }
 }
@@ -219,15 +214,15 @@ impl ClusterPoller {
 /// A failure without the address before it and the system's number for it: `connection refused`.
 fn short_failure_reason(reason: &str) -> String {
     let is_address = |text: &str| text.contains(':') && text.parse::<BrokerAddress>().is_ok();
-    let after_address = reason
-        .split_once(": ")
-        .filter(|(address, _)| is_address(address))
-        .map(|(_, message)| message);
-    let message = after_address.unwrap_or(reason);
+    let message = match reason.split_once(": ") {
+        Some((address, message)) if is_address(address) => message,
+        _ => reason,
+    };
     let message = message.split(" (os error").next().unwrap_or(message);
+
+    // The first letter becomes lower case, unless it begins an abbreviation.
     let mut letters = message.chars();
     match (letters.next(), letters.clone().next()) {
-        // No abbreviation.
         (Some(first), Some(second)) if second.is_lowercase() => {
             first.to_lowercase().chain(letters).collect()
         }

@@ -4,7 +4,7 @@
 //! long it is down.
 
 use super::ClusterPoller;
-use super::poll_kind::AttachedClusterPollKind;
+use super::poll_kind::PollKind;
 use kafka_protocol::messages::DescribeClusterResponse;
 use kafkarium_protocol::ids::BrokerId;
 
@@ -35,7 +35,8 @@ impl ClusterPoller {
         response: &DescribeClusterResponse,
     ) {
         if response.error_code != 0 {
-            return self.forget_long_absent_brokers(now_ms);
+            self.forget_long_absent_brokers(now_ms);
+            return;
         }
 
         for id in self.removal_candidates() {
@@ -47,7 +48,7 @@ impl ClusterPoller {
 
     /// Forgets old candidates if the cluster cannot say which brokers are registered.
     pub(super) fn forget_brokers_without_registry(&mut self, now_ms: u64) {
-        if self.unsupported.contains(AttachedClusterPollKind::FencedBrokers.name()) {
+        if self.unsupported.contains(PollKind::FencedBrokers.name()) {
             self.forget_long_absent_brokers(now_ms);
         }
     }

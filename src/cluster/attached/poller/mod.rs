@@ -19,6 +19,7 @@ mod zookeeper;
 use super::budget::AttachedClusterRateLimiter;
 use super::remote_state::{AttachedClusterGroup, DescribedGroupType, PolledClusterState};
 use super::requests::PartitionsByTopic;
+use build::PollRequest;
 use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_topic_partitions_request::Cursor;
 use kafkarium_client::{
@@ -34,7 +35,7 @@ use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::AttachedClusterDataKind;
 use metadata_source::{METADATA_DELAY_MS, MetadataSources};
-use poll_kind::AttachedClusterPollKind;
+use poll_kind::PollKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -44,7 +45,6 @@ pub(super) const INITIAL_POLL_BROKERS_MAX: usize = 30;
 /// Pause before a broker is asked again that has just failed, and one that is silent, in
 /// milliseconds.
 const SUSPECT_PROBE_MS: u64 = 100;
-
 const SILENT_PROBE_MS: u64 = 2_000;
 /// How often changing data is requested, in milliseconds: more often while something happens.
 const FAST_POLL_MS: u64 = 1_000;
@@ -124,9 +124,11 @@ pub(super) struct BrokerPollFailure {
 /// A poll request that waits for its response.
 struct InFlightClusterPoll {
     at_ms: u64,
-    kind: AttachedClusterPollKind,
+    kind: PollKind,
     to: DestinationBroker,
+    /// The groups that it asks about.
     groups: Vec<Arc<str>>,
+    /// It asks for all topics.
     is_full: bool,
     /// The first request of its kind since the data came into view.
     is_first: bool,
@@ -137,7 +139,7 @@ impl InFlightClusterPoll {
     /// The broker whose liveness the result shows.
     fn broker(&self) -> Option<BrokerId> {
         match (self.kind, self.to) {
-            (AttachedClusterPollKind::BootstrapServer(_), _) => None,
+            (PollKind::BootstrapServer(_), _) => None,
             (_, DestinationBroker::Broker(broker)) => Some(broker),
             _ => None,
         }
@@ -155,7 +157,7 @@ pub(super) struct ClusterPoller {
     pub(super) scope: AttachedClusterPollScope,
     budget: AttachedClusterRateLimiter,
     /// When each was asked last.
-    last_sent_ms: BTreeMap<AttachedClusterPollKind, u64>,
+    last_sent_ms: BTreeMap<PollKind, u64>,
     in_flight: BTreeMap<u64, InFlightClusterPoll>,
     last_request_id: u64,
     /// Requests that this cluster does not support.
@@ -241,90 +243,81 @@ impl ClusterPoller {
 
     /// Sets the data in view. What was not in view before is requested at once.
     pub(super) fn set_scope(&mut self, scope: AttachedClusterPollScope) {
-        use AttachedClusterPollKind as Kind;
         if self.scope == scope {
             return;
         }
-        let before = &self.scope;
-        let now = &scope;
-        let mut fresh: Vec<fn(&AttachedClusterPollKind) -> bool> = Vec::new();
-        let has_new = |now: &[Arc<str>], before: &[Arc<str>]| {
-            now.iter().any(|name| before.binary_search(name).is_err())
-        };
-        if has_new(now.groups.as_deref().unwrap_or(&[]), before.groups.as_deref().unwrap_or(&[])) {
-            fresh.push(|kind| {
-                matches!(
-                    kind,
-                    Kind::ClassicGroups(_)
-                        | Kind::ConsumerGroups(_)
-                        | Kind::ShareGroups(_)
-                        | Kind::StreamsGroups(_)
-                        | Kind::ShareStartOffsets(_)
-                        | Kind::CommittedOffsets(_)
-                )
-            });
-        }
-        if now.groups.is_some() && before.groups.is_none() {
-            fresh.push(|kind| matches!(kind, Kind::Groups(_)));
-        }
-        if before.transactions && !now.transactions {
+        if self.scope.transactions && !scope.transactions {
             // Without further responses, a transaction would seem to stay open.
             self.remote.transactions.clear();
         }
-        if now.transactions && !before.transactions {
-            fresh.push(|kind| matches!(kind, Kind::Transactions(_) | Kind::TransactionDetails(_)));
+
+        let outdated = self.polls_outdated_by(&scope);
+        for kind in &outdated {
+            self.last_sent_ms.remove(kind);
         }
-        let is_new_topic = |id: &PartitionId| {
-            before.partitions.binary_search_by_key(&id.topic, |known| known.topic).is_err()
-        };
-        if now.topics != before.topics || now.partitions.iter().any(is_new_topic) {
-            fresh.push(|kind| matches!(kind, Kind::TopicConfigs));
-        }
-        if now.detail != before.detail {
-            fresh.push(|kind| matches!(kind, Kind::Producers));
-        }
-        if now.quorum && !before.quorum {
-            fresh.push(|kind| matches!(kind, Kind::Quorum(_)));
-        }
-        if now.partitions.iter().any(|id| before.partitions.binary_search(id).is_err()) {
-            fresh.push(|kind| {
-                matches!(
-                    kind,
-                    Kind::HighWatermarks(_) | Kind::EndOffsets(_) | Kind::StartOffsets(_)
-                )
-            });
-        }
-        // Leaders of partitions that a group reads, and whose end was not requested.
-        let new = now.ends.iter().filter(|id| before.ends.binary_search(id).is_err());
-        let leaders: BTreeSet<BrokerId> =
-            new.filter_map(|id| self.remote.image.partition(*id)?.leader).collect();
-        let known = before.predicates.iter().map(|watched| watched.id).max();
-        let predicates: Vec<&AwaitedPredicate> =
-            now.predicates.iter().filter(|watched| Some(watched.id) > known).collect();
-        let is_fresh = |kind: &AttachedClusterPollKind| {
-            fresh.iter().any(|is_fresh| is_fresh(kind))
-                || matches!(kind, Kind::HighWatermarks(broker) if leaders.contains(broker))
-                || predicates
-                    .iter()
-                    .any(|watched| self.affects_predicate(*kind, &watched.predicate))
-        };
-        let fresh: Vec<AttachedClusterPollKind> =
-            self.last_sent_ms.keys().filter(|kind| is_fresh(kind)).copied().collect();
-        fresh.iter().for_each(|kind| _ = self.last_sent_ms.remove(kind));
+
         // Requests in flight were sent before the data came into view.
-        self.in_flight
-            .values_mut()
-            .for_each(|pending| pending.is_first |= fresh.contains(&pending.kind));
+        for pending in self.in_flight.values_mut() {
+            pending.is_first |= outdated.contains(&pending.kind);
+        }
         self.scope = scope;
+    }
+
+    /// The polls that were sent for the present scope, and lack something that `new` adds to it.
+    fn polls_outdated_by(&self, new: &AttachedClusterPollScope) -> Vec<PollKind> {
+        let old = &self.scope;
+        let old_groups = old.groups.as_deref().unwrap_or(&[]);
+        let has_new_group =
+            new.groups.iter().flatten().any(|name| old_groups.binary_search(name).is_err());
+        let has_new_partition =
+            new.partitions.iter().any(|id| old.partitions.binary_search(id).is_err());
+        let is_of_new_topic = |id: &PartitionId| {
+            old.partitions.binary_search_by_key(&id.topic, |known| known.topic).is_err()
+        };
+
+        // These lead the partitions that a group reads, and whose end was not requested.
+        let new_ends = new.ends.iter().filter(|id| old.ends.binary_search(id).is_err());
+        let leaders: BTreeSet<BrokerId> =
+            new_ends.filter_map(|id| self.remote.image.partition(*id)?.leader).collect();
+
+        let has_new_data = |kind| match kind {
+            PollKind::Groups(_) => new.groups.is_some() && old.groups.is_none(),
+            PollKind::ClassicGroups(_)
+            | PollKind::ConsumerGroups(_)
+            | PollKind::ShareGroups(_)
+            | PollKind::StreamsGroups(_)
+            | PollKind::ShareStartOffsets(_)
+            | PollKind::CommittedOffsets(_) => has_new_group,
+            PollKind::Transactions(_) | PollKind::TransactionDetails(_) => {
+                new.transactions && !old.transactions
+            }
+            PollKind::TopicConfigs => {
+                new.topics != old.topics || new.partitions.iter().any(is_of_new_topic)
+            }
+            PollKind::Producers => new.detail != old.detail,
+            PollKind::Quorum(_) => new.quorum && !old.quorum,
+            PollKind::HighWatermarks(broker) => has_new_partition || leaders.contains(&broker),
+            PollKind::EndOffsets(_) | PollKind::StartOffsets(_) => has_new_partition,
+            _ => false,
+        };
+
+        let last_old_id = old.predicates.iter().map(|watched| watched.id).max();
+        let affects_new_predicate = |kind| {
+            let mut added = new.predicates.iter().filter(|watched| Some(watched.id) > last_old_id);
+            added.any(|watched| self.affects_predicate(kind, &watched.predicate))
+        };
+
+        let sent = self.last_sent_ms.keys().copied();
+        sent.filter(|kind| has_new_data(*kind) || affects_new_predicate(*kind)).collect()
     }
 
     /// Whether the response to a poll affects a predicate. Only the brokers that the predicate
     /// concerns are polled.
-    fn affects_predicate(
-        &self,
-        kind: AttachedClusterPollKind,
-        predicate: &ClusterPredicate,
-    ) -> bool {
+    fn affects_predicate(&self, kind: PollKind, predicate: &ClusterPredicate) -> bool {
+        if !kind.affects_predicate(predicate) {
+            return false;
+        }
+
         let hosts = |broker: BrokerId| {
             let named = predicate.partition().and_then(|named| {
                 self.remote.image.topic_by_name(&named.topic)?.partitions.get(&named.partition)
@@ -336,38 +329,36 @@ impl ClusterPoller {
                 predicate.group().and_then(|name| self.remote.group_coordinator(name));
             coordinator.is_none_or(|coordinator| coordinator == broker)
         };
-        kind.affects_predicate(predicate)
-            && match kind {
-                // With very many partitions, those in view are enough.
-                AttachedClusterPollKind::Metadata => {
-                    predicate.partition().is_none()
-                        || self.partition_count() <= FULL_POLL_PARTITIONS_MAX
-                }
-                // With very many brokers, the metadata shows which are alive.
-                AttachedClusterPollKind::Probe(_) => {
-                    self.remote.nodes.len() <= INITIAL_POLL_BROKERS_MAX
-                }
-                AttachedClusterPollKind::HighWatermarks(broker)
-                | AttachedClusterPollKind::EndOffsets(broker)
-                | AttachedClusterPollKind::StartOffsets(broker) => hosts(broker),
-                AttachedClusterPollKind::Groups(broker)
-                | AttachedClusterPollKind::ClassicGroups(broker)
-                | AttachedClusterPollKind::ConsumerGroups(broker)
-                | AttachedClusterPollKind::ShareGroups(broker)
-                | AttachedClusterPollKind::StreamsGroups(broker)
-                | AttachedClusterPollKind::ShareStartOffsets(broker)
-                | AttachedClusterPollKind::CommittedOffsets(broker) => coordinates(broker),
-                _ => true,
+
+        match kind {
+            // With very many partitions, those in view are enough.
+            PollKind::Metadata => {
+                predicate.partition().is_none()
+                    || self.partition_count() <= FULL_POLL_PARTITIONS_MAX
             }
+            // With very many brokers, the metadata shows which are alive.
+            PollKind::Probe(_) => self.remote.nodes.len() <= INITIAL_POLL_BROKERS_MAX,
+            PollKind::HighWatermarks(broker)
+            | PollKind::EndOffsets(broker)
+            | PollKind::StartOffsets(broker) => hosts(broker),
+            PollKind::Groups(broker)
+            | PollKind::ClassicGroups(broker)
+            | PollKind::ConsumerGroups(broker)
+            | PollKind::ShareGroups(broker)
+            | PollKind::StreamsGroups(broker)
+            | PollKind::ShareStartOffsets(broker)
+            | PollKind::CommittedOffsets(broker) => coordinates(broker),
+            _ => true,
+        }
     }
 
     /// Whether a caller waits for a predicate that depends on this poll.
-    fn is_awaited_by_predicate(&self, kind: AttachedClusterPollKind) -> bool {
+    fn is_awaited_by_predicate(&self, kind: PollKind) -> bool {
         self.scope.predicates.iter().any(|watched| self.affects_predicate(kind, &watched.predicate))
     }
 
     /// Whether a command may wait for the response to this poll.
-    fn is_awaited_by_command(&self, kind: AttachedClusterPollKind) -> bool {
+    fn is_awaited_by_command(&self, kind: PollKind) -> bool {
         if kind.needs_zookeeper() && self.awaits_zookeeper() {
             return false;
         }
@@ -388,7 +379,7 @@ impl ClusterPoller {
     /// Whether every request for `scope` was answered once, except by silent brokers and for rarely
     /// requested data, such as sizes.
     pub(super) fn has_polled_scope(&self, scope: &AttachedClusterPollScope) -> bool {
-        let is_pending = |kind: AttachedClusterPollKind| {
+        let is_pending = |kind: PollKind| {
             !self.last_sent_ms.contains_key(&kind)
                 && !self.unsupported.contains(kind.name())
                 && self.is_awaited_by_command(kind)
@@ -397,6 +388,7 @@ impl ClusterPoller {
         let is_known = |broker: &BrokerId| {
             !self.one_group_at_a_time || self.first_group_without_offsets(*broker).is_none()
         };
+
         self.scope == *scope
             && self.responding.keys().all(is_known)
             && !self
@@ -407,7 +399,7 @@ impl ClusterPoller {
     }
 
     /// Whether a request was sent and has ended, or is not needed.
-    fn has_polled(&self, kind: AttachedClusterPollKind) -> bool {
+    fn has_polled(&self, kind: PollKind) -> bool {
         let is_in_flight =
             self.in_flight.values().any(|pending| pending.kind == kind && pending.is_first);
         let is_sent =
@@ -418,22 +410,16 @@ impl ClusterPoller {
     /// Whether the log directories of every broker that responds, and the settings that decide
     /// about writes, were requested.
     pub(super) fn has_polled_disks_and_settings(&self) -> bool {
-        let log_dirs =
-            self.responding.keys().map(|broker| AttachedClusterPollKind::LogDirs(*broker));
-        let settings =
-            [AttachedClusterPollKind::BrokerConfigs, AttachedClusterPollKind::TopicConfigs];
+        let log_dirs = self.responding.keys().map(|broker| PollKind::LogDirs(*broker));
+        let settings = [PollKind::BrokerConfigs, PollKind::TopicConfigs];
         log_dirs.chain(settings).all(|kind| self.has_polled(kind))
     }
 
     /// Whether the high watermarks and the log end offsets in the scope were requested from every
     /// broker that responds.
     pub(super) fn has_polled_offsets(&self) -> bool {
-        let kinds = |broker: &BrokerId| {
-            [
-                AttachedClusterPollKind::HighWatermarks(*broker),
-                AttachedClusterPollKind::EndOffsets(*broker),
-            ]
-        };
+        let kinds =
+            |broker: &BrokerId| [PollKind::HighWatermarks(*broker), PollKind::EndOffsets(*broker)];
         self.responding.keys().flat_map(kinds).all(|kind| self.has_polled(kind))
     }
 
@@ -443,31 +429,22 @@ impl ClusterPoller {
         const MISSED_POLLS: u64 = 3;
         const AGE_MIN_MS: u64 = 10_000;
 
-        let leader = self
-            .remote
-            .image
-            .partition(id)
-            .and_then(|state| state.leader)
-            .filter(|leader| self.responding.contains_key(leader));
-        let (Some(leader), Some(polled_ms)) = (leader, self.remote.high_watermark_polled_ms(id))
-        else {
+        let leader = self.remote.image.partition(id).and_then(|state| state.leader);
+        let Some(leader) = leader else { return false };
+        let Some(polled_ms) = self.remote.high_watermark_polled_ms(id) else { return false };
+        if !self.responding.contains_key(&leader) {
             return false;
-        };
+        }
 
         // This runs for each partition in view, so the period is computed only for the few old
         // ones.
-        let period_ms = || {
-            self.base_period_ms(
-                AttachedClusterPollKind::HighWatermarks(leader),
-                self.view_period_ms(now_ms),
-            )
-        };
-        now_ms > polled_ms + AGE_MIN_MS && now_ms > polled_ms + MISSED_POLLS * period_ms()
+        now_ms > polled_ms + AGE_MIN_MS
+            && now_ms > polled_ms + MISSED_POLLS * self.offsets_period_ms(leader, now_ms)
     }
 
     /// The requests that can find the address of a broker that has replicas, and that the metadata
     /// omits.
-    fn address_polls(&self) -> Vec<AttachedClusterPollKind> {
+    fn address_polls(&self) -> Vec<PollKind> {
         if self.remote.hosts_without_address.is_empty() {
             return Vec::new();
         }
@@ -480,8 +457,8 @@ impl ClusterPoller {
         };
         let servers =
             self.bootstrap_servers.iter().enumerate().filter(|(_, server)| !is_known(server));
-        let servers = servers.map(|(index, _)| AttachedClusterPollKind::BootstrapServer(index));
-        servers.chain([AttachedClusterPollKind::FencedBrokers]).collect()
+        let servers = servers.map(|(index, _)| PollKind::BootstrapServer(index));
+        servers.chain([PollKind::FencedBrokers]).collect()
     }
 
     /// Whether a broker that the metadata omits may yet be found, and asked.
@@ -518,11 +495,12 @@ impl ClusterPoller {
     /// Whether every broker that may coordinate groups has listed them since they are in view.
     pub(super) fn has_listed_all_groups(&self) -> bool {
         let is_known = |broker: &BrokerId| {
-            let kind = AttachedClusterPollKind::Groups(*broker);
+            let kind = PollKind::Groups(*broker);
             let is_in_flight = || self.in_flight.values().any(|pending| pending.kind == kind);
             !self.may_lead_topic(*broker, GROUPS_TOPIC)
                 || (self.last_sent_ms.contains_key(&kind) && !is_in_flight())
         };
+
         let is_refused = self.remote.unavailable.contains_key(&AttachedClusterDataKind::Groups);
         self.scope.groups.is_some() && !is_refused && self.remote.nodes.keys().all(is_known)
     }
@@ -530,9 +508,7 @@ impl ClusterPoller {
     /// Whether the cluster returns the offsets of groups of a kind.
     pub(super) fn can_fetch_offsets(&self, kind: DescribedGroupType) -> bool {
         kind.commits_offsets()
-            || !self
-                .unsupported
-                .contains(AttachedClusterPollKind::ShareStartOffsets(BrokerId(0)).name())
+            || !self.unsupported.contains(PollKind::ShareStartOffsets(BrokerId(0)).name())
     }
 
     fn partition_count(&self) -> u64 {
@@ -562,23 +538,21 @@ impl ClusterPoller {
         leaders.extend(
             self.scope.ends.iter().filter_map(|id| self.remote.image.partition(*id)?.leader),
         );
+
         let view_ms = if now_ms < self.fast_poll_until_ms { FAST_POLL_MS } else { SLOW_POLL_MS };
         view_ms.max(self.budget.cost_ms(leaders.len() + hosts.len()) * VIEW_BUDGET_DIVISOR)
     }
 
     /// How often a broker is asked for high watermarks, in milliseconds.
     pub(super) fn offsets_period_ms(&self, broker: BrokerId, now_ms: u64) -> u64 {
-        self.base_period_ms(
-            AttachedClusterPollKind::HighWatermarks(broker),
-            self.view_period_ms(now_ms),
-        )
+        self.base_period_ms(PollKind::HighWatermarks(broker), self.view_period_ms(now_ms))
     }
 
     /// How often a kind of request is sent, in milliseconds, if data in view is requested every
     /// `view_ms`.
-    fn period_ms(&self, kind: AttachedClusterPollKind, view_ms: u64) -> u64 {
+    fn period_ms(&self, kind: PollKind, view_ms: u64) -> u64 {
         let period_ms = self.base_period_ms(kind, view_ms);
-        let is_infrequent = period_ms > view_ms && kind != AttachedClusterPollKind::Metadata;
+        let is_infrequent = period_ms > view_ms && kind != PollKind::Metadata;
         if is_infrequent && self.is_awaited_by_predicate(kind) {
             self.per_broker_period_ms(view_ms).min(period_ms)
         } else {
@@ -586,48 +560,35 @@ impl ClusterPoller {
         }
     }
 
-    /// The same while no caller waits for the response.
-    fn base_period_ms(&self, kind: AttachedClusterPollKind, view_ms: u64) -> u64 {
+    /// How often a kind of request is sent while no caller waits for its response, in
+    /// milliseconds. Data in view is requested every `view_ms`.
+    fn base_period_ms(&self, kind: PollKind, view_ms: u64) -> u64 {
         match kind {
             // Metadata of very many partitions costs the cluster something.
-            AttachedClusterPollKind::Metadata => {
-                view_ms * (self.partition_count() / FULL_POLL_PARTITIONS_MAX + 1)
-            }
-            AttachedClusterPollKind::Probe(broker) if self.suspect.contains(&broker) => {
-                SUSPECT_PROBE_MS
-            }
-            AttachedClusterPollKind::Probe(_) => SILENT_PROBE_MS,
-            AttachedClusterPollKind::MetadataInView => view_ms,
-            AttachedClusterPollKind::BrokerMetadata(broker)
-                if self.sources.has_unconfirmed_claim(broker) =>
-            {
+            PollKind::Metadata => view_ms * (self.partition_count() / FULL_POLL_PARTITIONS_MAX + 1),
+            PollKind::Probe(broker) if self.suspect.contains(&broker) => SUSPECT_PROBE_MS,
+            PollKind::Probe(_) => SILENT_PROBE_MS,
+            PollKind::MetadataInView => view_ms,
+            PollKind::BrokerMetadata(broker) if self.sources.has_unconfirmed_claim(broker) => {
                 METADATA_DELAY_MS
             }
-            AttachedClusterPollKind::BrokerMetadata(broker) if !self.remote.is_listed(broker) => {
-                self.base_period_ms(AttachedClusterPollKind::Metadata, view_ms)
+            PollKind::BrokerMetadata(broker) if !self.remote.is_listed(broker) => {
+                self.base_period_ms(PollKind::Metadata, view_ms)
             }
-            AttachedClusterPollKind::BrokerMetadata(_) => {
-                self.per_broker_period_ms(COMPARISON_POLL_MS)
-            }
-            AttachedClusterPollKind::FencedBrokers
-                if self.remote.hosts_without_address.is_empty() =>
-            {
-                5_000
-            }
-            AttachedClusterPollKind::FencedBrokers
-            | AttachedClusterPollKind::BootstrapServer(_) => 30_000,
-            AttachedClusterPollKind::EligibleLeaders if self.eligible_leaders_cursor.is_some() => {
-                FAST_POLL_MS
-            }
+            PollKind::BrokerMetadata(_) => self.per_broker_period_ms(COMPARISON_POLL_MS),
+            PollKind::FencedBrokers if self.remote.hosts_without_address.is_empty() => 5_000,
+            PollKind::FencedBrokers | PollKind::BootstrapServer(_) => 30_000,
+            PollKind::EligibleLeaders if self.eligible_leaders_cursor.is_some() => FAST_POLL_MS,
+
             // Offsets of very many partitions cost it something too.
-            AttachedClusterPollKind::HighWatermarks(_) => {
+            PollKind::HighWatermarks(_) => {
                 let shown = self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX;
                 view_ms * (shown.max(self.scope.ends.len() as u64 / FULL_POLL_ENDS_MAX) + 1)
             }
-            AttachedClusterPollKind::EndOffsets(_) => {
+            PollKind::EndOffsets(_) => {
                 view_ms * (self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX + 1)
             }
-            AttachedClusterPollKind::CommittedOffsets(broker) if self.one_group_at_a_time => {
+            PollKind::CommittedOffsets(broker) if self.one_group_at_a_time => {
                 // The groups take turns, and together they get at most the view's share of the
                 // budget.
                 let groups = self.groups_with_offsets_in_scope(broker).count().max(1) as u64;
@@ -639,79 +600,68 @@ impl ClusterPoller {
                     least_ms.max(GROUP_POLL_MS / groups)
                 }
             }
-            AttachedClusterPollKind::Quorum(_)
+
+            PollKind::Quorum(_)
                 if self.scope.quorum || self.sources.controller_path().is_none() =>
             {
                 view_ms
             }
-            AttachedClusterPollKind::ClassicGroups(_)
-            | AttachedClusterPollKind::ConsumerGroups(_)
-            | AttachedClusterPollKind::ShareGroups(_)
-            | AttachedClusterPollKind::StreamsGroups(_)
-            | AttachedClusterPollKind::ShareStartOffsets(_)
-            | AttachedClusterPollKind::CommittedOffsets(_) => GROUP_POLL_MS,
-            AttachedClusterPollKind::TransactionDetails(_) | AttachedClusterPollKind::Producers => {
-                2_000
-            }
+            PollKind::ClassicGroups(_)
+            | PollKind::ConsumerGroups(_)
+            | PollKind::ShareGroups(_)
+            | PollKind::StreamsGroups(_)
+            | PollKind::ShareStartOffsets(_)
+            | PollKind::CommittedOffsets(_) => GROUP_POLL_MS,
+            PollKind::TransactionDetails(_) | PollKind::Producers => 2_000,
+
             // The user follows the progress of a move.
-            AttachedClusterPollKind::Reassignments if self.is_reassigning() => REASSIGNMENT_POLL_MS,
-            AttachedClusterPollKind::LogDirs(_) if self.is_reassigning() => {
+            PollKind::Reassignments if self.is_reassigning() => REASSIGNMENT_POLL_MS,
+            PollKind::LogDirs(_) if self.is_reassigning() => {
                 self.per_broker_period_ms(REASSIGNMENT_POLL_MS)
             }
-            AttachedClusterPollKind::Groups(_) | AttachedClusterPollKind::Transactions(_) => {
-                self.per_broker_period_ms(5_000)
-            }
-            AttachedClusterPollKind::Quorum(_)
-            | AttachedClusterPollKind::EligibleLeaders
-            | AttachedClusterPollKind::Reassignments => 5_000,
-            AttachedClusterPollKind::LogDirs(_) => self.per_broker_period_ms(15_000),
-            AttachedClusterPollKind::StartOffsets(_) | AttachedClusterPollKind::TopicConfigs => {
-                30_000
-            }
-            AttachedClusterPollKind::BrokerConfigs => 60_000,
-            AttachedClusterPollKind::Quotas if self.remote.is_without_quotas => 5_000,
-            AttachedClusterPollKind::Quotas => 60_000,
+            PollKind::Groups(_) | PollKind::Transactions(_) => self.per_broker_period_ms(5_000),
+            PollKind::Quorum(_) | PollKind::EligibleLeaders | PollKind::Reassignments => 5_000,
+            PollKind::LogDirs(_) => self.per_broker_period_ms(15_000),
+            PollKind::StartOffsets(_) | PollKind::TopicConfigs => 30_000,
+            PollKind::BrokerConfigs => 60_000,
+            PollKind::Quotas if self.remote.is_without_quotas => 5_000,
+            PollKind::Quotas => 60_000,
         }
     }
 
-    /// Every kind of request with its due time, the longest overdue first.
-    fn polls_by_due_time(&self, now_ms: u64) -> Vec<(u64, AttachedClusterPollKind)> {
+    /// The polls that the known brokers call for. One that has failed only gets a probe.
+    fn wanted_polls(&self) -> Vec<PollKind> {
         let mut kinds = vec![
-            AttachedClusterPollKind::Metadata,
-            AttachedClusterPollKind::MetadataInView,
-            AttachedClusterPollKind::TopicConfigs,
-            AttachedClusterPollKind::BrokerConfigs,
-            AttachedClusterPollKind::Producers,
-            AttachedClusterPollKind::Quotas,
-            AttachedClusterPollKind::EligibleLeaders,
-            AttachedClusterPollKind::Reassignments,
+            PollKind::Metadata,
+            PollKind::MetadataInView,
+            PollKind::TopicConfigs,
+            PollKind::BrokerConfigs,
+            PollKind::Producers,
+            PollKind::Quotas,
+            PollKind::EligibleLeaders,
+            PollKind::Reassignments,
         ];
+
         kinds.extend(self.address_polls());
-        if !kinds.contains(&AttachedClusterPollKind::FencedBrokers)
-            && !self.removal_candidates().is_empty()
-        {
-            kinds.push(AttachedClusterPollKind::FencedBrokers);
+        if !kinds.contains(&PollKind::FencedBrokers) && !self.removal_candidates().is_empty() {
+            kinds.push(PollKind::FencedBrokers);
         }
         kinds.extend(
-            self.sources
-                .quorum_brokers(&self.healthy_brokers())
-                .into_iter()
-                .map(AttachedClusterPollKind::Quorum),
+            self.sources.quorum_brokers(&self.healthy_brokers()).into_iter().map(PollKind::Quorum),
         );
-
-        let view_ms = self.view_period_ms(now_ms);
 
         for broker in self.remote.nodes.keys().copied() {
             if self.unresponsive.contains_key(&broker) || self.suspect.contains(&broker) {
-                kinds.push(AttachedClusterPollKind::Probe(broker));
+                kinds.push(PollKind::Probe(broker));
                 continue;
             }
+
             // The comparison also shows that a broker is alive that gets no other request.
             if self.sources.source() != Some(broker) {
-                kinds.push(AttachedClusterPollKind::BrokerMetadata(broker));
+                kinds.push(PollKind::BrokerMetadata(broker));
             }
-            if self.is_awaited_by_predicate(AttachedClusterPollKind::Probe(broker)) {
-                kinds.push(AttachedClusterPollKind::Probe(broker));
+            if self.is_awaited_by_predicate(PollKind::Probe(broker)) {
+                kinds.push(PollKind::Probe(broker));
             }
 
             // The first response of a broker shows that it can be reached. Until then, more
@@ -720,41 +670,49 @@ impl ClusterPoller {
                 continue;
             }
             kinds.extend([
-                AttachedClusterPollKind::HighWatermarks(broker),
-                AttachedClusterPollKind::EndOffsets(broker),
-                AttachedClusterPollKind::StartOffsets(broker),
-                AttachedClusterPollKind::LogDirs(broker),
-                AttachedClusterPollKind::Groups(broker),
-                AttachedClusterPollKind::ClassicGroups(broker),
-                AttachedClusterPollKind::ConsumerGroups(broker),
-                AttachedClusterPollKind::ShareGroups(broker),
-                AttachedClusterPollKind::StreamsGroups(broker),
-                AttachedClusterPollKind::ShareStartOffsets(broker),
-                AttachedClusterPollKind::CommittedOffsets(broker),
-                AttachedClusterPollKind::Transactions(broker),
-                AttachedClusterPollKind::TransactionDetails(broker),
+                PollKind::HighWatermarks(broker),
+                PollKind::EndOffsets(broker),
+                PollKind::StartOffsets(broker),
+                PollKind::LogDirs(broker),
+                PollKind::Groups(broker),
+                PollKind::ClassicGroups(broker),
+                PollKind::ConsumerGroups(broker),
+                PollKind::ShareGroups(broker),
+                PollKind::StreamsGroups(broker),
+                PollKind::ShareStartOffsets(broker),
+                PollKind::CommittedOffsets(broker),
+                PollKind::Transactions(broker),
+                PollKind::TransactionDetails(broker),
             ]);
         }
-        let is_free = |kind: &AttachedClusterPollKind| {
-            !self.in_flight.values().any(|pending| pending.kind == *kind)
-        };
-        // Comparing very many brokers would use up the budget, so it comes after all other first
-        // requests.
+        kinds
+    }
+
+    /// Every poll that is not in flight, with its due time, the longest overdue first.
+    fn polls_by_due_time(&self, now_ms: u64) -> Vec<(u64, PollKind)> {
+        let view_ms = self.view_period_ms(now_ms);
         let is_large = self.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX;
-        let is_deferred = |kind| {
-            is_large
-                && matches!(kind, AttachedClusterPollKind::BrokerMetadata(broker) if self.remote.is_listed(broker))
-        };
-        let due = |kind: AttachedClusterPollKind| {
-            (
-                self.last_sent_ms.get(&kind).map_or(u64::from(is_deferred(kind)), |at_ms| {
-                    at_ms + self.period_ms(kind, view_ms)
-                }),
-                kind,
-            )
-        };
-        let mut due_polls: Vec<(u64, AttachedClusterPollKind)> =
-            kinds.into_iter().filter(is_free).map(due).collect();
+
+        let mut due_polls = Vec::new();
+        for kind in self.wanted_polls() {
+            if self.in_flight.values().any(|pending| pending.kind == kind) {
+                continue;
+            }
+
+            let due_ms = match (self.last_sent_ms.get(&kind), kind) {
+                (Some(sent_ms), _) => sent_ms + self.period_ms(kind, view_ms),
+                // Comparing very many brokers would use up the budget, so it comes after all other
+                // first requests.
+                (None, PollKind::BrokerMetadata(broker))
+                    if is_large && self.remote.is_listed(broker) =>
+                {
+                    1
+                }
+                (None, _) => 0,
+            };
+            due_polls.push((due_ms, kind));
+        }
+
         due_polls.sort();
         due_polls
     }
@@ -819,8 +777,9 @@ impl ClusterPoller {
                 .is_some_and(|group| matches_kind(group.kind))
         });
         let mut names: Vec<Arc<str>> = names.cloned().collect();
+
         if names.len() > DETAILS_MAX {
-            // Of more the next ones in turn.
+            // They do not fit into one request, so they take turns.
             let from = self.group_cursors.get(&broker).copied().unwrap_or(0) % names.len();
             names.rotate_left(from);
             names.truncate(DETAILS_MAX);
@@ -832,6 +791,7 @@ impl ClusterPoller {
     /// fit, in turn.
     fn next_offset_fetch_groups(&self, broker: BrokerId) -> Vec<Arc<str>> {
         let mut names = self.groups_in_view(broker, DescribedGroupType::commits_offsets);
+
         let coordinated = self.remote.groups.get(&broker);
         let is_here = |name: &&Arc<str>| {
             coordinated
@@ -840,13 +800,9 @@ impl ClusterPoller {
         };
         let offscreen: Vec<&Arc<str>> =
             self.scope.offscreen_groups.iter().filter(is_here).collect();
-        let from = self
-            .group_cursors
-            .get(&broker)
-            .copied()
-            .unwrap_or(0)
-            .checked_rem(offscreen.len())
-            .unwrap_or(0);
+
+        let cursor = self.group_cursors.get(&broker).copied().unwrap_or(0);
+        let from = cursor.checked_rem(offscreen.len()).unwrap_or(0);
         let capacity = DETAILS_MAX.saturating_sub(names.len()).min(offscreen.len());
         names.extend(
             offscreen.iter().cycle().skip(from).take(capacity).map(|name| Arc::clone(name)),
@@ -889,9 +845,9 @@ impl ClusterPoller {
     }
 
     /// Records that the cluster does not support a kind of request.
-    fn mark_unsupported(&mut self, kind: AttachedClusterPollKind, reason: String) {
+    fn mark_unsupported(&mut self, kind: PollKind, reason: String) {
         self.unsupported.insert(kind.name());
-        self.remote.is_zookeeper |= matches!(kind, AttachedClusterPollKind::Quorum(_));
+        self.remote.is_zookeeper |= matches!(kind, PollKind::Quorum(_));
         if let Some(part) = kind.data_kind() {
             self.remote.mark_data_unavailable(part, reason, "");
         }
@@ -899,7 +855,7 @@ impl ClusterPoller {
 
     /// Makes the requests for the metadata and the quorum due.
     fn poll_leaders_now(&mut self) {
-        use AttachedClusterPollKind::{BrokerMetadata, Metadata, MetadataInView, Quorum};
+        use PollKind::{BrokerMetadata, Metadata, MetadataInView, Quorum};
         let is_unknown = |broker: BrokerId| !self.sources.has_metadata_of(broker);
         self.last_sent_ms.retain(|kind, _| match kind {
             Metadata | MetadataInView | Quorum(_) => false,
@@ -907,15 +863,80 @@ impl ClusterPoller {
             _ => true,
         });
     }
+
+    /// Adds a poll to the output, and notes that it is in flight.
+    fn send_poll(
+        &mut self,
+        now_ms: u64,
+        kind: PollKind,
+        poll: PollRequest,
+        output: &mut ClientStateMachineOutput,
+    ) {
+        let PollRequest { to, request, groups } = poll;
+        self.last_request_id += 1;
+        self.request_count += 1;
+        let is_first = self.last_sent_ms.insert(kind, now_ms).is_none();
+
+        if let PollKind::BootstrapServer(index) = kind {
+            let BrokerAddress { host, port } = self.bootstrap_servers[index].clone();
+            output.addresses.push((bootstrap_server_id(index), host, port));
+        }
+        if let PollKind::CommittedOffsets(broker) = kind {
+            self.note_offsets_requested(now_ms, broker, &groups);
+        }
+
+        let is_full = match &request {
+            Request::Metadata(request) => request.topics.is_none(),
+            Request::DescribeLogDirs(request) => request.topics.is_none(),
+            _ => false,
+        };
+        let timeout_ms = if self.remote.is_zookeeper && kind.needs_zookeeper() {
+            self.zookeeper_wait_since_ms.get_or_insert(now_ms);
+            zookeeper::TIMEOUT_MS
+        } else {
+            self.request_timeout_ms(to)
+        };
+
+        output.requests.push(OutgoingClientRequest {
+            id: self.last_request_id,
+            to,
+            request,
+            timeout_ms,
+            expects_response: true,
+        });
+        self.in_flight.insert(
+            self.last_request_id,
+            InFlightClusterPoll { at_ms: now_ms, kind, to, groups, is_full, is_first, timeout_ms },
+        );
+    }
+
+    /// Notes that a broker is asked for the offsets of these groups, so that others come next.
+    fn note_offsets_requested(&mut self, now_ms: u64, broker: BrokerId, groups: &[Arc<str>]) {
+        if let [name] = groups
+            && let Some(group) = self.remote.group_mut(broker, name)
+        {
+            group.offsets_requested_ms = Some(now_ms);
+        }
+
+        // If the request has groups that are not in view, only those take turns.
+        let is_shown =
+            |name: &&Arc<str>| self.scope.groups.iter().flatten().any(|shown| shown == *name);
+        let shown = groups.iter().filter(is_shown).count();
+        let offscreen = groups.len() - shown;
+        *self.group_cursors.entry(broker).or_default() +=
+            if offscreen > 0 { offscreen } else { shown };
+    }
 }
 
 impl Client for ClusterPoller {
+    /// Sends the polls that are due, the longest overdue first, until the budget is used up.
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         self.now_ms = now_ms;
         let mut output = ClientStateMachineOutput {
             addresses: std::mem::take(&mut self.addresses),
             ..ClientStateMachineOutput::default()
         };
+
         for (due_ms, kind) in self.polls_by_due_time(now_ms) {
             if due_ms > now_ms {
                 output.wake_at(due_ms);
@@ -924,68 +945,18 @@ impl Client for ClusterPoller {
             if self.unsupported.contains(kind.name()) {
                 continue;
             }
-            if matches!(kind, AttachedClusterPollKind::Probe(broker) if self.awaits_response_from(broker))
+            if let PollKind::Probe(broker) = kind
+                && self.awaits_response_from(broker)
             {
                 continue;
             }
-            let Some((to, request, groups)) = self.build_request(kind) else { continue };
+
+            let Some(poll) = self.build_request(kind) else { continue };
             if !self.budget.try_acquire(now_ms) {
                 output.wake_at(self.budget.next_available_ms().max(now_ms + 1));
                 break;
             }
-            self.last_request_id += 1;
-            self.request_count += 1;
-            let is_first = self.last_sent_ms.insert(kind, now_ms).is_none();
-            if let AttachedClusterPollKind::BootstrapServer(index) = kind {
-                let BrokerAddress { host, port } = self.bootstrap_servers[index].clone();
-                output.addresses.push((bootstrap_server_id(index), host, port));
-            }
-            if let AttachedClusterPollKind::CommittedOffsets(broker) = kind {
-                if let [name] = &groups[..]
-                    && let Some(group) =
-                        self.remote.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name))
-                {
-                    group.offsets_requested_ms = Some(now_ms);
-                }
-
-                let is_shown = |name: &&Arc<str>| {
-                    self.scope.groups.iter().flatten().any(|shown| shown == *name)
-                };
-                let shown = groups.iter().filter(is_shown).count();
-                // The turn is of those beyond the view, where there are any.
-                *self.group_cursors.entry(broker).or_default() +=
-                    if shown < groups.len() { groups.len() - shown } else { shown };
-            }
-            let is_full = match &request {
-                Request::Metadata(request) => request.topics.is_none(),
-                Request::DescribeLogDirs(request) => request.topics.is_none(),
-                _ => false,
-            };
-            let timeout_ms = if self.remote.is_zookeeper && kind.needs_zookeeper() {
-                self.zookeeper_wait_since_ms.get_or_insert(now_ms);
-                zookeeper::TIMEOUT_MS
-            } else {
-                self.request_timeout_ms(to)
-            };
-            output.requests.push(OutgoingClientRequest {
-                id: self.last_request_id,
-                to,
-                request,
-                timeout_ms,
-                expects_response: true,
-            });
-            self.in_flight.insert(
-                self.last_request_id,
-                InFlightClusterPoll {
-                    at_ms: now_ms,
-                    kind,
-                    to,
-                    groups,
-                    is_full,
-                    is_first,
-                    timeout_ms,
-                },
-            );
+            self.send_poll(now_ms, kind, poll, &mut output);
         }
         output
     }
@@ -1012,8 +983,8 @@ impl Client for ClusterPoller {
 
     fn on_api_versions(&mut self, broker: BrokerId, versions: &BTreeMap<i16, (i16, i16)>) {
         self.remote.is_zookeeper |= may_use_zookeeper(versions);
-        if let Some((_, newest)) =
-            versions.get(&ApiKey::Produce.key()).filter(|_| self.remote.nodes.contains_key(&broker))
+        if self.remote.nodes.contains_key(&broker)
+            && let Some((_, newest)) = versions.get(&ApiKey::Produce.key())
         {
             self.remote.limits_min_isr.insert(broker, *newest >= LIMITED_MIN_ISR_PRODUCE_VERSION);
         }

@@ -10,7 +10,7 @@ use kafkarium_view::AttachedClusterDataKind;
 
 /// A kind of request that is repeated. In the order in which the first view needs them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum AttachedClusterPollKind {
+pub(super) enum PollKind {
     /// All topics.
     Metadata,
     /// The topics in view, where all are too many for each time.
@@ -46,36 +46,36 @@ pub(super) enum AttachedClusterPollKind {
     EligibleLeaders,
 }
 
-impl AttachedClusterPollKind {
+impl PollKind {
     /// Its name, without the broker.
     pub(super) fn name(self) -> &'static str {
         match self {
-            AttachedClusterPollKind::Metadata => "metadata",
-            AttachedClusterPollKind::MetadataInView => "in view",
-            AttachedClusterPollKind::BrokerMetadata(_) => "broker metadata",
-            AttachedClusterPollKind::FencedBrokers => "fenced brokers",
-            AttachedClusterPollKind::BootstrapServer(_) => "bootstrap server",
-            AttachedClusterPollKind::Probe(_) => "probe",
-            AttachedClusterPollKind::HighWatermarks(_) => "watermarks",
-            AttachedClusterPollKind::EndOffsets(_) => "ends",
-            AttachedClusterPollKind::StartOffsets(_) => "starts",
-            AttachedClusterPollKind::Quorum(_) => "quorum",
-            AttachedClusterPollKind::Groups(_) => "groups",
-            AttachedClusterPollKind::ClassicGroups(_) => "classic groups",
-            AttachedClusterPollKind::ConsumerGroups(_) => "consumer groups",
-            AttachedClusterPollKind::ShareGroups(_) => "share groups",
-            AttachedClusterPollKind::StreamsGroups(_) => "streams groups",
-            AttachedClusterPollKind::CommittedOffsets(_) => "committed",
-            AttachedClusterPollKind::ShareStartOffsets(_) => "share start offsets",
-            AttachedClusterPollKind::TopicConfigs => "topic settings",
-            AttachedClusterPollKind::BrokerConfigs => "broker settings",
-            AttachedClusterPollKind::Quotas => "quotas",
-            AttachedClusterPollKind::LogDirs(_) => "log dirs",
-            AttachedClusterPollKind::Transactions(_) => "transactions",
-            AttachedClusterPollKind::TransactionDetails(_) => "transaction details",
-            AttachedClusterPollKind::Producers => "producers",
-            AttachedClusterPollKind::EligibleLeaders => "eligible",
-            AttachedClusterPollKind::Reassignments => "moves",
+            PollKind::Metadata => "metadata",
+            PollKind::MetadataInView => "in view",
+            PollKind::BrokerMetadata(_) => "broker metadata",
+            PollKind::FencedBrokers => "fenced brokers",
+            PollKind::BootstrapServer(_) => "bootstrap server",
+            PollKind::Probe(_) => "probe",
+            PollKind::HighWatermarks(_) => "watermarks",
+            PollKind::EndOffsets(_) => "ends",
+            PollKind::StartOffsets(_) => "starts",
+            PollKind::Quorum(_) => "quorum",
+            PollKind::Groups(_) => "groups",
+            PollKind::ClassicGroups(_) => "classic groups",
+            PollKind::ConsumerGroups(_) => "consumer groups",
+            PollKind::ShareGroups(_) => "share groups",
+            PollKind::StreamsGroups(_) => "streams groups",
+            PollKind::CommittedOffsets(_) => "committed",
+            PollKind::ShareStartOffsets(_) => "share start offsets",
+            PollKind::TopicConfigs => "topic settings",
+            PollKind::BrokerConfigs => "broker settings",
+            PollKind::Quotas => "quotas",
+            PollKind::LogDirs(_) => "log dirs",
+            PollKind::Transactions(_) => "transactions",
+            PollKind::TransactionDetails(_) => "transaction details",
+            PollKind::Producers => "producers",
+            PollKind::EligibleLeaders => "eligible",
+            PollKind::Reassignments => "moves",
         }
     }
 
@@ -83,61 +83,59 @@ impl AttachedClusterPollKind {
     /// it, or return it in another way.
     pub(super) fn data_kind(self) -> Option<AttachedClusterDataKind> {
         Some(match self {
-            AttachedClusterPollKind::HighWatermarks(_)
-            | AttachedClusterPollKind::StartOffsets(_) => AttachedClusterDataKind::Offsets,
-            AttachedClusterPollKind::EndOffsets(_) => AttachedClusterDataKind::FollowerOffsets,
-            AttachedClusterPollKind::Quorum(_) => AttachedClusterDataKind::Quorum,
-            AttachedClusterPollKind::Groups(_)
-            | AttachedClusterPollKind::ClassicGroups(_)
-            | AttachedClusterPollKind::CommittedOffsets(_) => AttachedClusterDataKind::Groups,
-            AttachedClusterPollKind::TopicConfigs | AttachedClusterPollKind::BrokerConfigs => {
-                AttachedClusterDataKind::Settings
+            PollKind::HighWatermarks(_) | PollKind::StartOffsets(_) => {
+                AttachedClusterDataKind::Offsets
             }
-            AttachedClusterPollKind::LogDirs(_) => AttachedClusterDataKind::Sizes,
-            AttachedClusterPollKind::Transactions(_)
-            | AttachedClusterPollKind::TransactionDetails(_) => {
+            PollKind::EndOffsets(_) => AttachedClusterDataKind::FollowerOffsets,
+            PollKind::Quorum(_) => AttachedClusterDataKind::Quorum,
+            PollKind::Groups(_) | PollKind::ClassicGroups(_) | PollKind::CommittedOffsets(_) => {
+                AttachedClusterDataKind::Groups
+            }
+            PollKind::TopicConfigs | PollKind::BrokerConfigs => AttachedClusterDataKind::Settings,
+            PollKind::LogDirs(_) => AttachedClusterDataKind::Sizes,
+            PollKind::Transactions(_) | PollKind::TransactionDetails(_) => {
                 AttachedClusterDataKind::Transactions
             }
-            AttachedClusterPollKind::Producers => AttachedClusterDataKind::Producers,
-            AttachedClusterPollKind::Reassignments => AttachedClusterDataKind::Reassignments,
-            AttachedClusterPollKind::Metadata
-            | AttachedClusterPollKind::MetadataInView
-            | AttachedClusterPollKind::Probe(_)
-            | AttachedClusterPollKind::ConsumerGroups(_)
-            | AttachedClusterPollKind::ShareGroups(_)
-            | AttachedClusterPollKind::StreamsGroups(_)
-            | AttachedClusterPollKind::ShareStartOffsets(_)
-            | AttachedClusterPollKind::EligibleLeaders
-            | AttachedClusterPollKind::BrokerMetadata(_)
-            | AttachedClusterPollKind::FencedBrokers
-            | AttachedClusterPollKind::BootstrapServer(_)
-            | AttachedClusterPollKind::Quotas => return None,
+            PollKind::Producers => AttachedClusterDataKind::Producers,
+            PollKind::Reassignments => AttachedClusterDataKind::Reassignments,
+            PollKind::Metadata
+            | PollKind::MetadataInView
+            | PollKind::Probe(_)
+            | PollKind::ConsumerGroups(_)
+            | PollKind::ShareGroups(_)
+            | PollKind::StreamsGroups(_)
+            | PollKind::ShareStartOffsets(_)
+            | PollKind::EligibleLeaders
+            | PollKind::BrokerMetadata(_)
+            | PollKind::FencedBrokers
+            | PollKind::BootstrapServer(_)
+            | PollKind::Quotas => return None,
         })
     }
 
     /// Whether a broker that uses ZooKeeper reads the response from there.
     pub(super) fn needs_zookeeper(self) -> bool {
-        matches!(self, AttachedClusterPollKind::TopicConfigs | AttachedClusterPollKind::Quotas)
+        matches!(self, PollKind::TopicConfigs | PollKind::Quotas)
     }
 
     /// Whether every command that reads the view waits for the response to this poll.
     pub(super) fn is_awaited_by_all_reads(self) -> bool {
         let is_infrequent = matches!(
             self,
-            AttachedClusterPollKind::StartOffsets(_)
-                | AttachedClusterPollKind::LogDirs(_)
-                | AttachedClusterPollKind::BrokerConfigs
-                | AttachedClusterPollKind::Quotas
+            PollKind::StartOffsets(_)
+                | PollKind::LogDirs(_)
+                | PollKind::BrokerConfigs
+                | PollKind::Quotas
         );
         !is_infrequent
             && !matches!(
                 self,
-                AttachedClusterPollKind::Probe(_)
-                    | AttachedClusterPollKind::BrokerMetadata(_)
-                    | AttachedClusterPollKind::FencedBrokers
-                    | AttachedClusterPollKind::BootstrapServer(_)
-                    | AttachedClusterPollKind::EligibleLeaders
-                    | AttachedClusterPollKind::Reassignments
+                PollKind::Probe(_)
+                    | PollKind::BrokerMetadata(_)
+                    | PollKind::FencedBrokers
+                    | PollKind::BootstrapServer(_)
+                    | PollKind::EligibleLeaders
+                    | PollKind::Reassignments
             )
     }
 
@@ -151,8 +149,9 @@ impl AttachedClusterPollKind {
             ClusterPredicate::ClusterMetric { count, .. } => Some(*count),
             _ => None,
         };
+
         match self {
-            AttachedClusterPollKind::Metadata | AttachedClusterPollKind::MetadataInView => {
+            PollKind::Metadata | PollKind::MetadataInView => {
                 predicate.partition().is_some()
                     || matches!(predicate, ClusterPredicate::Controller { .. })
                     || matches!(
@@ -164,41 +163,41 @@ impl AttachedClusterPollKind {
                         )
                     )
             }
-            AttachedClusterPollKind::Probe(_) => count == Some(ClusterMetric::Alive),
-            AttachedClusterPollKind::Reassignments => count == Some(ClusterMetric::UnderReplicated),
-            AttachedClusterPollKind::Quorum(_) => {
+            PollKind::Probe(_) => count == Some(ClusterMetric::Alive),
+            PollKind::Reassignments => count == Some(ClusterMetric::UnderReplicated),
+            PollKind::Quorum(_) => {
                 matches!(predicate, ClusterPredicate::Controller { .. })
                     || count == Some(ClusterMetric::QuorumEpoch)
             }
-            AttachedClusterPollKind::HighWatermarks(_) => {
+
+            PollKind::HighWatermarks(_) => {
                 metric.is_some_and(|metric| metric != PartitionMetric::LeaderEpoch)
                     || matches!(
                         predicate,
                         ClusterPredicate::GroupMetric { metric: GroupMetric::Lag, .. }
                     )
             }
-            AttachedClusterPollKind::EndOffsets(_) => metric == Some(PartitionMetric::LogEndOffset),
-            AttachedClusterPollKind::StartOffsets(_) => {
-                metric == Some(PartitionMetric::LogStartOffset)
-            }
-            AttachedClusterPollKind::Groups(_)
-            | AttachedClusterPollKind::ClassicGroups(_)
-            | AttachedClusterPollKind::ConsumerGroups(_)
-            | AttachedClusterPollKind::ShareGroups(_)
-            | AttachedClusterPollKind::StreamsGroups(_)
-            | AttachedClusterPollKind::ShareStartOffsets(_)
-            | AttachedClusterPollKind::CommittedOffsets(_) => predicate.group().is_some(),
-            AttachedClusterPollKind::TopicConfigs
-            | AttachedClusterPollKind::BrokerConfigs
-            | AttachedClusterPollKind::LogDirs(_)
-            | AttachedClusterPollKind::Quotas
-            | AttachedClusterPollKind::Transactions(_)
-            | AttachedClusterPollKind::TransactionDetails(_)
-            | AttachedClusterPollKind::Producers
-            | AttachedClusterPollKind::BrokerMetadata(_)
-            | AttachedClusterPollKind::FencedBrokers
-            | AttachedClusterPollKind::BootstrapServer(_)
-            | AttachedClusterPollKind::EligibleLeaders => false,
+            PollKind::EndOffsets(_) => metric == Some(PartitionMetric::LogEndOffset),
+            PollKind::StartOffsets(_) => metric == Some(PartitionMetric::LogStartOffset),
+
+            PollKind::Groups(_)
+            | PollKind::ClassicGroups(_)
+            | PollKind::ConsumerGroups(_)
+            | PollKind::ShareGroups(_)
+            | PollKind::StreamsGroups(_)
+            | PollKind::ShareStartOffsets(_)
+            | PollKind::CommittedOffsets(_) => predicate.group().is_some(),
+            PollKind::TopicConfigs
+            | PollKind::BrokerConfigs
+            | PollKind::LogDirs(_)
+            | PollKind::Quotas
+            | PollKind::Transactions(_)
+            | PollKind::TransactionDetails(_)
+            | PollKind::Producers
+            | PollKind::BrokerMetadata(_)
+            | PollKind::FencedBrokers
+            | PollKind::BootstrapServer(_)
+            | PollKind::EligibleLeaders => false,
         }
     }
 }

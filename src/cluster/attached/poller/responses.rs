@@ -2,7 +2,7 @@
 
 use super::super::remote_state::{PolledBroker, denies_controller};
 use super::super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST};
-use super::poll_kind::AttachedClusterPollKind;
+use super::poll_kind::PollKind;
 use super::{ClusterPoller, GROUPS_TOPIC, InFlightClusterPoll};
 use kafka_protocol::messages::describe_topic_partitions_request::Cursor;
 use kafka_protocol::messages::{DescribeQuorumResponse, MetadataResponse};
@@ -15,6 +15,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl ClusterPoller {
+    /// Notes whether a broker reaches the controller, and stores the quorum. After an outage of the
+    /// quorum, that waits for new metadata.
     fn on_describe_quorum(
         &mut self,
         now_ms: u64,
@@ -23,7 +25,8 @@ impl ClusterPoller {
         response: &DescribeQuorumResponse,
     ) {
         if !self.remote.is_from_active_controller(response) {
-            return self.on_controller_failure(pending.at_ms, broker, denies_controller(response));
+            self.on_controller_failure(pending.at_ms, broker, denies_controller(response));
+            return;
         }
 
         self.sources.on_controller_response(now_ms, broker);
@@ -32,11 +35,11 @@ impl ClusterPoller {
             self.remote.controller_seen_ms = Some(now_ms);
         }
 
-        self.deferred_quorum =
-            self.remote.lacks_controller().then(|| (pending.at_ms, response.clone()));
-        if self.deferred_quorum.is_some() {
-            self.last_sent_ms.remove(&AttachedClusterPollKind::Metadata);
+        if self.remote.lacks_controller() {
+            self.deferred_quorum = Some((pending.at_ms, response.clone()));
+            self.last_sent_ms.remove(&PollKind::Metadata);
         } else {
+            self.deferred_quorum = None;
             self.remote.on_describe_quorum(pending.at_ms, now_ms, wall_ms(), response);
         }
     }
@@ -50,11 +53,12 @@ impl ClusterPoller {
         response: &MetadataResponse,
     ) {
         let from = match (pending.kind, pending.to) {
-            (AttachedClusterPollKind::BootstrapServer(_), _) | (_, DestinationBroker::Any) => None,
+            (PollKind::BootstrapServer(_), _) | (_, DestinationBroker::Any) => None,
             (_, DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)) => {
                 Some(broker)
             }
         };
+
         let mut is_ahead = false;
         if let Some(broker) = from {
             let comparison = self.remote.compare_metadata(broker, response);
@@ -90,6 +94,8 @@ impl ClusterPoller {
         self.announce_addresses();
     }
 
+    /// Makes a response the known metadata, and polls again what its changes outdate. `is_full`: it
+    /// has all topics. `is_correction`: it may differ only because it is from another broker.
     fn adopt_metadata(
         &mut self,
         now_ms: u64,
@@ -105,18 +111,18 @@ impl ClusterPoller {
         self.remote.on_metadata(now_ms, from, response, is_full);
         if is_full {
             self.forget_brokers_without_registry(now_ms);
-            self.last_sent_ms.insert(AttachedClusterPollKind::Metadata, now_ms);
-        }
-        if let Some((sent_ms, quorum)) = self.deferred_quorum.take_if(|_| is_full) {
-            self.remote.on_describe_quorum(sent_ms, now_ms, wall_ms(), &quorum);
+            self.last_sent_ms.insert(PollKind::Metadata, now_ms);
+            if let Some((sent_ms, quorum)) = self.deferred_quorum.take() {
+                self.remote.on_describe_quorum(sent_ms, now_ms, wall_ms(), &quorum);
+            }
         }
         if Arc::ptr_eq(&before, &self.remote.image) {
             return;
         }
 
         // The metadata shows neither whether a replica is being added, nor whether it is eligible.
-        self.last_sent_ms.remove(&AttachedClusterPollKind::Reassignments);
-        self.last_sent_ms.remove(&AttachedClusterPollKind::EligibleLeaders);
+        self.last_sent_ms.remove(&PollKind::Reassignments);
+        self.last_sent_ms.remove(&PollKind::EligibleLeaders);
         self.remote.is_metadata_corrected |= is_correction;
         self.poll_new_leaders_now(&before);
     }
@@ -124,22 +130,22 @@ impl ClusterPoller {
     /// Makes the requests for offsets and groups due at the brokers that lead a partition in a new
     /// epoch.
     fn poll_new_leaders_now(&mut self, before: &MetadataImage) {
-        use AttachedClusterPollKind::{EndOffsets, Groups, HighWatermarks};
+        use PollKind::{EndOffsets, Groups, HighWatermarks};
 
         let image = &self.remote.image;
         for id in MetadataImage::diff(before, image).partitions {
             let (Some(old), Some(new)) = (before.partition(id), image.partition(id)) else {
                 continue;
             };
-            let Some(leader) = new.leader.filter(|_| new.leader_epoch != old.leader_epoch) else {
+            let Some(leader) = new.leader else { continue };
+            if new.leader_epoch == old.leader_epoch {
                 continue;
-            };
-            let has_groups = image.topic_ids.get(GROUPS_TOPIC) == Some(&id.topic);
-            for kind in [HighWatermarks(leader), EndOffsets(leader)]
-                .into_iter()
-                .chain(has_groups.then_some(Groups(leader)))
-            {
-                self.last_sent_ms.remove(&kind);
+            }
+
+            self.last_sent_ms.remove(&HighWatermarks(leader));
+            self.last_sent_ms.remove(&EndOffsets(leader));
+            if image.topic_ids.get(GROUPS_TOPIC) == Some(&id.topic) {
+                self.last_sent_ms.remove(&Groups(leader));
             }
         }
     }
@@ -150,7 +156,7 @@ impl ClusterPoller {
         self.addresses = self.remote.nodes.iter().map(address).collect();
     }
 
-    /// Handles a response.
+    /// Passes a response to the handler for its kind of poll.
     pub(super) fn on_response(
         &mut self,
         now_ms: u64,
@@ -158,14 +164,15 @@ impl ClusterPoller {
         response: &Response,
     ) {
         match (pending.kind, response) {
-            (AttachedClusterPollKind::Probe(_), _) => {}
+            (PollKind::Probe(_), _) => {}
             (_, Response::Metadata(response)) => self.on_metadata(now_ms, pending, response),
             (_, Response::DescribeCluster(response)) => {
                 self.remote.on_describe_cluster(response);
                 self.forget_unregistered_brokers(now_ms, response);
                 self.announce_addresses();
             }
-            (AttachedClusterPollKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
+
+            (PollKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
                 self.remote.on_list_offsets(
                     now_ms,
                     broker,
@@ -173,7 +180,7 @@ impl ClusterPoller {
                     response,
                 );
             }
-            (AttachedClusterPollKind::EndOffsets(broker), Response::ListOffsets(response)) => {
+            (PollKind::EndOffsets(broker), Response::ListOffsets(response)) => {
                 self.remote.on_list_offsets(
                     now_ms,
                     broker,
@@ -181,7 +188,7 @@ impl ClusterPoller {
                     response,
                 );
             }
-            (AttachedClusterPollKind::StartOffsets(broker), Response::ListOffsets(response)) => {
+            (PollKind::StartOffsets(broker), Response::ListOffsets(response)) => {
                 self.remote.on_list_offsets(
                     now_ms,
                     broker,
@@ -189,41 +196,33 @@ impl ClusterPoller {
                     response,
                 );
             }
-            (AttachedClusterPollKind::Quotas, Response::DescribeClientQuotas(response)) => {
+
+            (PollKind::Quotas, Response::DescribeClientQuotas(response)) => {
                 self.remote.is_without_quotas =
                     response.error_code == 0 && response.entries.as_ref().is_none_or(Vec::is_empty);
             }
-            (AttachedClusterPollKind::Quorum(broker), Response::DescribeQuorum(response)) => {
+            (PollKind::Quorum(broker), Response::DescribeQuorum(response)) => {
                 self.on_describe_quorum(now_ms, pending, broker, response)
             }
             (
-                AttachedClusterPollKind::TopicConfigs | AttachedClusterPollKind::BrokerConfigs,
+                PollKind::TopicConfigs | PollKind::BrokerConfigs,
                 Response::DescribeConfigs(response),
             ) => {
                 self.remote.on_describe_configs(response);
             }
-            (AttachedClusterPollKind::LogDirs(broker), Response::DescribeLogDirs(response)) => {
+            (PollKind::LogDirs(broker), Response::DescribeLogDirs(response)) => {
                 self.remote.on_log_dirs(broker, response, pending.is_full);
             }
-            (
-                AttachedClusterPollKind::Transactions(broker),
-                Response::ListTransactions(response),
-            ) => {
+            (PollKind::Transactions(broker), Response::ListTransactions(response)) => {
                 self.remote.on_list_transactions(broker, response);
             }
-            (
-                AttachedClusterPollKind::TransactionDetails(broker),
-                Response::DescribeTransactions(response),
-            ) => {
+            (PollKind::TransactionDetails(broker), Response::DescribeTransactions(response)) => {
                 self.remote.on_describe_transactions(broker, response);
             }
-            (AttachedClusterPollKind::Producers, Response::DescribeProducers(response)) => {
+            (PollKind::Producers, Response::DescribeProducers(response)) => {
                 self.remote.on_describe_producers(response)
             }
-            (
-                AttachedClusterPollKind::EligibleLeaders,
-                Response::DescribeTopicPartitions(response),
-            ) => {
+            (PollKind::EligibleLeaders, Response::DescribeTopicPartitions(response)) => {
                 self.remote.on_describe_topic_partitions(now_ms, response);
                 self.eligible_leaders_cursor = response.next_cursor.as_ref().map(|next| {
                     Cursor::default()
@@ -231,59 +230,49 @@ impl ClusterPoller {
                         .with_partition_index(next.partition_index)
                 });
             }
-            (
-                AttachedClusterPollKind::Reassignments,
-                Response::ListPartitionReassignments(response),
-            ) => self.remote.on_reassignments(response),
-            // A fenced broker does not know that other brokers coordinate its groups now.
-            _ if matches!(pending.to, DestinationBroker::Broker(broker) if !self.remote.is_listed(broker)) =>
-                {}
+            (PollKind::Reassignments, Response::ListPartitionReassignments(response)) => {
+                self.remote.on_reassignments(response)
+            }
+
             _ => self.on_group_response(now_ms, pending, response),
         }
     }
 
+    /// Stores what a coordinator has returned about its groups.
     fn on_group_response(
         &mut self,
         now_ms: u64,
         pending: &InFlightClusterPoll,
         response: &Response,
     ) {
+        // A fenced broker does not know that other brokers coordinate its groups now.
+        if let DestinationBroker::Broker(broker) = pending.to
+            && !self.remote.is_listed(broker)
+        {
+            return;
+        }
+
         match (pending.kind, response) {
-            (AttachedClusterPollKind::Groups(broker), Response::ListGroups(response)) => {
+            (PollKind::Groups(broker), Response::ListGroups(response)) => {
                 self.remote.on_list_groups(broker, response)
             }
-            (
-                AttachedClusterPollKind::ClassicGroups(broker),
-                Response::DescribeGroups(response),
-            ) => {
+            (PollKind::ClassicGroups(broker), Response::DescribeGroups(response)) => {
                 self.remote.on_describe_groups(now_ms, broker, response);
             }
-            (
-                AttachedClusterPollKind::ConsumerGroups(broker),
-                Response::ConsumerGroupDescribe(response),
-            ) => {
+            (PollKind::ConsumerGroups(broker), Response::ConsumerGroupDescribe(response)) => {
                 self.remote.on_describe_consumer_groups(now_ms, broker, response);
             }
-            (
-                AttachedClusterPollKind::CommittedOffsets(broker),
-                Response::OffsetFetch(response),
-            ) => {
+            (PollKind::CommittedOffsets(broker), Response::OffsetFetch(response)) => {
                 self.remote.on_offset_fetch(now_ms, broker, &pending.groups, response);
             }
-            (
-                AttachedClusterPollKind::ShareGroups(broker),
-                Response::ShareGroupDescribe(response),
-            ) => {
+            (PollKind::ShareGroups(broker), Response::ShareGroupDescribe(response)) => {
                 self.remote.on_describe_share_groups(now_ms, broker, response);
             }
-            (
-                AttachedClusterPollKind::StreamsGroups(broker),
-                Response::StreamsGroupDescribe(response),
-            ) => {
+            (PollKind::StreamsGroups(broker), Response::StreamsGroupDescribe(response)) => {
                 self.remote.on_describe_streams_groups(now_ms, broker, response);
             }
             (
-                AttachedClusterPollKind::ShareStartOffsets(broker),
+                PollKind::ShareStartOffsets(broker),
                 Response::DescribeShareGroupOffsets(response),
             ) => {
                 self.remote.on_share_start_offsets(now_ms, broker, response);

@@ -32,11 +32,13 @@ fn intern_name(name: &str) -> Option<&'static str> {
     if let Some(known) = names.get(name) {
         return Some(known);
     }
-    (names.len() < UNKNOWN_NAMES_MAX).then(|| {
-        let name: &'static str = Box::leak(name.to_owned().into_boxed_str());
-        names.insert(name);
-        name
-    })
+    if names.len() >= UNKNOWN_NAMES_MAX {
+        return None;
+    }
+
+    let name: &'static str = Box::leak(name.to_owned().into_boxed_str());
+    names.insert(name);
+    Some(name)
 }
 
 /// What a setting means in Kafka: the text after the semicolon is about our own brokers.
@@ -47,7 +49,9 @@ fn strip_kafkarium_note(doc: &'static str) -> &'static str {
 fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicConfigRow> {
     let def = config_table::find_config_def(ConfigScope::Topic, entry.name.as_str());
     // Secrets are not shown, even if the cluster returns them.
-    let value = entry.value.as_ref().filter(|_| !entry.is_sensitive).map(ToString::to_string);
+    let value =
+        if entry.is_sensitive { None } else { entry.value.as_ref().map(ToString::to_string) };
+
     Some(TopicConfigRow {
         name: def.map(|def| def.name).or_else(|| intern_name(entry.name.as_str()))?,
         value,
@@ -69,34 +73,31 @@ impl PolledClusterState {
     pub(crate) fn on_describe_configs(&mut self, response: &DescribeConfigsResponse) {
         for result in &response.results {
             let is_topic = result.resource_type == TOPIC_RESOURCE;
-            let remedy = match is_topic {
-                true => "DescribeConfigs on the topics shows them",
-                false => "DescribeConfigs on the cluster shows those of brokers",
-            };
+            let name = result.resource_name.as_str();
+
             // A topic that was deleted after the request is no error.
-            let is_deleted =
-                is_topic && !self.image.topic_ids.contains_key(result.resource_name.as_str());
-            let right = || {
-                let name = result.resource_name.to_string();
-                RequiredAcl::new(
-                    "DescribeConfigs",
-                    if is_topic {
-                        RequiredAclResource::Topic(name)
-                    } else {
-                        RequiredAclResource::Cluster
-                    },
-                )
-            };
-            if is_deleted
-                || !self.check_success_with_acl(
-                    AttachedClusterDataKind::Settings,
-                    result.error_code,
-                    right,
-                    remedy,
-                )
-            {
+            if is_topic && !self.image.topic_ids.contains_key(name) {
                 continue;
             }
+
+            let remedy = if is_topic {
+                "DescribeConfigs on the topics shows them"
+            } else {
+                "DescribeConfigs on the cluster shows those of brokers"
+            };
+            let right = || {
+                let resource = if is_topic {
+                    RequiredAclResource::Topic(name.to_owned())
+                } else {
+                    RequiredAclResource::Cluster
+                };
+                RequiredAcl::new("DescribeConfigs", resource)
+            };
+            let part = AttachedClusterDataKind::Settings;
+            if !self.check_success_with_acl(part, result.error_code, right, remedy) {
+                continue;
+            }
+
             if is_topic {
                 self.update_topic_configs(result)
             } else {
@@ -105,26 +106,16 @@ impl PolledClusterState {
         }
     }
 
+    /// Stores the settings of a topic, and puts its overrides into the metadata image.
     fn update_topic_configs(&mut self, result: &DescribeConfigsResult) {
         let name = result.resource_name.to_string();
         let mut settings: Vec<TopicConfigRow> =
             result.configs.iter().filter_map(to_topic_setting).collect();
         settings.sort_by_key(|setting| (setting.set_by, setting.name));
-        let before = self.settings.insert(name.clone(), settings.as_slice().into());
-        for setting in before.iter().flat_map(|_| &settings) {
-            let old =
-                before.iter().flat_map(|before| before.iter()).find(|old| old.name == setting.name);
-            if let Some(old) = old.filter(|old| old.value != setting.value) {
-                let format_value =
-                    |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
-                self.config_changes.push(format!(
-                    "{name}: {} {} → {}",
-                    setting.name,
-                    format_value(&old.value),
-                    format_value(&setting.value)
-                ));
-            }
+        if let Some(before) = self.settings.insert(name.clone(), settings.as_slice().into()) {
+            self.note_config_changes(&name, &before, &settings);
         }
+
         // A topic's settings include its inherited `min.insync.replicas`, even if those of brokers
         // are refused.
         let is_inherited = |setting: &TopicConfigRow| {
@@ -137,6 +128,24 @@ impl PolledClusterState {
             .map(|setting| (setting.name.to_owned(), setting.value.unwrap_or_default()))
             .collect();
         self.set_configs(ConfigResource::Topic(name), own);
+    }
+
+    /// Describes each setting of a topic that has a new value, for the timeline.
+    fn note_config_changes(
+        &mut self,
+        topic: &str,
+        before: &[TopicConfigRow],
+        after: &[TopicConfigRow],
+    ) {
+        for new in after {
+            if let Some(old) = before.iter().find(|old| old.name == new.name)
+                && old.value != new.value
+            {
+                let from = old.value.as_deref().unwrap_or("none");
+                let to = new.value.as_deref().unwrap_or("none");
+                self.config_changes.push(format!("{topic}: {} {from} → {to}", new.name));
+            }
+        }
     }
 
     /// The defaults of all topics, from the settings of one broker.
@@ -161,6 +170,7 @@ impl PolledClusterState {
         if known.map_or(values.is_empty(), |known| *known == values) {
             return;
         }
+
         self.update_image(|image| {
             if values.is_empty() {
                 image.configs.remove(&resource);

@@ -6,6 +6,9 @@
 //! a reader of this program is one.
 
 use super::{PolledClusterState, cluster_describe_acl};
+use kafka_protocol::messages::offset_fetch_response::{
+    OffsetFetchResponseTopic, OffsetFetchResponseTopics,
+};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeResponse, DescribeGroupsResponse, ListGroupsResponse, OffsetFetchResponse,
     consumer_group_describe_response as newer, describe_groups_response as classic,
@@ -37,6 +40,11 @@ const PERMISSION_HINT: &str = "Describe on the groups shows them";
 const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 /// The state of a group that does not exist, as older brokers say.
 const DEAD: &str = "Dead";
+/// The type of a member of a consumer group that uses the classic protocol.
+const CLASSIC_MEMBER_TYPE: i8 = 0;
+
+/// The name of a topic, and a group's offset for each of its partitions that has one.
+type TopicOffsets = (Arc<str>, BTreeMap<i32, CommittedOffset>);
 
 /// Which request describes a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -104,6 +112,26 @@ pub(super) fn new_committed_offset(offset: i64, leader_epoch: i32) -> CommittedO
     }
 }
 
+/// The offsets of a topic in a response to OffsetFetch for several groups.
+fn batched_topic_offsets(topic: &OffsetFetchResponseTopics) -> TopicOffsets {
+    let committed = topic.partitions.iter().filter(|one| one.committed_offset >= 0);
+    let offsets = committed.map(|one| {
+        let offset = new_committed_offset(one.committed_offset, one.committed_leader_epoch);
+        (one.partition_index, offset)
+    });
+    (Arc::from(topic.name.0.as_str()), offsets.collect())
+}
+
+/// The same in a response for a single group, which has types of its own.
+fn single_topic_offsets(topic: &OffsetFetchResponseTopic) -> TopicOffsets {
+    let committed = topic.partitions.iter().filter(|one| one.committed_offset >= 0);
+    let offsets = committed.map(|one| {
+        let offset = new_committed_offset(one.committed_offset, one.committed_leader_epoch);
+        (one.partition_index, offset)
+    });
+    (Arc::from(topic.name.0.as_str()), offsets.collect())
+}
+
 fn empty_group_snapshot(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
     GroupSnapshot {
         group: Arc::clone(name),
@@ -121,17 +149,20 @@ fn empty_group_snapshot(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
     }
 }
 
+/// A member of a classic group. Only in a group of consumers can its subscription and assignment be
+/// decoded.
 fn classic_member_snapshot(
     reported: &classic::DescribedGroupMember,
     is_consumers: bool,
 ) -> GroupMemberSnapshot {
-    let subscribes = decode_subscription(reported.member_metadata.clone()).filter(|_| is_consumers);
-    let mut subscribes: Vec<Arc<str>> = subscribes
-        .into_iter()
-        .flat_map(|reported| reported.topics)
-        .map(|topic| Arc::from(topic.as_str()))
-        .collect();
-    subscribes.sort();
+    let mut subscribes: Vec<Arc<str>> = Vec::new();
+    if is_consumers
+        && let Some(subscription) = decode_subscription(reported.member_metadata.clone())
+    {
+        subscribes.extend(subscription.topics.iter().map(|topic| Arc::from(topic.as_str())));
+        subscribes.sort();
+    }
+
     GroupMemberSnapshot {
         member: Arc::from(reported.member_id.as_str()),
         instance: reported.group_instance_id.as_ref().map(|id| Arc::from(id.as_str())),
@@ -151,6 +182,8 @@ fn classic_member_snapshot(
     }
 }
 
+/// A member of a group of the newer protocol. Its state follows from the difference between its
+/// assignment and its target.
 fn consumer_member_snapshot(reported: &newer::Member) -> GroupMemberSnapshot {
     let partitions_of = |assignment: &newer::Assignment| -> Vec<(String, i32)> {
         let of = |topic: &newer::TopicPartitions| {
@@ -161,16 +194,17 @@ fn consumer_member_snapshot(reported: &newer::Member) -> GroupMemberSnapshot {
     };
     let owns = partitions_of(&reported.assignment);
     let target = partitions_of(&reported.target_assignment);
+
     let pending_revocation: Vec<(String, i32)> =
         owns.iter().filter(|partition| !target.contains(partition)).cloned().collect();
-    let state = match (
-        pending_revocation.is_empty(),
-        target.iter().all(|partition| owns.contains(partition)),
-    ) {
-        (false, _) => MemberReconciliationState::UnrevokedPartitions,
-        (true, false) => MemberReconciliationState::UnreleasedPartitions,
-        (true, true) => MemberReconciliationState::Stable,
+    let state = if !pending_revocation.is_empty() {
+        MemberReconciliationState::UnrevokedPartitions
+    } else if target.iter().all(|partition| owns.contains(partition)) {
+        MemberReconciliationState::Stable
+    } else {
+        MemberReconciliationState::UnreleasedPartitions
     };
+
     let topics = reported.subscribed_topic_names.iter().map(|topic| Arc::from(topic.0.as_str()));
     let regex = reported.subscribed_topic_regex.as_ref().map(|regex| Arc::from(regex.as_str()));
     GroupMemberSnapshot {
@@ -184,13 +218,12 @@ fn consumer_member_snapshot(reported: &newer::Member) -> GroupMemberSnapshot {
         rebalance_timeout_ms: 0,
         owns,
         tasks: Vec::new(),
-        // The member type of the newer protocol's own description: 0 speaks the classic one.
         progress: Some(MemberReconciliation {
             epoch: reported.member_epoch,
             state,
             pending_revocation,
             target,
-            is_classic: reported.member_type == 0,
+            is_classic: reported.member_type == CLASSIC_MEMBER_TYPE,
         }),
     }
 }
@@ -209,6 +242,7 @@ fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<Stri
         after.members.iter().filter(|member| !has(before, member)).map(member_name).collect();
     let left: Vec<&str> =
         before.members.iter().filter(|member| !has(after, member)).map(member_name).collect();
+
     let names = |names: &[&str], verb: &str| match names {
         [] => None,
         [name] => Some(format!("{name} {verb}")),
@@ -219,6 +253,7 @@ fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<Stri
     if !moved.is_empty() {
         return Some(moved.join(", "));
     }
+
     let reads = |member: &GroupMemberSnapshot| (Arc::clone(&member.member), member.owns.clone());
     let is_same = before.members.iter().map(reads).eq(after.members.iter().map(reads));
     (!is_same).then(|| "the group has rebalanced".to_owned())
@@ -262,6 +297,7 @@ impl PolledClusterState {
                 STREAMS_GROUP_TYPE => DescribedGroupType::Streams,
                 _ => DescribedGroupType::Classic,
             };
+
             // The previous coordinator may have described it already.
             let known = self.groups.values_mut().find_map(|groups| groups.remove(&name));
             let mut group = known.unwrap_or_else(|| AttachedClusterGroup {
@@ -284,6 +320,7 @@ impl PolledClusterState {
                     consumer.state = parse_consumer_state(&listed.group_state);
                 }
             }
+
             // Without a type, only a description shows the kind.
             if !listed.group_type.is_empty() {
                 group.kind = kind;
@@ -309,9 +346,8 @@ impl PolledClusterState {
                 == ErrorCode::GroupIdNotFound
                 || (reported.error_code == 0 && reported.group_state.as_str() == DEAD);
             if is_missing {
-                if let Some(group) =
-                    self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name))
-                {
+                // A listed group that this request does not find may use the newer protocol.
+                if let Some(group) = self.group_mut(broker, name) {
                     group.kind = DescribedGroupType::Consumer;
                 }
                 continue;
@@ -319,6 +355,7 @@ impl PolledClusterState {
             if !self.check_group_success(name, reported.error_code) {
                 continue;
             }
+
             let is_consumers = reported.protocol_type.as_str() == CONSUMER_PROTOCOL_TYPE;
             let members = reported
                 .members
@@ -355,6 +392,7 @@ impl PolledClusterState {
             {
                 continue;
             }
+
             let members = reported.members.iter().map(consumer_member_snapshot).collect();
             self.update_group(now_ms, broker, reported.group_id.0.as_str(), |known| {
                 GroupSnapshot {
@@ -388,6 +426,8 @@ impl PolledClusterState {
         }
     }
 
+    /// Replaces the snapshot of a listed group by what `describe` makes of it, and notes a
+    /// rebalance if its members or their partitions have changed.
     pub(super) fn update_group(
         &mut self,
         now_ms: u64,
@@ -395,10 +435,8 @@ impl PolledClusterState {
         name: &str,
         describe: impl FnOnce(GroupSnapshot) -> GroupSnapshot,
     ) {
-        let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name))
-        else {
-            return;
-        };
+        let Some(group) = self.group_mut(broker, name) else { return };
+
         let before = group.snapshot.clone();
         let mut after = describe(before.clone());
         if group.described_ms.is_some()
@@ -413,6 +451,7 @@ impl PolledClusterState {
             after.rebalances.drain(..excess);
             group.before_rebalance_ms = group.described_ms;
         }
+
         group.snapshot = after;
         group.described_ms = Some(now_ms);
         self.updated_brokers.insert(broker);
@@ -427,53 +466,48 @@ impl PolledClusterState {
         requested: &[Arc<str>],
         response: &OffsetFetchResponse,
     ) {
-        let mut all = Vec::new();
         for group in &response.groups {
             // The group is gone, or another request returns the offsets of its kind.
             let is_missing = ErrorCode::from_code(group.error_code) == ErrorCode::GroupIdNotFound;
             if is_missing || !self.check_group_success(group.group_id.as_str(), group.error_code) {
                 continue;
             }
-            let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopics| {
-                let reported = topic.partitions.iter().filter(|reported| reported.committed_offset >= 0);
-                let reported = reported.map(|reported| {
-                    (
-                        reported.partition_index,
-                        new_committed_offset(reported.committed_offset, reported.committed_leader_epoch),
-                    )
-                });
-                (Arc::from(topic.name.0.as_str()), reported.collect::<BTreeMap<_, _>>())
-            };
-            all.push((
-                Arc::from(group.group_id.0.as_str()),
-                group.topics.iter().map(topic).collect::<BTreeMap<_, _>>(),
-            ));
+            let offsets = group.topics.iter().map(batched_topic_offsets).collect();
+            self.set_committed_offsets(now_ms, broker, group.group_id.as_str(), offsets);
         }
-        if let ([name], true) = (requested, response.groups.is_empty())
+
+        if response.groups.is_empty()
+            && let [name] = requested
             && self.check_group_success(name, response.error_code)
         {
-            let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopic| {
-                let reported = topic.partitions.iter().filter(|reported| reported.committed_offset >= 0);
-                let reported = reported.map(|reported| {
-                    (
-                        reported.partition_index,
-                        new_committed_offset(reported.committed_offset, reported.committed_leader_epoch),
-                    )
-                });
-                (Arc::from(topic.name.0.as_str()), reported.collect::<BTreeMap<_, _>>())
-            };
-            all.push((Arc::clone(name), response.topics.iter().map(topic).collect()));
+            let offsets = response.topics.iter().map(single_topic_offsets).collect();
+            self.set_committed_offsets(now_ms, broker, name, offsets);
         }
-        for (name, mut offsets) in all {
-            offsets.retain(|_, partitions| !partitions.is_empty());
-            if let Some(group) =
-                self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(&name))
-            {
-                group.snapshot.offsets = offsets;
-                group.offsets_ms = Some(now_ms);
-                self.updated_brokers.insert(broker);
-            }
-        }
+    }
+
+    /// Replaces the offsets of a group that the broker has listed. Topics without any are left out.
+    fn set_committed_offsets(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        name: &str,
+        mut offsets: BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>,
+    ) {
+        let Some(group) = self.group_mut(broker, name) else { return };
+
+        offsets.retain(|_, partitions| !partitions.is_empty());
+        group.snapshot.offsets = offsets;
+        group.offsets_ms = Some(now_ms);
+        self.updated_brokers.insert(broker);
+    }
+
+    /// A group that this broker has listed.
+    pub(crate) fn group_mut(
+        &mut self,
+        broker: BrokerId,
+        name: &str,
+    ) -> Option<&mut AttachedClusterGroup> {
+        self.groups.get_mut(&broker)?.get_mut(name)
     }
 
     /// The coordinator of a group, once it is known.

@@ -60,12 +60,15 @@ fn to_partition_state(
 ) -> PartitionState {
     let leader = to_broker_id(reported.leader_id);
     let epoch = match known {
+        // If the response has no epochs, each new leader counts as one.
         Some(known) if reported.leader_epoch < 0 => {
             known.leader_epoch + i32::from(known.leader != leader)
         }
         _ => reported.leader_epoch.max(0),
     };
-    if let Some(known) = known.filter(|known| epoch < known.leader_epoch) {
+    if let Some(known) = known
+        && epoch < known.leader_epoch
+    {
         return known.clone();
     }
 
@@ -119,12 +122,12 @@ impl PolledClusterState {
     /// The known topic of a response. Clusters before 2.8 have no topic ids, so there the name
     /// decides.
     fn known_topic(&self, reported: &MetadataResponseTopic) -> Option<&TopicImage> {
-        match reported.topic_id.is_nil() {
-            true => {
-                self.image.topic_by_name(reported.name.as_ref()?.0.as_str()).map(|topic| &**topic)
-            }
-            false => self.image.topics.get(&TopicId(reported.topic_id)).map(|topic| &**topic),
-        }
+        let topic = if reported.topic_id.is_nil() {
+            self.image.topic_by_name(reported.name.as_ref()?.0.as_str())?
+        } else {
+            self.image.topics.get(&TopicId(reported.topic_id))?
+        };
+        Some(topic)
     }
 
     /// Compares the metadata of a broker with the known one.
@@ -221,7 +224,9 @@ impl PolledClusterState {
             self.mark_data_available(AttachedClusterDataKind::Replicas);
         }
 
-        self.nodes.values_mut().for_each(|node| node.is_listed = false);
+        for node in self.nodes.values_mut() {
+            node.is_listed = false;
+        }
         self.nodes.extend(listed_nodes(response));
         self.expire_elrs(now_ms);
         self.update_topics(from, response, is_full);
@@ -246,11 +251,11 @@ impl PolledClusterState {
     /// decommissioned, and only still registered.
     pub(crate) fn on_describe_cluster(&mut self, response: &DescribeClusterResponse) {
         for broker in &response.brokers {
-            let Some(id) =
-                to_broker_id(broker.broker_id).filter(|id| self.hosts_without_address.contains(id))
-            else {
+            let Some(id) = to_broker_id(broker.broker_id) else { continue };
+            if !self.hosts_without_address.contains(&id) {
                 continue;
-            };
+            }
+
             let node = PolledBroker {
                 host: broker.host.to_string(),
                 port: u16::try_from(broker.port).unwrap_or(0),
@@ -277,6 +282,7 @@ impl PolledClusterState {
         self.update_broker_images();
     }
 
+    /// Applies the topics of a response to the image. `is_full`: a topic that it omits is deleted.
     fn update_topics(
         &mut self,
         from: Option<BrokerId>,
@@ -288,6 +294,7 @@ impl PolledClusterState {
             true => self.image.topic_ids.keys().cloned().collect(),
             false => BTreeSet::new(),
         };
+
         for topic in &response.topics {
             let Some(name) = topic.name.as_ref().map(|name| name.0.to_string()) else { continue };
             match ErrorCode::from_code(topic.error_code) {
@@ -295,7 +302,9 @@ impl PolledClusterState {
                     removed.remove(&name);
                     changed.extend(self.topic_if_changed(from, &name, topic));
                 }
-                ErrorCode::UnknownTopicOrPartition => _ = removed.insert(name),
+                ErrorCode::UnknownTopicOrPartition => {
+                    removed.insert(name);
+                }
                 error => {
                     let right = || RequiredAcl::new("Describe", RequiredAclResource::Topic(name));
                     let hint = "Describe on the topics shows them";
@@ -313,6 +322,7 @@ impl PolledClusterState {
         if changed.is_empty() && removed.is_empty() {
             return;
         }
+
         self.update_image(|image| {
             // Another topic may have the name of a changed one by now.
             let renewed = changed.iter().map(|topic| topic.name.as_str());
@@ -346,14 +356,8 @@ impl PolledClusterState {
         };
         let partition = |reported: &MetadataResponsePartition| {
             let number = reported.partition_index;
-            (
-                number,
-                to_partition_state(
-                    reported,
-                    known.and_then(|known| known.partitions.get(&number)),
-                    is_down,
-                ),
-            )
+            let before = known.and_then(|known| known.partitions.get(&number));
+            (number, to_partition_state(reported, before, is_down))
         };
         let partitions = reported.partitions.iter().map(partition).collect();
 

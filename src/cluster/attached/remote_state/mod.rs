@@ -249,6 +249,7 @@ impl PolledClusterState {
         response: &m::ListOffsetsResponse,
     ) {
         self.updated_brokers.insert(broker);
+
         let mut refused = None;
         let mut follower_responded = false;
         for topic in &response.topics {
@@ -294,12 +295,8 @@ impl PolledClusterState {
                     }
                     error if replica == DEBUGGING_REPLICA_ID && !leads => {
                         refused = Some(error);
-                        if self
-                            .replica_logs
-                            .get(&broker)
-                            .and_then(|logs| logs.get(&id))
-                            .is_some_and(|log| log.log_end.is_some())
-                        {
+                        let log = self.replica_logs.get(&broker).and_then(|logs| logs.get(&id));
+                        if log.is_some_and(|log| log.log_end.is_some()) {
                             self.outdated_log_ends.insert((id, broker));
                         }
                     }
@@ -307,25 +304,21 @@ impl PolledClusterState {
                 }
             }
         }
-        match refused {
-            _ if follower_responded => {
-                self.mark_data_available(AttachedClusterDataKind::FollowerOffsets)
-            }
-            // Its metadata may be a moment older than ours; a service that answers for leaders only
-            // always says so.
-            Some(
+
+        // A follower also refuses while its metadata is older than ours. A service that answers
+        // only for leaders refuses for every follower.
+        let part = AttachedClusterDataKind::FollowerOffsets;
+        if follower_responded {
+            self.mark_data_available(part);
+        } else if let Some(error) = refused
+            && matches!(
+                error,
                 ErrorCode::NotLeaderOrFollower
-                | ErrorCode::UnsupportedVersion
-                | ErrorCode::InvalidRequest,
-            ) => {
-                let reason = refused.map_or("", ErrorCode::name);
-                self.mark_data_unavailable(
-                    AttachedClusterDataKind::FollowerOffsets,
-                    reason,
-                    "This service reports leaders only",
-                );
-            }
-            _ => {}
+                    | ErrorCode::UnsupportedVersion
+                    | ErrorCode::InvalidRequest
+            )
+        {
+            self.mark_data_unavailable(part, error.name(), "This service reports leaders only");
         }
     }
 
@@ -349,7 +342,7 @@ impl PolledClusterState {
         *log =
             PolledReplicaLog { log_end: Some(log_end), leader_epoch, has_polled_end: true, ..*log };
 
-        if let Some(mark) = self.high_watermarks.get_mut(&id).filter(|_| leads) {
+        if leads && let Some(mark) = self.high_watermarks.get_mut(&id) {
             // The wait also ends without a commit, if a new leader lacks the records.
             mark.uncommitted_since_ms = (log_end > mark.high_watermark)
                 .then(|| mark.uncommitted_since_ms.unwrap_or(now_ms));
@@ -357,6 +350,8 @@ impl PolledClusterState {
         }
     }
 
+    /// Stores the high watermark that a leader has returned. The partition is stalled if that has
+    /// not moved since an earlier response showed uncommitted records.
     fn set_high_watermark(
         &mut self,
         now_ms: u64,
@@ -382,8 +377,8 @@ impl PolledClusterState {
         // The leader has at least the records below the high watermark. It may have truncated the
         // log that it had in an earlier epoch.
         let log = self.replica_log_mut(leader, id);
-        let log_end =
-            log.log_end.filter(|_| log.leader_epoch == leader_epoch).max(Some(high_watermark));
+        let known_end = if log.leader_epoch == leader_epoch { log.log_end } else { None };
+        let log_end = known_end.max(Some(high_watermark));
         *log = PolledReplicaLog { log_end, leader_epoch, ..*log };
 
         let new = PolledHighWatermark {
@@ -458,9 +453,10 @@ impl PolledClusterState {
             return;
         }
         self.updated_brokers.insert(broker);
+
         let mut volumes = Vec::new();
         let mut failed = Vec::new();
-        let mut logs = 0_u64;
+        let mut log_bytes = 0_u64;
         for dir in &response.results {
             if ErrorCode::from_code(dir.error_code) == ErrorCode::KafkaStorageError {
                 failed.push(dir.log_dir.to_string());
@@ -485,10 +481,11 @@ impl PolledClusterState {
                     is_full: free == 0,
                 });
             }
+
             for topic in &dir.topics {
                 for log in topic.partitions.iter().filter(|log| !log.is_future_key) {
                     let size = unsigned(log.partition_size).unwrap_or(0);
-                    logs += size;
+                    log_bytes += size;
                     if let Some(id) = self.partition_id(topic.name.0.as_str(), log.partition_index)
                     {
                         self.replica_log_mut(broker, id).size_bytes = Some(size);
@@ -496,6 +493,7 @@ impl PolledClusterState {
                 }
             }
         }
+
         if response.results.is_empty() {
             // Before version 3 this is how a broker reports a denial.
             let code = ErrorCode::ClusterAuthorizationFailed.code();
@@ -518,7 +516,7 @@ impl PolledClusterState {
         if let Some(fullest) = volumes.into_iter().max_by_key(used_permille) {
             self.disks.insert(broker, fullest);
         } else if is_full {
-            self.disks.insert(broker, DiskUsage { bytes: logs, ..DiskUsage::default() });
+            self.disks.insert(broker, DiskUsage { bytes: log_bytes, ..DiskUsage::default() });
         }
     }
 
@@ -537,8 +535,9 @@ impl PolledClusterState {
                     .as_deref()
                     .map(to_broker_ids)
                     .unwrap_or_default();
-                let id = self.partition_id(name.0.as_str(), reported.partition_index);
-                changed.extend(id.map(|id| (id, elr)));
+                if let Some(id) = self.partition_id(name.0.as_str(), reported.partition_index) {
+                    changed.push((id, elr));
+                }
             }
         }
 
@@ -568,22 +567,22 @@ impl PolledClusterState {
             return;
         }
         self.mark_data_available(AttachedClusterDataKind::Reassignments);
+
         let mut moves: BTreeMap<PartitionId, (Vec<BrokerId>, Vec<BrokerId>)> = BTreeMap::new();
         for topic in &response.topics {
             for reported in &topic.partitions {
                 if let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index)
                 {
-                    moves.insert(
-                        id,
-                        (
-                            to_broker_ids(&reported.adding_replicas),
-                            to_broker_ids(&reported.removing_replicas),
-                        ),
-                    );
+                    let adding = to_broker_ids(&reported.adding_replicas);
+                    let removing = to_broker_ids(&reported.removing_replicas);
+                    moves.insert(id, (adding, removing));
                 }
             }
         }
+
         self.reassignment_count = Some(moves.len());
+
+        // A reassignment that the response omits has ended.
         let over = self
             .image
             .partitions()
@@ -591,10 +590,12 @@ impl PolledClusterState {
         let over: Vec<_> = over.map(|(id, ..)| (id, Default::default())).collect();
         let changed = moves.into_iter().chain(over).collect();
         self.update_partitions(changed, |state, (adding, removing)| {
-            (state.adding, state.removing) = (adding, removing)
+            state.adding = adding;
+            state.removing = removing;
         });
     }
 
+    /// Applies a value to each of these partitions. The image stays the same unless one changes.
     fn update_partitions<T>(
         &mut self,
         reported: Vec<(PartitionId, T)>,
@@ -609,15 +610,15 @@ impl PolledClusterState {
                 changed.push((id, state));
             }
         }
+
         if changed.is_empty() {
             return;
         }
         self.update_image(|image| {
             for (id, state) in changed {
-                let topic = image.topics.get_mut(&id.topic).map(Arc::make_mut);
-                topic
-                    .into_iter()
-                    .for_each(|topic| _ = topic.partitions.insert(id.partition, state.clone()));
+                if let Some(topic) = image.topics.get_mut(&id.topic) {
+                    Arc::make_mut(topic).partitions.insert(id.partition, state);
+                }
             }
         });
     }
@@ -636,6 +637,7 @@ impl PolledClusterState {
                     continue;
                 }
                 self.mark_data_available(AttachedClusterDataKind::Producers);
+
                 let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index)
                 else {
                     continue;
@@ -658,6 +660,8 @@ impl PolledClusterState {
         replica_logs.filter_map(|(id, log)| self.replica_snapshot(broker, *id, *log)).collect()
     }
 
+    /// A replica as its broker would report it; `None` while its log end is unknown, or for a
+    /// leader, is from an earlier epoch.
     fn replica_snapshot(
         &self,
         broker: BrokerId,
@@ -672,36 +676,36 @@ impl PolledClusterState {
 
         // A leader has taken over once it returns a high watermark. A broker that is fenced or has
         // old metadata may be a zombie that has not been confirmed yet.
-        let claimed_epoch = self
-            .stale_leaderships
-            .get(&broker)
-            .and_then(|claimed| claimed.get(&id))
-            .filter(|_| !leads);
-        let (role, leader_epoch) = match claimed_epoch {
-            Some(epoch) => (ReplicaRole::Leader, *epoch),
-            None if leads && log.leader_epoch != state.leader_epoch => return None,
-            None if leads => {
-                (ReplicaRole::Leader, mark.map_or(NO_LEADER_EPOCH, |mark| mark.leader_epoch))
+        let claimed_epoch =
+            self.stale_leaderships.get(&broker).and_then(|claimed| claimed.get(&id));
+        let (role, leader_epoch) = if leads {
+            if log.leader_epoch != state.leader_epoch {
+                return None;
             }
-            None if self.outdated_brokers.contains(&broker) => {
-                (ReplicaRole::Idle, log.leader_epoch)
-            }
-            None if self.is_listed(broker) => (ReplicaRole::Follower, log.leader_epoch),
-            None => (ReplicaRole::Idle, state.leader_epoch),
+            (ReplicaRole::Leader, mark.map_or(NO_LEADER_EPOCH, |mark| mark.leader_epoch))
+        } else if let Some(epoch) = claimed_epoch {
+            (ReplicaRole::Leader, *epoch)
+        } else if self.outdated_brokers.contains(&broker) {
+            (ReplicaRole::Idle, log.leader_epoch)
+        } else if self.is_listed(broker) {
+            (ReplicaRole::Follower, log.leader_epoch)
+        } else {
+            (ReplicaRole::Idle, state.leader_epoch)
         };
 
-        let of_leader =
+        let leader_log_start =
             state.leader.and_then(|leader| self.replica_logs.get(&leader)?.get(&id)?.log_start);
         let stalled = mark
             .filter(|mark| leads && mark.leader_epoch == state.leader_epoch && mark.is_stalled)
             .filter(|mark| mark.isr_size == state.isr.len())
             .and_then(|mark| mark.uncommitted_since_ms);
+
         Some(ReplicaStateReport {
             partition: id,
             log: LogId(0),
             role,
             leader_epoch,
-            log_start: log.log_start.or(of_leader).unwrap_or(0),
+            log_start: log.log_start.or(leader_log_start).unwrap_or(0),
             log_end,
             persisted_end: log_end,
             high_watermark,
@@ -733,7 +737,11 @@ impl PolledClusterState {
         let topic_id = *self.image.topic_ids.get(topic)?;
         let mut count = 0;
         for (number, state) in &self.image.topic_by_name(topic)?.partitions {
-            let id = Some(PartitionId::new(topic_id, *number)).filter(|id| is_current(*id))?;
+            let id = PartitionId::new(topic_id, *number);
+            if !is_current(id) {
+                return None;
+            }
+
             let start = self.replica_logs.get(&state.leader?)?.get(&id)?.log_start?;
             count +=
                 u64::try_from(self.high_watermarks.get(&id)?.high_watermark - start).unwrap_or(0);

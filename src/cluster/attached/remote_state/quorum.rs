@@ -95,9 +95,10 @@ impl PolledClusterState {
     /// resigns.
     pub(crate) fn is_from_active_controller(&self, response: &DescribeQuorumResponse) -> bool {
         let partition = response.topics.iter().flat_map(|topic| &topic.partitions).next();
-        let error_code = partition
-            .filter(|_| response.error_code == 0)
-            .map_or(response.error_code, |partition| partition.error_code);
+        let error_code = match partition {
+            Some(partition) if response.error_code == 0 => partition.error_code,
+            _ => response.error_code,
+        };
         let active = self.quorum.as_ref().filter(|quorum| quorum.leader.is_some());
 
         match ErrorCode::from_code(error_code) {
@@ -135,20 +136,19 @@ impl PolledClusterState {
             return;
         }
         self.is_quorum_outdated = false;
+
         let Some(part) = response.topics.iter().flat_map(|topic| &topic.partitions).next() else {
             return;
         };
         let leader = match ErrorCode::from_code(part.error_code) {
             ErrorCode::None => to_broker_id(part.leader_id),
             error => {
-                return self.mark_data_unavailable(
-                    AttachedClusterDataKind::Quorum,
-                    error.name(),
-                    hint,
-                );
+                self.mark_data_unavailable(AttachedClusterDataKind::Quorum, error.name(), hint);
+                return;
             }
         };
         self.mark_data_available(AttachedClusterDataKind::Quorum);
+
         let newest_ms =
             part.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().unwrap_or(-1);
         let member = |replica: &ReplicaState, is_voter: bool| {
@@ -171,6 +171,7 @@ impl PolledClusterState {
             Some((to_broker_id(replica.replica_id)?, member(replica, is_voter)))
         });
 
+        // A majority of the voters has fetched at the median of their times, or later.
         let mut fetch_times =
             Vec::from_iter(part.current_voters.iter().map(|voter| voter.last_fetch_timestamp));
         fetch_times.sort_unstable_by_key(|at_ms| std::cmp::Reverse(*at_ms));
@@ -232,20 +233,26 @@ impl PolledClusterState {
             // With ZooKeeper the metadata names the controller, and there is no quorum of brokers.
             let is_controller = self.controller == Some(broker)
                 && self.unavailable.contains_key(&AttachedClusterDataKind::Quorum);
-            let role = QuorumRole::Leader;
-            return match is_controller && self.is_zookeeper {
-                true => {
-                    QuorumNodeStatus { role, epoch: 0, leader: Some(broker), ..unknown_quorum() }
-                }
-                false => unknown_quorum(),
-            };
+            if is_controller && self.is_zookeeper {
+                return QuorumNodeStatus {
+                    role: QuorumRole::Leader,
+                    epoch: 0,
+                    leader: Some(broker),
+                    ..unknown_quorum()
+                };
+            }
+            return unknown_quorum();
         };
+
         let Some(member) = quorum.members.get(&broker) else { return unknown_quorum() };
-        let role = match member.is_voter {
-            _ if quorum.leader == Some(broker) && !self.is_quorum_outdated => QuorumRole::Leader,
-            true => QuorumRole::Follower,
-            false => QuorumRole::Observer,
+        let role = if quorum.leader == Some(broker) && !self.is_quorum_outdated {
+            QuorumRole::Leader
+        } else if member.is_voter {
+            QuorumRole::Follower
+        } else {
+            QuorumRole::Observer
         };
+
         let followers =
             quorum.members.iter().filter(|(id, _)| role == QuorumRole::Leader && **id != broker);
         let fetched = |(id, member): (&BrokerId, &PolledQuorumMember)| {

@@ -56,6 +56,7 @@ impl PolledClusterState {
             && self.check_group_success(name, code)
     }
 
+    /// Stores the state, the members and the assignor of each share group.
     pub(crate) fn on_describe_share_groups(
         &mut self,
         now_ms: u64,
@@ -63,28 +64,33 @@ impl PolledClusterState {
         response: &ShareGroupDescribeResponse,
     ) {
         for group in &response.groups {
-            if self.is_group_described(&group.group_id, group.error_code) {
-                let members = group.members.iter().map(|member| {
-                    let topics =
-                        member.subscribed_topic_names.iter().map(|topic| Arc::from(topic.as_str()));
-                    member_snapshot(
-                        [&member.member_id, &member.client_id, &member.client_host],
-                        topics.collect(),
-                    )
-                });
-                let state = parse_group_state(&group.group_state);
-                let members = members.collect();
-                let protocol = Some(Arc::from(group.assignor_name.as_str()));
-                self.update_group(now_ms, broker, &group.group_id, |known| GroupSnapshot {
-                    state,
-                    members,
-                    protocol,
-                    ..known
-                });
+            if !self.is_group_described(&group.group_id, group.error_code) {
+                continue;
             }
+
+            let members = group.members.iter().map(|member| {
+                let topics =
+                    member.subscribed_topic_names.iter().map(|topic| Arc::from(topic.as_str()));
+                member_snapshot(
+                    [&member.member_id, &member.client_id, &member.client_host],
+                    topics.collect(),
+                )
+            });
+
+            let state = parse_group_state(&group.group_state);
+            let members = members.collect();
+            let protocol = Some(Arc::from(group.assignor_name.as_str()));
+            self.update_group(now_ms, broker, &group.group_id, |known| GroupSnapshot {
+                state,
+                members,
+                protocol,
+                ..known
+            });
         }
     }
 
+    /// Stores the state and the members of each Streams group. Every member counts as subscribed to
+    /// all source topics of the topology.
     pub(crate) fn on_describe_streams_groups(
         &mut self,
         now_ms: u64,
@@ -92,29 +98,30 @@ impl PolledClusterState {
         response: &StreamsGroupDescribeResponse,
     ) {
         for group in &response.groups {
-            if self.is_group_described(&group.group_id, group.error_code) {
-                let subtopologies = group
-                    .topology
-                    .iter()
-                    .flat_map(|topology| topology.subtopologies.iter().flatten());
-                let topics: Vec<Arc<str>> = subtopologies
-                    .flat_map(|one| &one.source_topics)
-                    .map(|topic| Arc::from(topic.as_str()))
-                    .collect();
-                let members = group.members.iter().map(|member| {
-                    member_snapshot(
-                        [&member.member_id, &member.client_id, &member.client_host],
-                        topics.clone(),
-                    )
-                });
-                let state = parse_group_state(&group.group_state);
-                let members = members.collect();
-                self.update_group(now_ms, broker, &group.group_id, |known| GroupSnapshot {
-                    state,
-                    members,
-                    ..known
-                });
+            if !self.is_group_described(&group.group_id, group.error_code) {
+                continue;
             }
+
+            let subtopologies =
+                group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
+            let topics: Vec<Arc<str>> = subtopologies
+                .flat_map(|one| &one.source_topics)
+                .map(|topic| Arc::from(topic.as_str()))
+                .collect();
+            let members = group.members.iter().map(|member| {
+                member_snapshot(
+                    [&member.member_id, &member.client_id, &member.client_host],
+                    topics.clone(),
+                )
+            });
+
+            let state = parse_group_state(&group.group_state);
+            let members = members.collect();
+            self.update_group(now_ms, broker, &group.group_id, |known| GroupSnapshot {
+                state,
+                members,
+                ..known
+            });
         }
     }
 
@@ -152,11 +159,8 @@ impl PolledClusterState {
                 });
                 (Arc::from(topic.topic_name.as_str()), offsets.collect::<BTreeMap<_, _>>())
             });
-            if let Some(group) = self
-                .groups
-                .get_mut(&broker)
-                .and_then(|groups| groups.get_mut(reported.group_id.as_str()))
-            {
+
+            if let Some(group) = self.group_mut(broker, reported.group_id.as_str()) {
                 group.snapshot.offsets =
                     topics.filter(|(_, offsets)| !offsets.is_empty()).collect();
                 group.offsets_ms = Some(now_ms);

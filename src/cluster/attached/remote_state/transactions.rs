@@ -57,6 +57,8 @@ impl PolledClusterState {
         }
         self.mark_data_available(AttachedClusterDataKind::Transactions);
         self.updated_brokers.insert(broker);
+
+        // The list has only producer ids and states, so the details of a known id are kept.
         let mut known = self.transactions.remove(&broker).unwrap_or_default();
         let mut reported = BTreeMap::new();
         for state in &response.transaction_states {
@@ -79,6 +81,7 @@ impl PolledClusterState {
                     client_version: 0,
                 },
             });
+
             // The start that was described belongs to the previous transaction.
             if status != one.state.status && status == TransactionStatus::Ongoing {
                 one.state.started_at_ms = -1;
@@ -90,6 +93,7 @@ impl PolledClusterState {
         self.transactions.insert(broker, reported);
     }
 
+    /// Adds the details of transactions to the ids that the broker has listed.
     pub(crate) fn on_describe_transactions(
         &mut self,
         broker: BrokerId,
@@ -109,22 +113,21 @@ impl PolledClusterState {
             else {
                 continue;
             };
-            let of_topic =
-                |topic: &kafka_protocol::messages::describe_transactions_response::TopicData| {
-                    let name: Arc<str> = Arc::from(topic.topic.0.as_str());
-                    topic
-                        .partitions
-                        .iter()
-                        .map(move |number| (Arc::clone(&name), *number))
-                        .collect::<Vec<_>>()
-                };
+
             let state = &mut known.state;
             state.status = parse_transaction_state(reported.transaction_state.as_str());
             state.producer_id = reported.producer_id.0;
             state.producer_epoch = reported.producer_epoch;
             state.timeout_ms = reported.transaction_timeout_ms;
             state.started_at_ms = reported.transaction_start_time_ms;
-            state.partitions = reported.topics.iter().flat_map(of_topic).collect();
+
+            state.partitions.clear();
+            for topic in &reported.topics {
+                let name: Arc<str> = Arc::from(topic.topic.0.as_str());
+                state
+                    .partitions
+                    .extend(topic.partitions.iter().map(|number| (Arc::clone(&name), *number)));
+            }
             self.updated_brokers.insert(broker);
         }
     }
