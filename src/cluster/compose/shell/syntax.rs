@@ -304,7 +304,7 @@ impl Converter<'_> {
         }
     }
 
-    /// Converts an `if` or an `elif`. `parts` are a condition, `then`, its statements, and the
+    /// Converts an `if` or a clause. `parts` are a condition, `then`, its statements, and the
     /// further clauses.
     fn branches(self, node: Node<'_>, parts: &[Node<'_>]) -> Statement {
         let (own, clauses) = parts.split_at(
