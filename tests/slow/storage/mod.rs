@@ -180,6 +180,8 @@ struct StoreHarness<'a> {
     options: StoreOptions,
     store: Option<BrokerStore>,
     notes: Receiver<StorageThreadEvent>,
+    /// While a test holds this lock, the journal's thread waits after it has reported a write.
+    journal_pause: Arc<Mutex<()>>,
     history: Vec<StoreModel>,
     next_log: u64,
     seq: u64,
@@ -196,6 +198,7 @@ impl<'a> StoreHarness<'a> {
             options,
             store: None,
             notes,
+            journal_pause: Arc::default(),
             history: vec![StoreModel::default()],
             next_log: 0,
             seq: 0,
@@ -208,8 +211,15 @@ impl<'a> StoreHarness<'a> {
 
     fn open(&mut self, memory: Option<MemoryStore>) {
         let (sender, notes) = channel();
-        let sender = Mutex::new(sender);
-        let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
+        let journal_pause = Arc::clone(&self.journal_pause);
+        let notify = Arc::new(move |event| {
+            let is_persisted = matches!(event, StorageThreadEvent::Persisted { .. });
+            drop(sender.send(event));
+            if is_persisted {
+                drop(journal_pause.lock());
+            }
+        });
+
         self.store = Some(match self.directory {
             Some(directory) => {
                 BrokerStore::open(directory, self.options.clone(), notify).expect("opens")
@@ -624,23 +634,25 @@ fn a_log_that_is_made_in_the_place_of_a_deleted_one_keeps_its_records() {
 fn a_write_after_synced_ones_is_flushed_soon() {
     // A synced write waits for 30 intervals, which has to be longer than this test waits.
     let flush_interval = TIMEOUT / 20;
-    // The write has to bypass the journal's thread, which checks the deadline anyway. It does so
-    // only if that thread is idle.
-    eventually("a write on this thread", || {
-        let directory = tempfile::tempdir().expect("a directory");
-        let mut rig = StoreHarness::new(
-            Some(directory.path()),
-            StoreOptions { flush_interval, ..StoreOptions::default() },
-        );
-        create_filled_log(&mut rig, 1);
-        rig.persist(true);
-        let seq = rig.seq + 1;
-        eventually("an idle journal", || rig.store().persist(seq, false).then_some(()));
-        rig.write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 100) });
-        let control = rig.store().fault_control();
-        let is_inline = rig.store().persist(seq, false);
-        is_inline.then(|| eventually("the flush", || (control.flush_count() > 0).then_some(())))
-    });
+    let options = StoreOptions { flush_interval, ..StoreOptions::default() };
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut rig = StoreHarness::new(Some(directory.path()), options);
+
+    // The second write has to bypass the journal's thread. It does so only if that thread does not
+    // use the journal, so the thread pauses after the first one.
+    let journal_pause = Arc::clone(&rig.journal_pause);
+    let paused = journal_pause.lock().expect("not poisoned");
+    create_filled_log(&mut rig, 1);
+    rig.persist(true);
+
+    rig.write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 100) });
+    let seq = rig.seq + 1;
+    assert!(rig.store().persist(seq, false), "the write is journaled on this thread");
+    let control = rig.store().fault_control();
+    assert_eq!(control.flush_count(), 0);
+
+    drop(paused);
+    eventually("the flush", || (control.flush_count() > 0).then_some(()));
 }
 
 #[test]
