@@ -141,6 +141,17 @@ fn the_core_is_pure() {
     assert_none("impurities in the core", &found);
 }
 
+/// Such a closure hides an `if`: its condition is not about the value that it gets.
+#[test]
+fn no_filter_ignores_its_argument() {
+    let mut found = Vec::new();
+    for (path, text) in rust_files("src") {
+        let lines = text.lines().enumerate().filter(|(_, line)| line.contains(".filter(|_|"));
+        found.extend(lines.map(|(number, _)| format!("{}:{}", path.display(), number + 1)));
+    }
+    assert_none("conditions that should be an `if`", &found);
+}
+
 /// A crate in this list can depend only on others in it, so none of them depends on the engine
 /// through another crate either.
 #[test]
