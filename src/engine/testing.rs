@@ -25,11 +25,18 @@ pub(crate) const START_WALL_MS: i64 = 1_704_067_200_000;
 /// The number of proptest's cases without `PROPTEST_CASES`.
 const DEFAULT_CASES: u32 = 256;
 
-/// The number of cases of a property: the usual one, or `PROPTEST_CASES`, which proptest reads
-/// itself.
+/// The number of seeds of a sweep. A `PROPTEST_CASES` below the default reduces it in proportion,
+/// which is how `.ci/run` takes a sample: this crate reads no environment variable itself.
+pub(crate) fn sweep_size(full: u32) -> u32 {
+    let cases = ProptestConfig::default().cases.min(DEFAULT_CASES);
+    (full * cases).div_ceil(DEFAULT_CASES)
+}
+
+/// The number of cases of a property: the [`sweep_size`] of the usual one, or a `PROPTEST_CASES`
+/// above the default.
 pub(crate) fn proptest_config(usual: u32) -> ProptestConfig {
     let config = ProptestConfig::default();
-    let cases = if config.cases == DEFAULT_CASES { usual } else { config.cases };
+    let cases = if config.cases > DEFAULT_CASES { config.cases } else { sweep_size(usual) };
     ProptestConfig { cases, failure_persistence: None, ..config }
 }
 

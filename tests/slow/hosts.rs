@@ -8,7 +8,7 @@
 use crate::support::attached::attach_to;
 use crate::support::cli::home;
 use crate::support::{
-    ServerProcess, eventually, has_full_sweeps, kafkarium_command, start_live_cluster,
+    ServerProcess, eventually, has_full_sweeps, kafkarium_command, sample, start_live_cluster,
 };
 use kafkarium_attached::{AttachedCluster, ChangePermission};
 use kafkarium_cluster::control_socket::{ControlSocketClient, ControlSocketRequest};
@@ -380,7 +380,7 @@ fn faults_and_background_clients_reach_the_host_unchanged() {
     lines.retain(|line| command_of(line).route() == CommandRoute::Host && !is_job(line));
     assert!(lines.len() > 50, "{lines:?}");
 
-    for line in &lines {
+    for line in sample(&lines, 3) {
         let mut ways = vec![("", "--socket=control"), ("ctl", "--socket=control")];
         // By the shell's defaults, these write in the foreground or name the topic `stop`.
         let is_foreground =

@@ -3,7 +3,7 @@
 //! grammar.
 
 use crate::support::child_process::ChildProcess;
-use crate::support::{eventually, isolated_command, program_path};
+use crate::support::{eventually, isolated_command, program_path, sample};
 use kafkarium_command::limits::{LIMITS, SIMULATED_TIME, STEPS};
 use std::fs;
 use std::path::Path;
@@ -134,7 +134,7 @@ fn a_lesson_ends_with_a_result_or_a_refusal_for_each_largest_value() {
         text
     };
 
-    for line in lines_with_largest_values() {
+    for line in sample(lines_with_largest_values(), 4) {
         play(&format!("{line}\nrun 50ms"));
     }
     for line in [

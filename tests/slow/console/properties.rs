@@ -4,6 +4,7 @@
 
 use crate::support::console::dark;
 use crate::support::console::simulated::SimulatedConsole;
+use crate::support::sample;
 use kafkarium_base::prng::Prng;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
@@ -22,7 +23,8 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::collections::BTreeSet;
 
-const SIZES: [(u16, u16); 3] = [(60, 16), (80, 24), (160, 45)];
+/// The most common size is first, because a sample takes only that one.
+const SIZES: [(u16, u16); 3] = [(80, 24), (60, 16), (160, 45)];
 
 /// The keys that open each screen and pane from the first screen.
 const SCREENS: [&str; 22] = [
@@ -172,7 +174,7 @@ fn names_without_a_common_prefix_stay_distinct_too() {
 }
 
 fn check_names(mut console: SimulatedConsole) {
-    for size in SIZES {
+    for size in sample(SIZES, 3) {
         for keys in ["", "4", "5"] {
             open(&mut console, size, keys);
             for _ in 0..14 {
@@ -239,7 +241,7 @@ fn check_widths(mut console: SimulatedConsole) {
         console.press(KeyCode::Down);
         let mut earlier_keys = Vec::new();
         let mut earlier_name_cells = 0;
-        for columns in (60..=240).step_by(18) {
+        for columns in sample((60..=240).step_by(18), 4) {
             console.send(Msg::Resize(columns, 24));
             let screen = console.text();
 
@@ -287,7 +289,8 @@ fn check_widths(mut console: SimulatedConsole) {
 #[test]
 fn moving_through_a_form_changes_no_value_and_it_runs_the_command_that_it_shows() {
     let mut console = company();
-    for (size, keys) in SIZES.into_iter().flat_map(|size| FORMS.map(|keys| (size, keys))) {
+    for (size, keys) in sample(SIZES, 3).into_iter().flat_map(|size| FORMS.map(|keys| (size, keys)))
+    {
         open(&mut console, size, keys);
         assert!(
             matches!(console.model.overlays.last(), Some(Dialog::Form(_))),
@@ -325,7 +328,7 @@ fn each_key_of_the_key_bar_does_something_and_a_click_on_it_does_the_same() {
         (cmds, model.view_request(), draw(&model))
     };
 
-    for size in [(60, 16), (140, 24)] {
+    for size in sample([(140, 24), (60, 16)], 2) {
         for keys in SCREENS.iter().chain(&FORMS).chain(&DIALOGS) {
             open(&mut console, size, keys);
             let model = &console.model;

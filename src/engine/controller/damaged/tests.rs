@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::controller::harness::{ControllerHarness, broker_ids, directory_id};
+use crate::testing::sweep_size;
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
@@ -272,7 +273,7 @@ fn run_random_history(
 #[test]
 #[ignore = "slow"]
 fn there_is_a_leader_after_all_restart_with_any_damage_on_one_broker() {
-    for seed in 0..4_000 {
+    for seed in 0..u64::from(sweep_size(4_000)) {
         let mut rng = Prng::new(seed);
         let case = CASES[usize::try_from(seed).expect("small") % CASES.len()];
         let (mut cluster, id) = cluster(case.0);

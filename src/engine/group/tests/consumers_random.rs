@@ -5,6 +5,7 @@
 use super::consumers::{OwnedPartitions, TestConsumer};
 use super::{Cluster, GROUP, TOPIC, to_str_bytes};
 use crate::group::consumer::image::ConsumerGroupImage;
+use crate::testing::sweep_size;
 use kafka_protocol::messages as m;
 use kafkarium_base::config::GroupMigrationPolicy;
 use kafkarium_base::prng::Prng;
@@ -200,7 +201,7 @@ impl RandomGroupHistory {
 #[test]
 #[ignore = "slow"]
 fn no_partition_has_two_members_and_replay_equals_live() {
-    for seed in 0..24 {
+    for seed in 0..u64::from(sweep_size(24)) {
         let rng = Prng::new(seed);
         let cluster = Cluster::with_config(|config| {
             config.group_consumer_migration_policy = GroupMigrationPolicy::Upgrade

@@ -2,6 +2,7 @@
 //! safety, then, without faults, for liveness.
 
 use super::world::{QuorumProcess, World};
+use crate::testing::sweep_size;
 use kafkarium_base::prng::Prng;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 
@@ -181,13 +182,10 @@ fn heal_and_check(world: &mut World) {
     }
 }
 
-/// How many seeds: a few seconds' worth.
-const SEEDS: u64 = 400;
-
 #[test]
 #[ignore = "slow"]
 fn random_runs_keep_all_invariants_and_recover() {
-    for seed in (0..SEEDS).chain([12_855]) {
+    for seed in (0..u64::from(sweep_size(400))).chain([12_855]) {
         let outcome = std::panic::catch_unwind(|| run_seed(seed));
         if let Err(panic) = outcome {
             eprintln!("seed {seed}");

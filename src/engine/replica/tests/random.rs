@@ -4,6 +4,7 @@
 
 use super::*;
 use crate::io::LogReader;
+use crate::testing::sweep_size;
 use kafkarium_base::prng::Prng;
 use kafkarium_protocol::records;
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,7 +62,7 @@ impl RandomReplicaRun {
     }
 
     fn crash(&mut self, broker: i32, power_lost: bool) {
-        if let Some(rng) = self.moves.as_mut().filter(|_| power_lost) {
+        if power_lost && let Some(rng) = &mut self.moves {
             self.world.lose_power_by_dir(broker, rng);
         }
         if power_lost { self.world.power_loss(broker) } else { self.world.kill(broker) }
@@ -331,17 +332,19 @@ fn run_steps(mut run: RandomReplicaRun, seed: u64, steps: u32) -> RandomReplicaR
 #[ignore = "slow"]
 fn nothing_acknowledged_is_lost_and_replicas_agree_whatever_happens() {
     let mut acknowledged = 0;
-    for seed in 0..150 {
+    for seed in 0..u64::from(sweep_size(150)) {
         acknowledged += run_seed(seed, 300).acknowledged.len();
     }
-    assert!(acknowledged > 500, "the stories write too little to show anything: {acknowledged}");
+
+    let least = usize::try_from(sweep_size(500)).expect("small");
+    assert!(acknowledged > least, "the runs write too little to show anything: {acknowledged}");
 }
 
 #[test]
 #[ignore = "slow"]
 fn replicas_that_move_between_directories_keep_the_same_rules() {
     let mut moved = 0;
-    for seed in 0..60 {
+    for seed in 0..u64::from(sweep_size(60)) {
         let run = run_steps(RandomReplicaRun::with_dirs(seed), seed, 300);
         let is_move = |event: &&EventKind| matches!(event, EventKind::LogDirChanged { .. });
         moved += (1..=BROKERS)
@@ -355,7 +358,9 @@ fn replicas_that_move_between_directories_keep_the_same_rules() {
             );
         }
     }
-    assert!(moved > 300, "too few moves to show anything: {moved}");
+
+    let least = usize::try_from(sweep_size(300)).expect("small");
+    assert!(moved > least, "too few moves to show anything: {moved}");
 }
 
 #[test]

@@ -210,7 +210,8 @@ fn the_coordinator_of_a_transactional_id_is_the_one_that_describes_it() {
 #[test]
 #[ignore = "slow"]
 fn chaos_in_an_idle_cluster_raises_no_false_alarm_and_leaves_no_fault() {
-    for seed in 1..=10 {
+    let seeds = if std::env::var_os("FULL_SWEEPS").is_some() { 10 } else { 2 };
+    for seed in 1..=seeds {
         let script = format!(
             "topic create t --partitions 3\nchaos --seed {seed} --for 1m\nexpect faults = 0"
         );
