@@ -245,6 +245,8 @@ impl LogReader for MemoryStore {
 impl LogStore for MemoryStore {
     fn write(&mut self, op: StorageOp) {
         self.ops.push(op.clone());
+
+        // An operation that replaces or removes all of the damaged range repairs it.
         let _repaired = self.damaged.take_if(|(damaged, range)| match &op {
             StorageOp::Rewrite { log, first_offset, end_offset, .. } => {
                 log == damaged && *first_offset <= range.start && range.end <= *end_offset
@@ -253,6 +255,7 @@ impl LogStore for MemoryStore {
             StorageOp::Reset { log, .. } | StorageOp::DeleteLog { log } => log == damaged,
             _ => false,
         });
+
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
                 let info =

@@ -86,7 +86,8 @@ impl EagerConsumer {
 
     fn poll(&mut self, cluster: &mut Cluster) {
         if self.id.is_empty() {
-            return self.rejoin(cluster);
+            self.rejoin(cluster);
+            return;
         }
         match cluster.heartbeat(&self.id, self.generation) {
             ErrorCode::None => {}
