@@ -100,9 +100,9 @@ class Member:
             group_id=group, auto_offset_reset="earliest", session_timeout_ms=10_000, heartbeat_interval_ms=500,
             partition_assignment_strategy=[assignor], group_instance_id=instance, max_poll_records=20,
         )
-        # Without metadata it joins twice, and drops the second assignment if a poll times out meanwhile (3.0.12).
-        eventually("the member has the topic's metadata", lambda: self.consumer.partitions_for_topic(topic))
         self.consumer.subscribe([topic], listener=Listener(listener))
+        # Without metadata from after the subscription it joins twice, and drops the second assignment if a poll times out meanwhile (3.0.12).
+        eventually("the member has the topic's metadata", lambda: topic in self.consumer.topics())
 
     def poll(self):
         return list(polled(self.consumer))
