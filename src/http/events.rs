@@ -93,15 +93,15 @@ impl EventBroadcaster {
         "id: \ndata: \n\n".len() + self.format_event_id(event.number).len() + event.data.len()
     }
 
-    /// Adds new events.
+    /// Appends a page of events to the ring, drops the oldest ones beyond its limits, and wakes the
+    /// readers.
     fn add_events(&self, page: EventPage) {
         let mut ring = self.lock_ring();
-        let gap = page.has_gap.then(|| {
-            (ring.events.back().map_or(0, |event| event.at_ms), json!({ "event": "gap" }))
-        });
-        for (at_ms, line) in
-            gap.into_iter().chain(page.events.into_iter().map(|event| (event.at_ms, event.json)))
-        {
+        let last_at_ms = ring.events.back().map_or(0, |event| event.at_ms);
+        let gap = page.has_gap.then(|| (last_at_ms, json!({ "event": "gap" })));
+        let events = page.events.into_iter().map(|event| (event.at_ms, event.json));
+
+        for (at_ms, line) in gap.into_iter().chain(events) {
             let event = JsonEncodedClusterEvent {
                 number: ring.events.last_number() + 1,
                 at_ms,
@@ -110,10 +110,12 @@ impl EventBroadcaster {
             ring.bytes += self.frame_len(&event);
             ring.bytes -= ring.events.push(event).map_or(0, |dropped| self.frame_len(&dropped));
         }
+
         // The newest event stays, because the next number follows from it.
         while ring.bytes > RING_BYTES_MAX && ring.events.len() > 1 {
             ring.bytes -= ring.events.pop_oldest().map_or(0, |dropped| self.frame_len(&dropped));
         }
+
         let last = ring.events.last_number();
         drop(ring);
         self.last.send_if_modified(|known| std::mem::replace(known, last) != last);
@@ -188,6 +190,7 @@ impl EventBroadcaster {
             else {
                 return;
             };
+
             last = page.last_id;
             if page.has_gap || !page.events.is_empty() {
                 self.add_events(page);

@@ -51,8 +51,11 @@ fn parse_token(value: &str) -> Option<String> {
     if scheme.eq_ignore_ascii_case("bearer") {
         return Some(presented.to_owned());
     }
-    let login =
-        scheme.eq_ignore_ascii_case("basic").then(|| STANDARD.decode(presented).ok()).flatten()?;
+    if !scheme.eq_ignore_ascii_case("basic") {
+        return None;
+    }
+
+    let login = STANDARD.decode(presented).ok()?;
     String::from_utf8(login).ok()?.split_once(':').map(|(_, password)| password.to_owned())
 }
 
@@ -65,10 +68,11 @@ impl HttpAccessGuard {
     /// Whether a request has access.
     ///
     /// # Errors
-    /// Why not.
+    /// 401 for a missing or wrong token, and 403 for a foreign host or origin.
     pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), HttpError> {
         let text = |name: &HeaderName| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
         let host = text(&header::HOST).unwrap_or_default();
+
         match &self.token {
             Some(token) => {
                 let presented = text(&header::AUTHORIZATION).and_then(parse_token);
@@ -84,6 +88,7 @@ impl HttpAccessGuard {
             }
             None => {}
         }
+
         let origin = text(&header::ORIGIN)
             .map(|origin| origin.parse::<Uri>().ok().and_then(|uri| uri.into_parts().authority));
         let is_foreign = match origin {
@@ -100,6 +105,7 @@ impl HttpAccessGuard {
                 "cross-site requests are not allowed".to_owned(),
             ));
         }
+
         Ok(())
     }
 }

@@ -46,39 +46,50 @@ impl WatermarkHistory {
         if next >= end {
             return Some(0.0);
         }
+
+        // The end has passed `next` between two samples, or before the first.
         let after = samples.partition_point(|(_, end)| *end <= next);
-        let then_ms = match (after.checked_sub(1).map(|before| samples[before]), samples[after]) {
-            (Some(before), after) => {
-                let share = (next - before.1) as f64 / (after.1 - before.1) as f64;
-                before.0 as f64 + share * (after.0 - before.0) as f64
+        let (after_ms, after_end) = samples[after];
+        let then_ms = match samples[..after].last() {
+            Some(&(before_ms, before_end)) => {
+                let share = (next - before_end) as f64 / (after_end - before_end) as f64;
+                before_ms as f64 + share * (after_ms - before_ms) as f64
             }
-            (None, _) if samples.len() == 1 => return None,
-            (None, first) => first.0 as f64,
+            None if samples.len() == 1 => return None,
+            None => after_ms as f64,
         };
         Some((now_ms as f64 - then_ms).max(0.0) / 1_000.0)
     }
 }
 
+/// Appends the newest sample, and thins out the older ones to stay within [`SAMPLES_MAX`].
 fn add_watermark_sample(samples: &mut Vec<WatermarkSample>, sample: WatermarkSample) {
+    let (now_ms, new_end) = sample;
+
     // The log was truncated, or a simulated cluster went back in time.
-    samples.retain(|(at_ms, end)| *at_ms < sample.0 && *end <= sample.1);
+    samples.retain(|(at_ms, end)| *at_ms < now_ms && *end <= new_end);
+
     // Without new records two points are enough: when this end was first seen, and now.
     if let [.., (_, before), (last_ms, last)] = &mut samples[..]
-        && *before == sample.1
-        && *last == sample.1
+        && *before == new_end
+        && *last == new_end
     {
-        *last_ms = sample.0;
+        *last_ms = now_ms;
         return;
     }
+
     samples.push(sample);
     if samples.len() > SAMPLES_MAX {
         // The least important point: the one with the closest neighbours for its age.
         let gap = |at: usize| {
-            (samples[at + 1].0 - samples[at - 1].0) as f64
-                / (sample.0 - samples[at - 1].0 + 1) as f64
+            let (before_ms, _) = samples[at - 1];
+            let (after_ms, _) = samples[at + 1];
+            (after_ms - before_ms) as f64 / (now_ms - before_ms + 1) as f64
         };
         let min_gap = (1..samples.len() - 1).min_by(|one, other| gap(*one).total_cmp(&gap(*other)));
-        min_gap.into_iter().for_each(|at| _ = samples.remove(at));
+        if let Some(at) = min_gap {
+            samples.remove(at);
+        }
     }
 }
 

@@ -1,4 +1,5 @@
-//! The HTTP API of a cluster: commands, state, events, and metrics for Prometheus.
+//! The HTTP API of a cluster: commands, state, events, and metrics for Prometheus. It is built on
+//! axum, and utoipa derives its OpenAPI document from the handlers.
 //!
 //! A host passes its [`ClusterApi`] to [`HttpServer::start`], and gets the address of the server. A
 //! schema registry has its own address ([`HttpServer::start_registry`]), because its clients expect

@@ -31,12 +31,9 @@ impl Modify for OpenApiAuthModifier {
         let components = document.components.get_or_insert_default();
         components.add_security_scheme("token", SecurityScheme::Http(token.build()));
         components.responses.insert(name.to_owned(), response);
-        for operation in document
-            .paths
-            .paths
-            .values_mut()
-            .flat_map(|path| path.get.iter_mut().chain(&mut path.post))
-        {
+
+        let paths = document.paths.paths.values_mut();
+        for operation in paths.flat_map(|path| path.get.iter_mut().chain(&mut path.post)) {
             // Generators would name their classes after tags.
             operation.tags = None;
             if operation.security.is_none() {

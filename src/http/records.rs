@@ -120,6 +120,7 @@ impl TryFrom<NewRecord> for RecordToProduce {
             let bytes = text.map(|text| BASE64_STANDARD.decode(text)).transpose();
             bytes.map_err(|error| invalid(format!("`{name}` is not base64: {error}")))
         };
+
         let headers =
             record.headers.into_iter().flatten().map(|header| match header.value_base64 {
                 Some(bytes) => Ok((header.key, decode("value_base64", bytes)?)),
@@ -130,6 +131,7 @@ impl TryFrom<NewRecord> for RecordToProduce {
             value: decode("value_base64", record.value_base64)?,
             headers: headers.collect::<Result<_, HttpError>>()?,
         };
+
         Ok(RecordToProduce {
             fields,
             partition: record.partition,
@@ -146,6 +148,7 @@ impl From<DisplayRecord> for ConsumedRecord {
             value,
             value_base64: bytes.map(|bytes| BASE64_STANDARD.encode(bytes)),
         };
+
         ConsumedRecord {
             partition: record.partition,
             offset: record.offset,
@@ -209,6 +212,7 @@ pub(super) async fn post_consume(
         count: count.unwrap_or(0),
         timeout,
     };
+
     let records = run_blocking(&service, move |api| api.consume_records(query)).await??;
     Ok(Json(records.into_iter().map(ConsumedRecord::from).collect()))
 }

@@ -43,6 +43,7 @@ fn to_response(result: HandlerResult<String>) -> Response {
     let (status, body) = match result {
         Ok(body) => (StatusCode::OK, body),
         Err(RegistryError { code, message }) => {
+            // A code of five digits begins with its HTTP status.
             let status = u16::try_from(if code < 1_000 { code } else { code / 100 }).unwrap_or(500);
             let code = i32::try_from(code).unwrap_or(i32::MAX);
             let body =
@@ -125,6 +126,7 @@ impl SchemaRegistryRequest {
             }
             status => registry_error(status.as_u16().into(), reason),
         })?;
+
         let text = std::str::from_utf8(body)
             .map_err(|_| registry_error(400, "the request is not UTF-8 text"))?;
         let json = Json::parse(text.trim_start_matches('\u{feff}')).map_err(|parse_error| {
@@ -202,12 +204,16 @@ fn list_subjects(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
     })
 }
 
+/// Finds the version of a subject that has the schema in the request.
 fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let subject = request.subject();
     let registration =
         RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?;
+
     registry.query(|state| {
+        // An unknown subject has an error of its own.
         state.versions(subject, request.deleted_filter())?;
+
         let sorts = registration.normalize || state.effective_config(subject).normalize;
         let find = |mut registration: RegisterSchemaRequest| {
             state.parse_and_canonicalize(&mut registration.source, sorts)?;
@@ -218,12 +224,14 @@ fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
                 sorts,
             ))
         };
+
         // A schema without metadata of its own has that of the version before.
         let last = state.version(subject, None, false).ok().map(|(_, entry)| &*entry.source);
         let found = match find(registration.clone())? {
             None => find(registration.inherit_from(last)?)?,
             found => found,
         };
+
         let (version, entry) =
             found.ok_or_else(|| registry_error(40403, format!("Schema not found in {subject}")))?;
         Ok(version_json(subject, version, entry, &entry.source))
@@ -245,6 +253,7 @@ fn list_versions(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
     })
 }
 
+/// Registers the schema in the request, and returns it with its id and version.
 fn register_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     if request.subject().is_empty() || request.subject().chars().any(char::is_control) {
         return Err(registry_error(
@@ -252,9 +261,11 @@ fn register_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -
             "a subject's name is not empty, and has no control characters",
         ));
     }
+
     let registration =
         RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?;
     let (version, entry) = registry.register(request.subject(), registration)?;
+
     let mut fields = vec![
         ("id".to_owned(), entry.id.into()),
         ("version".to_owned(), version.into()),
@@ -284,12 +295,9 @@ fn get_version_schema_text(
 ) -> HandlerResult<String> {
     let version = request.version()?;
     registry.query(|state| {
-        Ok(state
-            .version(request.subject(), version, request.bool_param("deleted"))?
-            .1
-            .source
-            .schema
-            .clone())
+        let (_, entry) =
+            state.version(request.subject(), version, request.bool_param("deleted"))?;
+        Ok(entry.source.schema.clone())
     })
 }
 
@@ -426,12 +434,13 @@ fn check_compatibility(
     request: &SchemaRegistryRequest,
 ) -> HandlerResult {
     let version =
-        (!request.path_params.version.is_empty()).then(|| request.version()).transpose()?;
+        if request.path_params.version.is_empty() { None } else { Some(request.version()?) };
     let subject = request.subject();
     let mut registration =
         RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?
             .inherit_from(None)?;
-    let against = registry.query(|state: &RegistryState| {
+
+    let compared = registry.query(|state: &RegistryState| {
         let only = match version {
             // Every schema is compatible with a new subject.
             Some(None) => state.version(subject, None, false).ok().map(|(version, _)| version),
@@ -441,14 +450,17 @@ fn check_compatibility(
         let new = state.parse_and_canonicalize(&mut registration.source, registration.normalize)?;
         state.find_incompatibilities(subject, &new, only)
     });
+
+    // A verbose response reports an invalid schema as a message, not as an error.
     let is_verbose = request.bool_param("verbose");
-    let against = match against {
-        Err(error) if error.code == 42201 && request.bool_param("verbose") => vec![error.message],
-        against => against?,
+    let problems = match compared {
+        Err(error) if error.code == 42201 && is_verbose => vec![error.message],
+        compared => compared?,
     };
-    let mut fields = vec![("is_compatible".to_owned(), Json::from(against.is_empty()))];
+
+    let mut fields = vec![("is_compatible".to_owned(), Json::from(problems.is_empty()))];
     if is_verbose {
-        fields.push(("messages".to_owned(), Json::from_items(against)));
+        fields.push(("messages".to_owned(), Json::from_items(problems)));
     }
     Ok(Json::Object(fields))
 }
@@ -476,6 +488,7 @@ fn get_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Han
                 format!("Subject '{subject}' does not have subject-level compatibility configured"),
             ));
         }
+
         let own = own.unwrap_or_default();
         let uses_global = or_all || subject.is_empty();
         let compatibility = own
@@ -497,6 +510,7 @@ const UNSUPPORTED_CONFIGS: [&str; 8] = [
     "validateRules",
 ];
 
+/// Changes the compatibility settings of a subject, or the global ones.
 fn set_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let body = request.json_body()?;
     if let Some(name) = UNSUPPORTED_CONFIGS
@@ -505,6 +519,7 @@ fn set_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Han
     {
         return Err(registry_error(42205, format!("`{name}` has no effect in this registry")));
     }
+
     let level = |name: &str| {
         let names = CompatibilityLevel::NAMES.join(", ");
         CompatibilityLevel::from_name(name).ok_or_else(|| {
@@ -512,6 +527,7 @@ fn set_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Han
         })
     };
     let compatibility = body.get_str("compatibility").map(level).transpose()?;
+
     let policy =
         body.get_str("compatibilityPolicy").map(|name| match name.to_ascii_uppercase().as_str() {
             LENIENT => Ok(true),
@@ -524,10 +540,12 @@ fn set_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Han
             )),
         });
     let is_lenient = policy.transpose()?;
+
     let normalize = body
         .get("normalize")
         .filter(|value| **value != Json::Null)
         .map(|value| *value == Json::Bool(true));
+
     let config = SubjectConfig { compatibility, is_lenient, normalize };
     let config = registry.update(|state| state.plan_set_config(request.subject(), config))?;
     Ok(config_json("compatibility", config))
@@ -680,6 +698,7 @@ pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> R
         .delete(slow_handler(delete_config));
     let mode =
         get(read_handler(get_mode)).put(slow_handler(set_mode)).delete(slow_handler(delete_mode));
+
     let routes = Router::new()
         .route("/", get(read_handler(get_root)))
         .route("/subjects", get(read_handler(list_subjects)))
@@ -735,6 +754,7 @@ pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> R
             registry,
             slow_threads: Arc::new(Semaphore::new(SLOW_THREADS_MAX)),
         });
+
     // The outer router runs the check before the routing, so that a refusal is the same for every
     // path and method.
     Router::new()

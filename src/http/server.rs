@@ -71,12 +71,14 @@ impl HttpServer {
         let events = Arc::new(EventBroadcaster::default());
         runtime.spawn(Arc::clone(&events).poll_cluster(Arc::clone(&api)));
         runtime.spawn(serve_report_requests(Arc::clone(&api), requests));
+
         let connections_max = api.max_connections();
         let commands = Arc::new(Semaphore::new(CONCURRENT_COMMANDS_MAX));
         let cluster = Arc::clone(&api);
         let state =
             HttpApiState { api, events, commands, report_requests, watermarks: Default::default() };
         let router = routes::router(state, HttpAccessGuard::new(token));
+
         let server = HttpServer::spawn(runtime, listeners, tls, router, connections_max)?;
         cluster.set_http_url(&server.url());
         Ok(server)
@@ -102,6 +104,7 @@ impl HttpServer {
         )
     }
 
+    /// Starts the thread that serves a router on the listeners.
     fn spawn(
         runtime: Runtime,
         listeners: Vec<TcpListener>,
@@ -113,6 +116,7 @@ impl HttpServer {
         let address = listeners.first().ok_or(io::ErrorKind::InvalidInput)?.local_addr()?;
         let (shutdown, shutdown_receiver) = oneshot::channel::<()>();
         let scheme = if tls.is_some() { "https" } else { "http" };
+
         let acceptor = HttpAcceptor {
             router,
             tls: tls.map(TlsAcceptor::from),
@@ -182,6 +186,7 @@ fn serve(
     runtime.shutdown_background();
 }
 
+/// Serves each new connection in a task, and closes those above the limit at once.
 async fn accept_connections(listener: TcpListener, acceptor: &HttpAcceptor) {
     let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
     loop {
@@ -191,6 +196,7 @@ async fn accept_connections(listener: TcpListener, acceptor: &HttpAcceptor) {
             tokio::time::sleep(ACCEPT_BACKOFF).await;
             continue;
         };
+
         let Ok(permit) = Arc::clone(&acceptor.permits).try_acquire_owned() else { continue };
         let router = acceptor.router.clone();
         let tls = acceptor.tls.clone();
@@ -231,6 +237,7 @@ async fn serve_report_requests(
             let scope = scope.clone();
             let same = waiting.extract_if(.., |(requested, _)| *requested == scope);
             let same: Vec<_> = same.map(|(_, sender)| sender).collect();
+
             // After a panic waiting requests get no response, and the next one starts a new thread.
             if let Ok(report) =
                 tokio::task::spawn_blocking(move || Arc::new(api.report(&scope))).await

@@ -267,21 +267,26 @@ impl Builder {
         on_own_thread(|| self.start_blocking()).map_err(Error::Start)
     }
 
+    /// Starts the brokers, waits until they are ready, and then starts the servers beside them.
     fn start_blocking(self) -> Result<Cluster, Box<dyn std::error::Error + Send + Sync>> {
         let options = server_config::apply_own_settings(self.options)?;
         options.validate()?;
+
         let mut data = DataDir::open(&options.data_location)?;
         let socket = data.default_socket_path();
         data.record_lock_owner(Some(socket.clone()))?;
+
         let live = LiveCluster::start(options, data)?;
         live.wait_ready(START_TIMEOUT)?;
         live.wait_for_leaders();
         live.create_users()?;
+
         let schema_registry =
             self.has_schema_registry.then(|| start_schema_registry(&live)).transpose()?;
         let schema_registry_url = schema_registry.as_ref().map(HttpServer::url);
         // Only commands from a shell need the socket, so a test runs without it.
         let control = ControlSocketServer::bind(&socket, live.control_socket_api()).ok();
+
         let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
         let bootstrap = live.bootstrap_servers();
         let api = live.api_with_recording();
@@ -445,6 +450,7 @@ impl Cluster {
             .into()
             .unwrap_or_else(|| RandomState::new().hash_one(self.start_event) % RANDOM_SEED_MAX);
         self.seeds.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
+
         let line = format!("chaos --seed {seed} --for {CHAOS_MAX}");
         let live = self.running_cluster().live.clone();
         let command = parse_line(&line).expect("a line of ours");
@@ -506,14 +512,18 @@ impl Cluster {
         })
         .events;
         let seeds = self.seeds.lock().unwrap_or_else(PoisonError::into_inner).clone();
+
         let events =
             facts.iter().map(|event| &event.json).filter(|event| !is_about_internal_topic(event));
-        let parts: (Vec<_>, Vec<_>) = events.partition(|event| event["event"] == "host");
-        let last = [&parts.0, &parts.1]
-            .into_iter()
-            .flat_map(|part| &part[part.len().saturating_sub(EVENTS_SHOWN)..]);
-        let last = last.map(|event| format_event(event));
-        seeds.iter().map(|seed| format!("chaos with seed {seed}")).chain(last).collect()
+        let (faults, others): (Vec<_>, Vec<_>) = events.partition(|event| event["event"] == "host");
+
+        let mut lines: Vec<_> =
+            seeds.iter().map(|seed| format!("chaos with seed {seed}")).collect();
+        for events in [faults, others] {
+            let newest = &events[events.len().saturating_sub(EVENTS_SHOWN)..];
+            lines.extend(newest.iter().map(|event| format_event(event)));
+        }
+        lines
     }
 
     /// Saves a recording of the cluster for `kafkarium open`, and returns its path.
@@ -529,6 +539,7 @@ impl Cluster {
         let failed = |path: &Path, reason| Error::Keep { path: path.to_owned(), reason };
         let recording = on_own_thread(|| self.running_cluster().api.recording_file_bytes())
             .map_err(|message| failed(&folder, io::Error::other(message)))?;
+
         fs::create_dir_all(&folder).map_err(|error| failed(&folder, error))?;
         let path = folder.join(unique_recording_name(name));
         let file = OpenOptions::new().write(true).create_new(true).open(&path);
@@ -559,6 +570,7 @@ impl Cluster {
         }))
     }
 
+    /// Returns the ledger of a topic as soon as all its records are checked, or fails at `until`.
     fn count_acked_records(&self, topic: &str, until: Instant) -> Result<TopicLedger, Error> {
         let RunningCluster { live, api, .. } = self.running_cluster();
         let scope = ClusterReportScope {
@@ -568,6 +580,7 @@ impl Cluster {
         if api.report(&scope).partitions.is_empty() {
             return Err(Error::NoTopic(topic.to_owned()));
         }
+
         let mut version = 0;
         loop {
             let counts =
@@ -577,6 +590,7 @@ impl Cluster {
             if counts.unchecked == 0 {
                 return Ok(counts);
             }
+
             if Instant::now() >= until {
                 return Err(Error::Unchecked {
                     topic: counts.topic,
@@ -610,6 +624,7 @@ impl Drop for Cluster {
                 escape::escape_controls(self.facts().join("\n").as_bytes())
             );
         }
+
         if thread::panicking() {
             let test = thread::current().name().unwrap_or("cluster").to_owned();
             match self.keep(&test) {
@@ -617,6 +632,7 @@ impl Drop for Cluster {
                 Err(error) => eprintln!("No recording: {error}"),
             }
         }
+
         let running = self.running.take();
         on_own_thread(|| {
             if let Some(RunningCluster { control, schema_registry, api, live }) = running {
@@ -659,11 +675,12 @@ impl Chaos<'_> {
     fn heal_and_join(&mut self) -> Result<(), Error> {
         let chaos_thread = self.chaos_thread.take().expect("it ends once");
         while !chaos_thread.is_finished() {
-            // It may not have begun yet, and then continues after the first.
+            // The faults may begin only after a `heal`, so it is repeated until the thread ends.
             let _ =
                 self.cluster.running_cluster().live.execute(parse_line("heal").expect("a command"));
             thread::sleep(POLL_INTERVAL);
         }
+
         let reply = chaos_thread.join().unwrap_or_else(|panic| resume_unwind(panic));
         self.cluster.flag_if_error(reply_to_result(&self.line, reply)).map(drop)
     }
@@ -708,6 +725,7 @@ fn unique_recording_name(test_name: &str) -> String {
         .map(|character| if is_plain(character) { character } else { '-' })
         .take(NAME_MAX)
         .collect();
+
     let moment = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
     format!(
         "{plain}-{moment}-{}-{}.krec",
@@ -739,6 +757,7 @@ fn format_event(event: &Value) -> String {
         .filter(|(name, value)| is_shown(name) && !value.is_null());
     let fields: Vec<String> =
         fields.map(|(name, value)| format!("{name}={}", plain(value))).collect();
+
     let name = event.get("fact").unwrap_or(&event["event"]);
     format!(
         "{:8.3} s  {}  {}",

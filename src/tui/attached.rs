@@ -162,7 +162,8 @@ pub(crate) fn draw_status_row(
 ) {
     let Some(attached) = &view.host.attached else { return };
     let Some(progress) = &attached.restart_progress else {
-        return draw_missing_data_row(pen, model, attached, frame, y);
+        draw_missing_data_row(pen, model, attached, frame, y);
+        return;
     };
 
     let theme = pen.theme;
@@ -177,6 +178,7 @@ pub(crate) fn draw_status_row(
     pen.draw_keys(x, y, frame.area.right().saturating_sub(x), &[("u", "cancel")]);
 }
 
+/// Draws the most important data that the cluster does not show, with the reason.
 fn draw_missing_data_row(
     pen: &mut Pen<'_>,
     model: &Model,
@@ -186,6 +188,7 @@ fn draw_missing_data_row(
 ) {
     let missing = missing_data(attached, model.screen);
     let Some(first) = missing.first() else { return };
+
     let theme = pen.theme;
     let more = if missing.len() > 1 {
         format!("   and {} more", missing.len() - 1)
@@ -195,6 +198,8 @@ fn draw_missing_data_row(
     let available = frame.area.width.saturating_sub(2);
     let remedy =
         if first.remedy.is_empty() { String::new() } else { format!(". {}", first.remedy) };
+
+    // If the row is too long, it loses the remedy first, and then the count of the other data.
     for (remedy, more) in [(remedy.as_str(), more.as_str()), ("", more.as_str()), ("", "")] {
         let pieces = [
             styled(format!("{} not seen: ", glyphs::ATTENTION), theme.fg(ColorRole::Lag)),
@@ -217,14 +222,15 @@ pub(crate) fn draw_real_cluster_warning(
     frame: ScreenLayout,
 ) {
     let may_change = view.host.attached.as_ref().is_some_and(|attached| attached.may_change);
-    let can = model.overlays.iter().any(|overlay| match overlay {
+    let has_changing_dialog = model.overlays.iter().any(|overlay| match overlay {
         Dialog::Form(form) => form.changes_cluster(),
         Dialog::Confirm(_) | Dialog::Menu(_) | Dialog::Palette(_) => true,
         _ => false,
     });
-    if !may_change || !can {
+    if !may_change || !has_changing_dialog {
         return;
     }
+
     let style = pen.theme.badge_style(ColorRole::Dead);
     let row = Rect { y: frame.header + 1, height: 1, ..frame.area };
     let brokers = pluralize(view.brokers.len() as u64, "broker");
@@ -233,7 +239,7 @@ pub(crate) fn draw_real_cluster_warning(
     pen.draw_styled_centered(row, row.y, &[styled(text, style)]);
 }
 
-/// The text of a screen for which this cluster has no data.
+/// The title and the lines of a screen for which this cluster has no data; `None` if it has some.
 fn no_data_text(
     model: &Model,
     view: &ClusterView,
@@ -253,6 +259,7 @@ fn no_data_text(
         };
         return Some((headline, tried.chain(["r asks again.".to_owned()]).collect()));
     }
+
     let lacks = |part: AttachedClusterDataKind| {
         attached.missing.iter().find(|missing| missing.kind == part)
     };
@@ -290,12 +297,27 @@ fn no_data_text(
         }
         _ => None,
     }?;
-    let remedy = Some(format!("{}.", missing.remedy)).filter(|_| !missing.remedy.is_empty());
+
     let title = format!("This cluster does not show {}.", missing.kind.label());
-    Some((title, [format!("It answers {}.", missing.reason)].into_iter().chain(remedy).collect()))
+    let mut lines = vec![format!("It answers {}.", missing.reason)];
+    if !missing.remedy.is_empty() {
+        lines.push(format!("{}.", missing.remedy));
+    }
+    Some((title, lines))
 }
 
-/// Draws the page that explains why there is no data. False: there is some.
+/// The title and the lines of the Faults screen while an incident conceals its cause.
+fn concealed_faults_text(view: &ClusterView) -> (String, Vec<String>) {
+    let commands = match view.host.attached {
+        Some(_) => ":broker metrics and :broker list show the measurements of the brokers.",
+        None => {
+            "An operator's commands work: :broker metrics, :start 2, :disk heal 2, :link heal 1 2."
+        }
+    };
+    ("The faults are hidden until the incident is solved.".to_owned(), vec![commands.to_owned()])
+}
+
+/// Draws the page that explains why the screen has no data. Returns false if it has some.
 pub(crate) fn draw_no_data_page(
     pen: &mut Pen<'_>,
     model: &Model,
@@ -304,23 +326,13 @@ pub(crate) fn draw_no_data_page(
 ) -> bool {
     let is_concealed = model.screen == Screen::Faults
         && view.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause());
-    let concealed = || {
-        let commands = match view.host.attached {
-            Some(_) => ":broker metrics and :broker list show the measurements of the brokers.",
-            None => {
-                "An operator's commands work: :broker metrics, :start 2, :disk heal 2, :link heal \
-                 1 2."
-            }
-        };
-        (
-            "The faults are hidden until the incident is solved.".to_owned(),
-            vec![commands.to_owned()],
-        )
+    let text = if is_concealed {
+        Some(concealed_faults_text(view))
+    } else {
+        view.host.attached.as_ref().and_then(|attached| no_data_text(model, view, attached))
     };
-    let of_attached = || no_data_text(model, view, view.host.attached.as_ref()?);
-    let Some((title, lines)) = is_concealed.then(concealed).or_else(of_attached) else {
-        return false;
-    };
+    let Some((title, lines)) = text else { return false };
+
     let theme = pen.theme;
     let cells = PAGE_CELLS.min(body.width.saturating_sub(2));
     let rows: Vec<String> = lines.iter().flat_map(|line| wrap(line, cells)).collect();
@@ -329,6 +341,7 @@ pub(crate) fn draw_no_data_page(
     let height = u16::try_from(rows.len()).unwrap_or(u16::MAX).saturating_add(2);
     let x = body.x + body.width.saturating_sub(widest) / 2;
     let y = body.y + body.height.saturating_sub(height) / 3;
+
     pen.draw_text(x, y, cells, &title, theme.bold(ColorRole::Text));
     for (row, y) in rows.iter().zip(y + 2..body.bottom()) {
         pen.draw_text(x, y, cells, row, theme.fg(ColorRole::Dim));
@@ -348,18 +361,22 @@ pub(crate) fn action_unavailable_reason(
     if view.lesson.as_ref().is_some_and(|lesson| lesson.incident.is_some()) {
         return Some(("The class shares this cluster.".to_owned(), "Only the teacher changes it."));
     }
+
     if !changes {
         return Some((
             format!("That cannot be done to {}.", view.host.name),
             "Another operator runs its machines. --operate with --node-command can reach them.",
         ));
     }
-    let refused = (!attached.may_change).then(|| format!("{} is read-only here.", view.host.name));
+    if attached.may_change {
+        return None;
+    }
+
     let remedy = match attached.is_locked {
         true => "Its entry in clusters.toml says so.",
         false => "kafkarium attach --operate may change it.",
     };
-    refused.map(|title| (title, remedy))
+    Some((format!("{} is read-only here.", view.host.name), remedy))
 }
 
 /// The groups whose lag an attached console does not know now: `40 groups not measured yet`.

@@ -71,6 +71,7 @@ pub(crate) fn parse_console_command(line: &str) -> Option<Result<ConsoleOnlyComm
     if !Command::is_console_verb(verb) {
         return None;
     }
+
     // Names of files and filters are one argument, even with spaces.
     let is_text =
         matches!(verb, "screenshot" | "record" | "keep" | "filter" | "sql") && !rest.is_empty();
@@ -80,6 +81,7 @@ pub(crate) fn parse_console_command(line: &str) -> Option<Result<ConsoleOnlyComm
     } else {
         parse_line(line)
     };
+
     match command {
         Ok(Command::Console(command)) => Some(to_console_only_command(command)),
         Ok(_) => None,
@@ -87,16 +89,12 @@ pub(crate) fn parse_console_command(line: &str) -> Option<Result<ConsoleOnlyComm
     }
 }
 
+/// Converts a command of the language. Fails if it names an unknown theme or lesson.
 fn to_console_only_command(command: ConsoleCommand) -> Result<ConsoleOnlyCommand, String> {
     let is_on = |state| state == OnOff::On;
     Ok(match command {
         ConsoleCommand::Theme { name } if name == "16" => ConsoleOnlyCommand::AnsiColors,
-        ConsoleCommand::Theme { name } => {
-            ConsoleOnlyCommand::Theme(ThemeName::parse(&name).ok_or_else(|| {
-                let names: Vec<_> = ThemeName::ALL.iter().map(|theme| theme.name()).collect();
-                format!("There is no theme “{name}”. There are {} and 16.", names.join(", "))
-            })?)
-        }
+        ConsoleCommand::Theme { name } => ConsoleOnlyCommand::Theme(find_theme(&name)?),
         ConsoleCommand::Mouse { state } => ConsoleOnlyCommand::Mouse(is_on(state)),
         ConsoleCommand::Legend { state } => ConsoleOnlyCommand::Legend(is_on(state)),
         ConsoleCommand::Motion { state } => ConsoleOnlyCommand::Motion(is_on(state)),
@@ -122,21 +120,30 @@ fn to_console_only_command(command: ConsoleCommand) -> Result<ConsoleOnlyCommand
         ConsoleCommand::Sql { query } => ConsoleOnlyCommand::Sql(query.unwrap_or_default()),
         ConsoleCommand::Learn { name: None } => ConsoleOnlyCommand::Learn(None),
         ConsoleCommand::Learn { name: Some(name) } => {
-            let known = lesson(&name);
-            ConsoleOnlyCommand::Learn(Some(known.ok_or_else(|| {
-                match kafkarium_lessons::nearest_lesson_name(&name) {
-                    Some(nearest) => {
-                        format!("There is no lesson “{name}”: did you mean {nearest}?")
-                    }
-                    None => format!("There is no lesson “{name}”: 9 lists them."),
-                }
-            })?))
+            ConsoleOnlyCommand::Learn(Some(find_lesson(&name)?))
         }
         ConsoleCommand::Copy { client: None, .. } => ConsoleOnlyCommand::Copy,
         ConsoleCommand::Copy { client: Some(client), user } => {
             ConsoleOnlyCommand::CopySettings(client, user.unwrap_or_else(|| "app".to_owned()))
         }
         ConsoleCommand::Quit => ConsoleOnlyCommand::Quit,
+    })
+}
+
+fn find_theme(name: &str) -> Result<ThemeName, String> {
+    ThemeName::parse(name).ok_or_else(|| {
+        let names: Vec<_> = ThemeName::ALL.iter().map(|theme| theme.name()).collect();
+        format!("There is no theme “{name}”. There are {} and 16.", names.join(", "))
+    })
+}
+
+fn find_lesson(name: &str) -> Result<&'static Lesson, String> {
+    if let Some(lesson) = lesson(name) {
+        return Ok(lesson);
+    }
+    Err(match kafkarium_lessons::nearest_lesson_name(name) {
+        Some(nearest) => format!("There is no lesson “{name}”: did you mean {nearest}?"),
+        None => format!("There is no lesson “{name}”: 9 lists them."),
     })
 }
 
@@ -163,6 +170,7 @@ pub(crate) fn complete_arguments(line: &str) -> Option<LineCompletion> {
         "learn" => lessons_and_incidents().map(|lesson| lesson.name.as_str()).collect(),
         _ => return None,
     };
+
     let from = verb.len() + 1;
     let typed = &line[from..];
     let values = values

@@ -80,13 +80,15 @@ pub(crate) fn downgrade_for_terminal(theme: &Theme, buffer: &mut Buffer) {
     }
 }
 
+/// Draws the open screen with all parts around it, from the header to the key bar.
 fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
-    let lesson = view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
+    let lesson = if model.screen == Screen::Learn { view.lesson.as_ref() } else { None };
     if let Some(lesson) = lesson
         && learn::presenter::is_presented(model)
         && model.overlays.is_empty()
     {
-        return learn::presenter::draw_presenter_mode(pen, model, view, lesson, frame);
+        learn::presenter::draw_presenter_mode(pen, model, view, lesson, frame);
+        return;
     }
 
     if !model.shows_only_lesson_picture() {
@@ -168,6 +170,7 @@ fn headline_color(level: HeadlineSeverity) -> ColorRole {
     }
 }
 
+/// Draws the chip of the cluster's headline, and the longest of its sentences that fits.
 fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
     let y = frame.headline;

@@ -123,7 +123,8 @@ impl ConsoleModelDriver {
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
                 if cmd == Cmd::Quit {
-                    return self.outbox.push(cmd);
+                    self.outbox.push(cmd);
+                    return;
                 }
                 queue.extend(self.execute_command(backend, cmd));
             }
@@ -261,7 +262,9 @@ impl OpenTails {
             Cmd::CloseTail => std::mem::take(&mut self.0).into_values().collect(),
             other => return Some(other),
         };
-        closed.into_iter().for_each(|tail| backend.close_tail(tail));
+        for tail in closed {
+            backend.close_tail(tail);
+        }
         None
     }
 
@@ -294,7 +297,7 @@ pub enum CmdDispatchOutcome {
     Unhandled(Cmd),
 }
 
-/// Runs a command on the cluster.
+/// Runs a command on the cluster, or hands it back if it is for the front end.
 pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDispatchOutcome {
     CmdDispatchOutcome::Handled(match cmd {
         Cmd::Submit(line) => {
@@ -305,6 +308,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             backend.produce(&draft);
             None
         }
+
         Cmd::RequestForecast(line) => {
             let mut effect = backend.predict_effect(&line);
             let undo = backend.inverse_command(&line);
@@ -318,6 +322,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             let preview = backend.preview_deletion(&change.line);
             Some(Msg::SideEffect(change, preview.filter(|preview| !preview.effect.is_empty())))
         }
+
         Cmd::Complete(line) => {
             let completion = backend.complete_line(&line);
             Some(Msg::Completion { line, completion })
@@ -330,6 +335,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
                 Msg::ClusterSwitched(commands::palette_commands(backend.command_docs()).into())
             })
         }
+
         Cmd::Refresh => {
             backend.request_refresh();
             None
@@ -346,6 +352,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             backend.submit_read_only(&line);
             None
         }
+
         Cmd::SetPassword(new) => match backend.set_password(&new) {
             Some(_) => None,
             None => Some(notice_from_result(Err("this cluster keeps no passwords".to_owned()))),
@@ -362,6 +369,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
         Cmd::RequestTopics(containing) => {
             Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX)))
         }
+
         other => return CmdDispatchOutcome::Unhandled(other),
     })
 }

@@ -27,6 +27,7 @@ struct ScreenTab {
     text: String,
 }
 
+/// The text and the colour of the badge that shows whether time passes.
 fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
     if view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::is_waiting) {
         return (format!(" {} WAITS FOR YOU ", glyphs::HALTED), ColorRole::Lag);
@@ -38,6 +39,7 @@ fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
             ColorRole::Sync,
         );
     }
+
     match view.clock {
         ViewTimeMode::Live { speed_permille: 1_000 } => {
             (format!(" {} LIVE ", glyphs::ALIVE), ColorRole::Sync)
@@ -108,6 +110,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<Sc
         let time = width(&format_header_time(view, frame)) + width(&clock_badge(view).0);
         available = available.saturating_sub(time + styled_width(&badges) + 1);
     }
+
     let label = |screen: Screen| format!(" {} {} ", screen.tab_key(), screen.name());
     let cells =
         |screens: &[Screen]| screens.iter().map(|screen| width(screen.name()) + 4).sum::<u16>();
@@ -140,14 +143,10 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<Sc
     tabs
 }
 
-/// Draws the rows.
-pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
+/// Draws the tabs, and returns the column after them.
+fn draw_tabs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) -> u16 {
     let theme = pen.theme;
-    let x = frame.area.x;
-    let y = frame.header;
-    let end = frame.area.right();
-    pen.set_background(Rect { y, height: 1, ..frame.area }, ThemeBackgroundRole::Raised);
-    let mut at = x;
+    let mut at = frame.area.x;
     for tab in layout_tabs(model, view, frame) {
         let style = match tab.screen {
             _ if tab.is_open => theme.badge_style(ColorRole::Focus),
@@ -159,19 +158,28 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         at = pen.draw_text(area.x, area.y, area.width, &tab.text, style);
         pen.record(area, || Target::ScreenKey(tab.screen.tab_key()));
     }
+    at
+}
+
+/// Draws the tabs and the first row. That row fills from the right, the most important part first,
+/// and the description of the cluster gets the columns that remain.
+pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
+    let theme = pen.theme;
+    let y = frame.header;
+    pen.set_background(Rect { y, height: 1, ..frame.area }, ThemeBackgroundRole::Raised);
+
+    let mut at = draw_tabs(pen, model, view, frame);
     if frame.tabs != frame.header {
-        let brand = pen.draw_text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
+        let brand = pen.draw_text(frame.area.x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
         at = pen.draw_text(brand, y, 5, "rium ", theme.bold(ColorRole::Text));
     }
+
     let (chip, role) = clock_badge(view);
-    let mut right = pen.draw_text_right(
-        at,
-        end,
-        y,
-        &format_header_time(view, frame),
-        theme.bold(ColorRole::Text),
-    );
+    let time = format_header_time(view, frame);
+    let end = frame.area.right();
+    let mut right = pen.draw_text_right(at, end, y, &time, theme.bold(ColorRole::Text));
     right = pen.draw_text_right(at, right, y, &chip, theme.badge_style(role)).saturating_sub(1);
+
     let has_key = (frame.width >= WidthBreakpoint::Medium || frame.tabs != frame.header)
         && model.past.is_none()
         && view.host.can.faults;
@@ -189,14 +197,13 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         // Without a gap it always has room.
         right = pen.draw_styled_right(at, right + 1, y, std::slice::from_ref(chip));
     }
-    let chip = attached::access_mode_badge(view, theme, frame);
-    let fits = at + styled_width(&chip) <= right;
-    right = pen.draw_styled_right(
-        at,
-        right,
-        y,
-        &if fits { chip } else { attached::short_mode_badge(view, theme) },
-    );
+
+    let mut mode = attached::access_mode_badge(view, theme, frame);
+    if at + styled_width(&mode) > right {
+        mode = attached::short_mode_badge(view, theme);
+    }
+    right = pen.draw_styled_right(at, right, y, &mode);
+
     at += 1;
     if let Some(notice) = &view.host.notice {
         right = pen.draw_styled_right(
@@ -206,6 +213,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
             &[styled(format!("{} {notice}  ", glyphs::ATTENTION), theme.fg(ColorRole::Lag))],
         );
     }
+
     match (view.host.world, &view.host.attached) {
         (Some(world), _) => draw_sim_info(pen, view, world, at, right, y),
         (None, Some(_)) => attached::draw_refresh_hint(pen, view, at, right, y),
@@ -241,6 +249,7 @@ fn draw_sim_info(
         if world.branch > 1 { format!("  branch {}", world.branch) } else { String::new() };
     let seed = format!("seed {}", world.seed);
     let step = format!("  step {}", format_count(world.steps));
+
     for (host, step) in [(host.as_str(), step.as_str()), ("", &step), (&host, ""), ("", "")] {
         let pieces = [
             styled(host, theme.fg(ColorRole::Dim)),
@@ -269,6 +278,8 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
     // Most HTTP clients are on this machine and need only the port.
     let http_port =
         http.rsplit_once(':').map(|(_, port)| format!("HTTP :{port}")).unwrap_or_default();
+
+    // The first of these forms that fits is drawn.
     let with_http = [
         (host.as_str(), all.as_str(), http),
         (&host, &range, http),
@@ -285,7 +296,9 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
         ("", first),
     ];
     let forms = forms.map(|(host, servers)| (host, servers, ""));
-    for (host, servers, http) in with_http.into_iter().filter(|_| !http.is_empty()).chain(forms) {
+    let with_http: &[_] = if http.is_empty() { &[] } else { &with_http };
+
+    for &(host, servers, http) in with_http.iter().chain(&forms) {
         let mut pieces: Vec<StyledText<'_>> = Vec::new();
         if !host.is_empty() {
             pieces.push(styled(format!("{host}   "), theme.fg(ColorRole::Dim)));
@@ -298,21 +311,16 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
             pieces.push(styled(format!("  {http}"), theme.fg(ColorRole::Client)));
         }
         pieces.push(styled("  ", theme.fg(ColorRole::Dim)));
+
         if from + styled_width(&pieces) <= until {
             pen.draw_styled(from, y, until - from, &pieces);
             let x = from + if host.is_empty() { 0 } else { width(host) + 3 };
-            pen.record_key(
-                Rect {
-                    x,
-                    y,
-                    width: if servers.is_empty() { 0 } else { width(servers) + 2 },
-                    height: 1,
-                },
-                "y",
-            );
+            let cells = if servers.is_empty() { 0 } else { width(servers) + 2 };
+            pen.record_key(Rect { x, y, width: cells, height: 1 }, "y");
             return;
         }
     }
+
     let port = first.rfind(':').map_or(first, |colon| &first[colon..]);
     if let Some(address) = [first, port].into_iter().find(|address| from + width(address) <= until)
     {
@@ -331,6 +339,7 @@ fn format_port_range(servers: &str) -> Option<String> {
         }
         ports.push(port.parse().ok()?);
     }
+
     let in_a_row = ports.windows(2).all(|pair| pair[0].checked_add(1) == Some(pair[1]));
     let first = ports.first()?;
     let last = ports.last()?;

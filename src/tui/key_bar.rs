@@ -45,8 +45,9 @@ fn screen_keys(model: &Model) -> Vec<KeyLabel<'static>> {
     }
 
     let mut keys = Vec::new();
-    if let Some(lesson) =
-        model.view.lesson.as_ref().filter(|_| model.screen != Screen::Learn && !model.is_in_page)
+    if let Some(lesson) = &model.view.lesson
+        && model.screen != Screen::Learn
+        && !model.is_in_page
     {
         keys.push((
             Screen::Learn.tab_key(),
@@ -57,6 +58,7 @@ fn screen_keys(model: &Model) -> Vec<KeyLabel<'static>> {
     keys
 }
 
+/// Draws the keys of a dialog, or else those of the screen with the shared ones at the right.
 pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, row: Rect) {
     pen.clear(row, ThemeBackgroundRole::Raised);
     let row = row.inner(Margin::new(1, 0));
@@ -75,7 +77,10 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, row: Rect) {
 
     // A page cannot be quit.
     let mut last_keys = vec![(":", "command"), ("?", "help")];
-    last_keys.extend((!model.is_in_page).then_some(("q", "quit")));
+    if !model.is_in_page {
+        last_keys.push(("q", "quit"));
+    }
+
     let first_keys = &keys[..keys.len().min(KEYS_BEFORE_COMMAND_LABEL)];
     let mut shown = &keys[..];
     if pen.keys_width(first_keys) + KEY_GAP + pen.keys_width(&last_keys) > row.width {

@@ -255,6 +255,7 @@ pub(crate) fn key_name(event: &KeyEvent) -> Option<String> {
     if has(KeyModifiers::ALT) {
         return None;
     }
+
     let is_control = has(KeyModifiers::CONTROL);
     let name = match event.code {
         KeyCode::Char(' ') => "Space".to_owned(),
@@ -270,6 +271,7 @@ pub(crate) fn key_name(event: &KeyEvent) -> Option<String> {
         KeyCode::Tab if has(KeyModifiers::SHIFT) => "⇧Tab".to_owned(),
         code => NAMED_KEYS.into_iter().find(|(known, _)| *known == code)?.1.to_owned(),
     };
+
     Some(if is_control { format!("Ctrl-{name}") } else { name })
 }
 

@@ -100,24 +100,19 @@ pub struct ScreenLayout {
 impl ScreenLayout {
     /// The frame of a screen that is shown beside a lesson: all of `area` is its body.
     pub(crate) fn for_lesson_pane(area: Rect) -> ScreenLayout {
-        let width = WidthBreakpoint::from_columns(area.width);
-        let height = HeightBreakpoint::from_rows(area.height);
-        let none = Rect { y: area.bottom(), height: 0, ..area };
-        let header = area.y;
-        let headline = area.y;
-        let hints = area.bottom();
+        let no_rows = Rect { y: area.bottom(), height: 0, ..area };
         ScreenLayout {
             area,
-            width,
-            height,
-            header,
-            tabs: header,
-            headline,
+            width: WidthBreakpoint::from_columns(area.width),
+            height: HeightBreakpoint::from_rows(area.height),
+            header: area.y,
+            tabs: area.y,
+            headline: area.y,
             ledger: None,
             body: area,
-            timeline: none,
-            message: none,
-            hints,
+            timeline: no_rows,
+            message: no_rows,
+            hints: area.bottom(),
             is_lesson_view: true,
         }
     }
@@ -127,10 +122,11 @@ impl ScreenLayout {
         if area.width < MIN_SIZE.0 || area.height < MIN_SIZE.1 {
             return None;
         }
+
         let width = WidthBreakpoint::from_columns(area.width);
         let height = HeightBreakpoint::from_rows(area.height);
         let (headline, body_from) = if height == HeightBreakpoint::Short { (1, 2) } else { (2, 4) };
-        let timeline = match (height, share) {
+        let timeline_rows = match (height, share) {
             (HeightBreakpoint::Short, TimelineHeight::More) if area.height >= EVENT_ROWS_FROM => 3,
             (HeightBreakpoint::Short, _)
             | (_, TimelineHeight::Least)
@@ -139,8 +135,9 @@ impl ScreenLayout {
             (HeightBreakpoint::Tall, _) if area.height >= HISTORY_ROWS_FROM => 8,
             (HeightBreakpoint::Tall, _) => 6,
         };
+
         let hints = area.bottom() - 1;
-        let timeline = Rect { x: area.x, y: hints - timeline, width: area.width, height: timeline };
+        let timeline = Rect { y: hints - timeline_rows, height: timeline_rows, ..area };
         let body_y = area.y + body_from;
         Some(ScreenLayout {
             area,

@@ -202,6 +202,7 @@ impl Model {
             HeightBreakpoint::Short => frame.with_message_rows(rows, false),
             _ => frame.with_message_row_from_body().with_message_rows(rows - 1, true),
         };
+
         if self.shows_plain_page() {
             return Some(frame.for_plain_page(u16::from(!self.is_in_page)));
         }
@@ -287,8 +288,14 @@ impl Model {
     fn timeline_span_ms(&self) -> u64 {
         const OF_LESSONS_MS: [u64; 3] = [6_000, 12_000, 30_000];
         let is_usual = self.cluster.window_ms == WINDOW_MS && self.view.host.world.is_some();
-        let fitting = OF_LESSONS_MS.into_iter().find(|window| *window >= self.view.at_ms);
-        fitting.filter(|_| is_usual && self.view.lesson.is_some()).unwrap_or(self.cluster.window_ms)
+        if is_usual
+            && self.view.lesson.is_some()
+            && let Some(fitting) =
+                OF_LESSONS_MS.into_iter().find(|window| *window >= self.view.at_ms)
+        {
+            return fitting;
+        }
+        self.cluster.window_ms
     }
 
     /// How many rows of a list a view has: more than any list can show.
@@ -307,6 +314,7 @@ impl Model {
         let list = &self.cluster.list;
         let shows_histories =
             self.layout().is_some_and(|frame| frame.timeline.height >= HISTORIES_FROM_ROWS);
+
         let mut request = ViewRequest {
             first_row: list.first,
             row_count: self.window_rows(),
@@ -340,6 +348,7 @@ impl Model {
             }),
             ..ViewRequest::default()
         };
+
         (self.screen_spec().request)(self, &mut request);
         request
     }
@@ -355,7 +364,8 @@ impl Model {
 
     /// The records, if they are on the screen.
     pub(crate) fn visible_records_screen(&self) -> Option<&RecordsScreen> {
-        self.records.as_ref().filter(|_| self.screen == Screen::Topics && self.query.is_none())
+        let is_visible = self.screen == Screen::Topics && self.query.is_none();
+        if is_visible { self.records.as_ref() } else { None }
     }
 
     /// The selected partition's row, if it is in the window.
@@ -377,11 +387,12 @@ impl Model {
     /// headline. If a broker is down, the headline also explains the under-replicated partitions.
     pub(crate) fn subject_to_explain(&self) -> ExplanationSubject {
         use kafkarium_view::PartitionSeverity::{Healthy, MissingCopy};
-        if let Some(row) =
-            self.cluster.focused_client_row().filter(|_| self.screen == Screen::Cluster)
+        if self.screen == Screen::Cluster
+            && let Some(row) = self.cluster.focused_client_row()
         {
             return row.explanation_subject();
         }
+
         let is_down =
             self.view.health.last_outage.as_ref().is_some_and(|outage| outage.back_at_ms.is_none());
         let is_partition_screen = self.screen == Screen::Partition;
@@ -389,6 +400,7 @@ impl Model {
             self.cluster.is_chosen && (is_partition_screen || self.screen == Screen::Cluster);
         let chosen =
             self.selected_partition_row().filter(|row| has_chosen && !row.name.is_all_of_topic());
+
         match chosen {
             Some(row)
                 if row.severity != Healthy

@@ -33,13 +33,9 @@ fn failover(model: &Model) -> Option<&FailoverSteps> {
     let is_shown = (is_cluster || is_records)
         && model.overlays.is_empty()
         && model.past.is_none()
-        && !model.is_in_page;
-    model
-        .view
-        .health
-        .failover
-        .as_ref()
-        .filter(|_| is_shown && model.area.height >= FAILOVER_FROM_ROWS)
+        && !model.is_in_page
+        && model.area.height >= FAILOVER_FROM_ROWS;
+    if is_shown { model.view.health.failover.as_ref() } else { None }
 }
 
 /// The rows below the message.
@@ -73,7 +69,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, area: Rect) {
     }
 
     // While the user types, `K` is a letter.
-    let kill_effect = kill_preview::effect(model).filter(|_| !model.is_typing());
+    let kill_effect = if model.is_typing() { None } else { kill_preview::effect(model) };
     if let Some(filter) = &model.filter_input {
         draw_filter(pen, model, &filter.input, row);
     } else if let Some(pending) = model.pending_confirm.as_ref().or(kill_effect) {

@@ -131,9 +131,9 @@ fn kept_byte_len(text: &str, cells: u16) -> Option<usize> {
     // A word with a hyphen is one word too, and so is `acks=all`.
     let mut kept = text[..start].trim_end();
     let is_inside_word = kept.ends_with(['-', '=']) || text[kept.len()..].starts_with(['-', '=']);
-    if let Some((before, _)) = kept
-        .rsplit_once(' ')
-        .filter(|(before, _)| is_inside_word && before.contains(char::is_alphanumeric))
+    if is_inside_word
+        && let Some((before, _)) = kept.rsplit_once(' ')
+        && before.contains(char::is_alphanumeric)
     {
         kept = before.trim_end();
     }
@@ -175,6 +175,7 @@ pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
     let mut used = 0;
     // After the last blank of the part, and the cells up to there.
     let mut blank = None;
+
     for (at, character) in text.char_indices() {
         let wide = character.width().unwrap_or(0);
         if used + wide > usize::from(cells) && at > begin {
@@ -183,11 +184,13 @@ pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
             begin = end;
             used -= filled;
         }
+
         used += wide;
         if character == ' ' {
             blank = Some((at + 1, used));
         }
     }
+
     parts.push(&text[begin..]);
     parts
 }
@@ -197,6 +200,7 @@ pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
 pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
     let available = usize::from(cells.max(1));
     let mut lines = Vec::new();
+
     for paragraph in text.split('\n') {
         // The cells are counted while the line grows, because texts may be long.
         let mut line = String::new();
@@ -210,6 +214,7 @@ pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
                 line.push(' ');
                 used += 1;
             }
+
             for (index, part) in split_to_width(word, cells).into_iter().enumerate() {
                 if index > 0 {
                     lines.push(std::mem::take(&mut line));
@@ -475,6 +480,7 @@ impl<'a> Pen<'a> {
             let rest = lines.split_off(rows - 1).join(" ");
             lines.push(rest);
         }
+
         for line in lines.iter().take(rows) {
             self.draw_text(area.x, y, area.width, line, style);
             y += 1;
@@ -549,6 +555,7 @@ impl<'a> Pen<'a> {
         if area.width < 2 || area.height < 2 {
             return Rect { width: 0, height: 0, ..inside };
         }
+
         let right = area.right() - 1;
         let bottom = area.bottom() - 1;
         let (horizontal, vertical) = if dashed { ("╌", "╎") } else { ("─", "│") };
@@ -567,6 +574,7 @@ impl<'a> Pen<'a> {
         ] {
             self.draw_text(x, y, 1, corner, border);
         }
+
         let available = area.width.saturating_sub(4);
         let title_cells = styled_width(title);
         if title_cells > 0 {
@@ -574,6 +582,7 @@ impl<'a> Pen<'a> {
             let x = self.draw_styled(x, area.y, available, title);
             self.draw_text(x, area.y, right.saturating_sub(x), " ", border);
         }
+
         let details_cells = self.styled_width(details);
         if details_cells > 0 && title_cells + details_cells + 4 <= available {
             let x = right - 2 - details_cells;
@@ -581,6 +590,7 @@ impl<'a> Pen<'a> {
             self.draw_styled(x + 1, area.y, details_cells, details);
             self.draw_text(x + 1 + details_cells, area.y, 1, " ", border);
         }
+
         inside
     }
 

@@ -12,8 +12,13 @@ use ratatui::layout::Position;
 use ratatui::style::{Color, Modifier, Style};
 use std::fmt::Write;
 
-/// Width and height of a cell in the picture.
-const CELL_SIZE: (u32, u32) = (9, 19);
+/// The width of a cell in the picture, in pixels.
+const CELL_WIDTH: u32 = 9;
+const CELL_HEIGHT: u32 = 19;
+/// The blank pixels around the cells.
+const MARGIN: u32 = 8;
+/// The pixels from the top of a cell to the baseline of its text.
+const BASELINE: u32 = 14;
 
 /// Text that an SVG shows in a font of [`SVG_TEXT_SCALE`] times the usual size.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,8 +61,8 @@ impl Frame {
 impl SvgLargeText {
     fn to_svg(&self) -> String {
         let scale = u32::from(SVG_TEXT_SCALE);
-        let x = 8 + u32::from(self.at.x) * CELL_SIZE.0;
-        let y = 8 + u32::from(self.at.y) * CELL_SIZE.1 + 14 * scale;
+        let x = MARGIN + u32::from(self.at.x) * CELL_WIDTH;
+        let y = MARGIN + u32::from(self.at.y) * CELL_HEIGHT + BASELINE * scale;
         let color = color_to_hex(self.style.fg.unwrap_or(Color::Reset), false);
         let weight = if self.style.add_modifier.contains(Modifier::BOLD) {
             " font-weight=\"700\""
@@ -109,29 +114,37 @@ pub fn row_to_ansi(row: &[Cell]) -> String {
     while let Some(cell) = row.get(column) {
         let style = (cell.fg, cell.bg, cell.modifier);
         if last.replace(style) != Some(style) {
-            out.push_str("\x1b[0");
-            for (_, code) in
-                ATTRIBUTES.iter().filter(|(modifier, _)| cell.modifier.contains(*modifier))
-            {
-                let _ = write!(out, ";{code}");
-            }
-            for (color, base) in [(cell.fg, 38), (cell.bg, 48)] {
-                let _ = match color {
-                    Color::Reset => Ok(()),
-                    Color::Indexed(index) => write!(out, ";{base};5;{index}"),
-                    other => {
-                        let (red, green, blue) = color_to_rgb(other, base == 48);
-                        write!(out, ";{base};2;{red};{green};{blue}")
-                    }
-                };
-            }
-            out.push('m');
+            write_ansi_style(&mut out, cell);
         }
+
         out.push_str(cell.symbol());
         // A wide character covers the next cell.
         column += usize::from(width(cell.symbol()).max(1));
     }
     out + "\x1b[0m"
+}
+
+/// Writes the SGR sequence that resets the style, and sets that of a cell.
+fn write_ansi_style(out: &mut String, cell: &Cell) {
+    const FOREGROUND: u8 = 38;
+    const BACKGROUND: u8 = 48;
+
+    out.push_str("\x1b[0");
+    for (_, code) in ATTRIBUTES.iter().filter(|(modifier, _)| cell.modifier.contains(*modifier)) {
+        let _ = write!(out, ";{code}");
+    }
+
+    for (color, layer) in [(cell.fg, FOREGROUND), (cell.bg, BACKGROUND)] {
+        let _ = match color {
+            Color::Reset => Ok(()),
+            Color::Indexed(index) => write!(out, ";{layer};5;{index}"),
+            other => {
+                let (red, green, blue) = color_to_rgb(other, layer == BACKGROUND);
+                write!(out, ";{layer};2;{red};{green};{blue}")
+            }
+        };
+    }
+    out.push('m');
 }
 
 const ATTRIBUTES: [(Modifier, u8); 4] =
@@ -216,11 +229,12 @@ fn join_svg_parts((start, rows): (String, Vec<[String; 2]>)) -> String {
     start + &rows.concat().concat() + "</svg>\n"
 }
 
+/// The start of the picture, and the backgrounds and foregrounds of each row.
 fn svg_parts(buffer: &Buffer, theme: &Theme) -> (String, Vec<[String; 2]>) {
     let columns = u32::from(buffer.area.width);
     let rows = u32::from(buffer.area.height);
-    let wide = columns * CELL_SIZE.0 + 16;
-    let high = rows * CELL_SIZE.1 + 16;
+    let wide = columns * CELL_WIDTH + 2 * MARGIN;
+    let high = rows * CELL_HEIGHT + 2 * MARGIN;
     let canvas = color_to_hex(canvas_color(theme), true);
     let start = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {wide} {high}\" width=\"{wide}\" \
@@ -228,9 +242,10 @@ fn svg_parts(buffer: &Buffer, theme: &Theme) -> (String, Vec<[String; 2]>) {
          Mono',monospace\" font-size=\"15\">\n<rect width=\"{wide}\" height=\"{high}\" rx=\"8\" \
          fill=\"{canvas}\"/>\n"
     );
+
     let mut rows = Vec::new();
     for (row, y) in
-        buffer.content.chunks(columns.max(1) as usize).zip((8_u32..).step_by(CELL_SIZE.1 as usize))
+        buffer.content.chunks(columns.max(1) as usize).zip((MARGIN..).step_by(CELL_HEIGHT as usize))
     {
         let cells = resolve_wide_letters(row);
         let mut layers = [String::new(), String::new()];
@@ -247,18 +262,19 @@ fn write_backgrounds(out: &mut String, cells: &[Cell], y: u32, canvas: &str) {
         let background = cell_colors(&cells[at]).1;
         let run = cells[at..].iter().take_while(|cell| cell_colors(cell).1 == background).count();
         if background != canvas {
-            let x = 8 + at as u32 * CELL_SIZE.0;
-            let wide = run as u32 * CELL_SIZE.0;
+            let x = MARGIN + at as u32 * CELL_WIDTH;
+            let wide = run as u32 * CELL_WIDTH;
             let _ = writeln!(
                 out,
                 "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{}\" fill=\"{background}\"/>",
-                CELL_SIZE.1
+                CELL_HEIGHT
             );
         }
         at += run;
     }
 }
 
+/// Writes the symbols of a row. Neighbouring cells of one style become one text or one shape.
 fn write_foregrounds(out: &mut String, cells: &[Cell], y: u32) {
     let mut at = 0;
     while at < cells.len() {
@@ -267,19 +283,16 @@ fn write_foregrounds(out: &mut String, cells: &[Cell], y: u32) {
             (cell_colors(cell).0, cell.modifier & !(Modifier::REVERSED | Modifier::DIM))
         };
         let kind = shape_of_symbol(cell.symbol());
-        let run = cells[at..]
-            .iter()
-            .take_while(|next| match kind {
-                Some(_) => {
-                    next.symbol() == cell.symbol()
-                        && style(next) == style(cell)
-                        && is_mergeable(cell.symbol())
-                }
-                None => shape_of_symbol(next.symbol()).is_none() && style(next) == style(cell),
-            })
-            .count()
-            .max(1);
-        let x = 8 + at as u32 * CELL_SIZE.0;
+        let continues_run = |next: &&Cell| {
+            let is_same_kind = match kind {
+                Some(_) => next.symbol() == cell.symbol() && is_mergeable(cell.symbol()),
+                None => shape_of_symbol(next.symbol()).is_none(),
+            };
+            is_same_kind && style(next) == style(cell)
+        };
+        let run = cells[at..].iter().take_while(continues_run).count().max(1);
+
+        let x = MARGIN + at as u32 * CELL_WIDTH;
         let (color, modifier) = style(cell);
         match kind {
             Some(shape) => write_shape(out, shape, x, y, run as u32, &color),
@@ -304,8 +317,9 @@ fn write_text(out: &mut String, text: &str, x: u32, y: u32, color: &str, modifie
     if shown.is_empty() {
         return;
     }
-    let x = x + u32::from(width(&trimmed[..lead])) * CELL_SIZE.0;
-    let wide = u32::from(width(shown)) * CELL_SIZE.0;
+
+    let x = x + u32::from(width(&trimmed[..lead])) * CELL_WIDTH;
+    let wide = u32::from(width(shown)) * CELL_WIDTH;
     let weight = if modifier.contains(Modifier::BOLD) { " font-weight=\"700\"" } else { "" };
     let line =
         if modifier.contains(Modifier::UNDERLINED) { " text-decoration=\"underline\"" } else { "" };
@@ -314,7 +328,7 @@ fn write_text(out: &mut String, text: &str, x: u32, y: u32, color: &str, modifie
         out,
         "<text x=\"{x}\" y=\"{}\" textLength=\"{wide}\" lengthAdjust=\"spacingAndGlyphs\" \
          xml:space=\"preserve\" fill=\"{color}\"{weight}{line}>{escaped}</text>",
-        y + 14
+        y + BASELINE
     );
 }
 
@@ -345,8 +359,8 @@ enum SvgShape {
     Quadrants(u8),
     /// Lines from the middle to left, right, top, bottom.
     Lines(bool, bool, bool, bool),
-    /// A broken line, level or upright.
-    Dashes(bool),
+    HorizontalDashes,
+    VerticalDashes,
     /// A thick vertical line.
     Thick,
     /// A thick line at the left edge.
@@ -373,8 +387,8 @@ fn shape_of_symbol(symbol: &str) -> Option<SvgShape> {
         "▇" => SvgShape::Block(7),
         "─" => SvgShape::Lines(true, true, false, false),
         "│" => SvgShape::Lines(false, false, true, true),
-        "╌" => SvgShape::Dashes(true),
-        "╎" => SvgShape::Dashes(false),
+        "╌" => SvgShape::HorizontalDashes,
+        "╎" => SvgShape::VerticalDashes,
         "╭" => SvgShape::Lines(false, true, false, true),
         "╮" => SvgShape::Lines(true, false, false, true),
         "╰" => SvgShape::Lines(false, true, true, false),
@@ -388,15 +402,17 @@ fn shape_of_symbol(symbol: &str) -> Option<SvgShape> {
     })
 }
 
+/// Writes a shape that is `run` cells wide. `x` and `y` are its top left corner, in pixels.
 fn write_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, color: &str) {
-    let wide = run * CELL_SIZE.0;
-    let high = CELL_SIZE.1;
+    let wide = run * CELL_WIDTH;
+    let high = CELL_HEIGHT;
     let mut rect = |x: u32, y: u32, wide: u32, high: u32| {
         let _ = writeln!(
             out,
             "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{color}\"/>"
         );
     };
+
     match shape {
         SvgShape::Blank => {}
         SvgShape::Block(eighths) => {
@@ -415,13 +431,13 @@ fn write_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, colo
                 }
             }
         }
-        SvgShape::Dashes(true) => {
+        SvgShape::HorizontalDashes => {
             rect(x + 1, y + high / 2, 3, 1);
             rect(x + 6, y + high / 2, 3, 1);
         }
-        SvgShape::Dashes(false) => {
-            rect(x + CELL_SIZE.0 / 2, y + 2, 1, 6);
-            rect(x + CELL_SIZE.0 / 2, y + 11, 1, 6);
+        SvgShape::VerticalDashes => {
+            rect(x + CELL_WIDTH / 2, y + 2, 1, 6);
+            rect(x + CELL_WIDTH / 2, y + 11, 1, 6);
         }
         SvgShape::Thick => rect(x + 3, y, 3, high),
         SvgShape::Edge => rect(x, y, 3, high),
@@ -434,15 +450,16 @@ fn write_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, colo
             );
         }
         SvgShape::Lines(left, right, top, bottom) => {
-            let middle_x = x + CELL_SIZE.0 / 2;
+            let middle_x = x + CELL_WIDTH / 2;
             let middle_y = y + high / 2;
             if left && right {
                 rect(x, middle_y, wide, 1);
             } else if left {
-                rect(x, middle_y, CELL_SIZE.0 / 2 + 1, 1);
+                rect(x, middle_y, CELL_WIDTH / 2 + 1, 1);
             } else if right {
-                rect(middle_x, middle_y, CELL_SIZE.0 - CELL_SIZE.0 / 2, 1);
+                rect(middle_x, middle_y, CELL_WIDTH - CELL_WIDTH / 2, 1);
             }
+
             if top && bottom {
                 rect(middle_x, y, 1, high);
             } else if top {

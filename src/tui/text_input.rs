@@ -14,6 +14,7 @@ pub const INPUT_CHARS_MAX: usize = 8_192;
 fn to_input_request(key: &KeyEvent) -> Option<InputRequest> {
     use KeyCode::{Backspace, Char, Delete, End, Home, Left, Right};
     use KeyModifiers as Modifiers;
+
     Some(match (key.code, key.modifiers) {
         (Backspace, Modifiers::NONE) | (Char('h'), Modifiers::CONTROL) => {
             InputRequest::DeletePrevChar
@@ -73,7 +74,9 @@ pub(crate) fn apply_key(input: &mut Input, key: &KeyEvent) -> bool {
         Some(request) => (request, 1),
         None => return false,
     };
-    (0..times).for_each(|_| _ = input.handle(request));
+    for _ in 0..times {
+        input.handle(request);
+    }
 
     let is_changed = input.value() != before.value();
     let length = |input: &Input| input.value().chars().count();
@@ -125,22 +128,21 @@ pub(crate) fn draw_input(
     };
     let printable: String = input.value().chars().map(printable).collect();
     let input = &Input::new(printable).with_cursor(input.cursor());
+
     if focused {
         pen.set_background(Rect { x, y, width: cells, height: 1 }, ThemeBackgroundRole::Selection);
     }
     let inner = cells.saturating_sub(1);
     let scroll = input.visual_scroll(usize::from(inner));
+    let mut shown = input.value().chars();
     let mut skipped = 0;
-    let shown: String = input
-        .value()
-        .chars()
-        .skip_while(|character| {
-            let skip = skipped < scroll;
-            skipped += unicode_width::UnicodeWidthChar::width(*character).unwrap_or(0);
-            skip
-        })
-        .collect();
-    pen.draw_clipped(x, y, inner, &shown, theme.bold(ColorRole::Text));
+    while skipped < scroll
+        && let Some(character) = shown.next()
+    {
+        skipped += unicode_width::UnicodeWidthChar::width(character).unwrap_or(0);
+    }
+    pen.draw_clipped(x, y, inner, shown.as_str(), theme.bold(ColorRole::Text));
+
     if focused {
         let at = x + u16::try_from(input.visual_cursor().max(scroll) - scroll)
             .unwrap_or(inner)

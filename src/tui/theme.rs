@@ -401,8 +401,10 @@ impl Theme {
     pub(crate) fn reduce_colors(&self, buffer: &mut Buffer) {
         let shows_terminal_background = self.keep_background || self.depth == ColorDepth::Ansi16;
         if self.is_background_unknown && self.name == ThemeName::Dark && shows_terminal_background {
-            return use_terminal_colors(buffer);
+            use_terminal_colors(buffer);
+            return;
         }
+
         let reduce: fn(Color) -> Color = match (self.depth, self.name) {
             (ColorDepth::TrueColor, _) | (_, ThemeName::Mono) => return,
             (ColorDepth::Ansi256, _) => to_ansi256,

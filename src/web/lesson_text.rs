@@ -44,31 +44,40 @@ pub(crate) fn lesson_list(model: &Model) -> Vec<LessonListEntry> {
     model.learn.matching_lessons().into_iter().map(entry).collect()
 }
 
+/// The title, paragraphs and buttons of the open lesson.
 pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
     let mut text = RenderedLesson::unwrapped(lesson, &model.theme);
-    let mut answers = Vec::new();
     let votes = answer_votes(model, lesson);
-    let page =
-        lesson.pages.last().filter(|_| lesson.state == LessonState::Asking && !lesson.is_away);
-    if let Some(ShownLessonPart::Question(question)) = page.map(|page| &page.part) {
-        // The buttons replace their rows.
-        text.rows
-            .truncate(text.choices.first().map_or(text.rows.len(), |(first_row, _)| *first_row));
+
+    let mut answers = Vec::new();
+    if lesson.state == LessonState::Asking
+        && !lesson.is_away
+        && let Some(page) = lesson.pages.last()
+        && let ShownLessonPart::Question(question) = &page.part
+    {
+        // Buttons replace the rows of the choices.
+        if let Some(&(first_row, _)) = text.choices.first() {
+            text.rows.truncate(first_row);
+        }
         answers.extend(question.choices.iter().enumerate().map(|(index, choice)| KeyButton {
             is_pressed: text.chosen == Some(index),
             ..KeyButton::new(choice_letter(index), &choice.text)
         }));
     }
+
     let scenes = &lesson.lesson.scenes;
-    let title = match scenes.get(lesson.scene).filter(|_| lesson.incident.is_none()) {
-        Some(scene) => format!("{} / {}  {}", lesson.scene + 1, scenes.len(), scene.title),
-        None => lesson.lesson.title.clone(),
+    let title = match scenes.get(lesson.scene) {
+        Some(scene) if lesson.incident.is_none() => {
+            format!("{} / {}  {}", lesson.scene + 1, scenes.len(), scene.title)
+        }
+        _ => lesson.lesson.title.clone(),
     };
     let size = match (model.is_presenting, model.learn.is_large == Some(false)) {
         (false, _) => LessonTextSize::Reader,
         (true, false) => LessonTextSize::Presenter,
         (true, true) => LessonTextSize::SmallPresenter,
     };
+
     let mut paragraphs = paragraphs(&text, &votes);
     if lesson.is_in_replay() && model.screen == Screen::Learn {
         let rows = replay_rows(&model.theme, &model.view, lesson, UNWRAPPED_WIDTH);
@@ -78,6 +87,7 @@ pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
             votes: None,
         }));
     }
+
     let keys = lesson_buttons(model, lesson, !answers.is_empty());
     LessonText { title, size, paragraphs, answers, votes, commands: hinted_commands(lesson), keys }
 }
@@ -134,9 +144,11 @@ fn answer_votes(model: &Model, lesson: &LessonView) -> Vec<AnswerVotes> {
 
 /// The commands in the hints that are shown. With them a mouse is enough for a repair.
 fn hinted_commands(lesson: &LessonView) -> Vec<KeyButton> {
-    let Some(incident) = lesson.lesson.incident.as_ref().filter(|_| lesson.conceals_cause()) else {
+    let Some(incident) = &lesson.lesson.incident else { return Vec::new() };
+    if !lesson.conceals_cause() {
         return Vec::new();
-    };
+    }
+
     // An early hint names only the start of a command, such as `:produce stop`.
     let is_start = |line: &str| {
         incident
@@ -145,6 +157,7 @@ fn hinted_commands(lesson: &LessonView) -> Vec<KeyButton> {
             .flat_map(commands_of)
             .any(|whole| whole != line && whole.starts_with(line))
     };
+
     let shown = lesson.pages.iter().filter_map(|page| {
         if let ShownLessonPart::Text(text) = &page.part { Some(text) } else { None }
     });
@@ -152,8 +165,10 @@ fn hinted_commands(lesson: &LessonView) -> Vec<KeyButton> {
     for line in
         shown.flat_map(commands_of).filter(|line| !is_start(line) && parse_line(line).is_ok())
     {
-        commands
-            .extend(Some(KeyButton::new(line, line)).filter(|command| !commands.contains(command)));
+        let button = KeyButton::new(line, line);
+        if !commands.contains(&button) {
+            commands.push(button);
+        }
     }
     commands
 }

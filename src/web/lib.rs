@@ -1,9 +1,10 @@
 //! The console in a browser, without the browser: a function from a request of the page to a
 //! response.
 //!
-//! `web/` has the page. It sends input and the time as JSON (`messages`), and gets terminal output,
-//! the scene as SVG, and the state of its texts and buttons. Console, simulator and lessons are
-//! those of the terminal program.
+//! The top folder `web/` has the page, in TypeScript. It sends input and the time as JSON
+//! (`messages`), and gets terminal output, the scene as SVG, and the state of its texts and
+//! buttons. `start` is its first screen. Console, simulator and lessons are those of the terminal
+//! program.
 //!
 //! Invariants: no clock, thread, file or random number is used here, and the module imports no
 //! function. So tests run natively.

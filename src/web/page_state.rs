@@ -45,11 +45,12 @@ pub(crate) fn page_state(
     } else {
         screen_buttons(model)
     };
-    // Both would pause.
+    // If the lesson has a button that pauses, the screen needs none.
     keys.retain(|button| {
         button.key != "Space"
             || lesson.iter().flat_map(|text| &text.keys).all(|key| key.key != "Space")
     });
+
     PageState {
         title: model.view.lesson.as_ref().map(|open| open.lesson.title.clone()),
         picture,
@@ -75,6 +76,7 @@ pub(crate) fn is_counting_hands(model: &Model) -> bool {
 pub(crate) fn command_field_mode(model: &Model) -> CommandFieldMode {
     let text = |label: &str| CommandFieldMode::Text { label: label.to_owned(), is_secret: false };
     let choice = |label: &str| CommandFieldMode::Choice { label: label.to_owned() };
+
     match model.overlays.last() {
         Some(Dialog::Form(form)) if form.is_typing() => CommandFieldMode::Text {
             label: form.focused_label().to_owned(),
@@ -119,6 +121,8 @@ fn dialog_buttons(model: &Model, hints: &[(&str, &str)]) -> Vec<KeyButton> {
     keys.into_iter().map(|(key, label)| KeyButton::new(key, label)).collect()
 }
 
+/// The buttons for whatever takes the keys: a dialog, a command that awaits its confirmation, or
+/// the screen. No key has two buttons.
 fn screen_buttons(model: &Model) -> Vec<KeyButton> {
     if let Some(hints) = modal_keys(model) {
         return dialog_buttons(model, &hints);
@@ -137,6 +141,7 @@ fn screen_buttons(model: &Model) -> Vec<KeyButton> {
             let is_disabled = model.view.faults.is_empty();
             buttons.push(KeyButton { is_disabled, ..KeyButton::new(key, "heal") });
         }
+
         let own = hint_buttons(model, model.screen_spec().keys);
         for next in [KeyButton::new("w", "why?"), pause]
             .into_iter()

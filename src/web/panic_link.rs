@@ -42,7 +42,9 @@ pub(crate) fn set_time(now: Instant) {
 pub(crate) fn add_command(sim: &InteractiveSim, command: &Command) {
     follow(sim);
     LINK.with_borrow_mut(|link| {
-        if let Some(link) = link.as_mut().filter(|_| !command.is_for_sim_viewer()) {
+        if let Some(link) = link
+            && !command.is_for_sim_viewer()
+        {
             link.commands.push((sim.timeline().moment(), command.clone()));
         }
     });

@@ -18,10 +18,11 @@ pub(crate) fn scene_frame(model: &Model, options: &SceneOptions, area: Rect) -> 
     SceneFrame { svg: scene.to_svg(&model.theme), targets, sentence: scene.sentence }
 }
 
-/// The links, the longest first, and then the brokers.
+/// The parts of a scene that take clicks: the links, the largest first, and then the brokers.
 fn targets(scene: &Scene, view: &ClusterView) -> Vec<SceneTarget> {
     let mut links = Vec::new();
     let mut brokers = Vec::new();
+
     for shape in &scene.shapes {
         match shape {
             SceneShape::Frame { area, broker: Some(id), .. }
@@ -58,6 +59,7 @@ fn targets(scene: &Scene, view: &ClusterView) -> Vec<SceneTarget> {
             _ => {}
         }
     }
+
     links.sort_by_key(|link| Reverse(link.bounds[2] * link.bounds[3]));
     [links, brokers].concat()
 }
@@ -80,6 +82,7 @@ fn broker_commands(card: &BrokerCard) -> Vec<KeyButton> {
         .collect()
 }
 
+/// A link as a target of clicks, with the commands that suit its present faults.
 fn link_target(
     view: &ClusterView,
     (from, to): (BrokerId, BrokerId),
@@ -94,20 +97,23 @@ fn link_target(
         }
         _ => (format!("Link from broker {from} to broker {to}"), format!("{from} {to}")),
     };
+
     let faults = view
         .faults
         .iter()
         .filter(|fault| fault.links.iter().any(|link| [(from, to), (to, from)].contains(link)));
     let kinds: Vec<FaultKind> = faults.map(|fault| fault.kind).collect();
-    let offered = [
-        (!kinds.is_empty(), format!("link heal {ends}"), "Heal it"),
-        (!kinds.contains(&FaultKind::LinkCut), format!("link cut {ends}"), "Cut it"),
-        (kinds.is_empty(), format!("link delay {ends} 150ms"), "Delay it by 150 ms"),
-    ];
-    let commands = offered.into_iter().filter(|(is_offered, ..)| *is_offered);
-    SceneTarget {
-        name,
-        bounds,
-        commands: commands.map(|(_, line, label)| KeyButton::new(line, label)).collect(),
+
+    let mut commands = Vec::new();
+    if !kinds.is_empty() {
+        commands.push(KeyButton::new(format!("link heal {ends}"), "Heal it"));
     }
+    if !kinds.contains(&FaultKind::LinkCut) {
+        commands.push(KeyButton::new(format!("link cut {ends}"), "Cut it"));
+    }
+    if kinds.is_empty() {
+        commands.push(KeyButton::new(format!("link delay {ends} 150ms"), "Delay it by 150 ms"));
+    }
+
+    SceneTarget { name, bounds, commands }
 }

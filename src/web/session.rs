@@ -98,6 +98,7 @@ impl Default for BrowserSession {
         let theme = Theme::new(ThemeName::Dark).with_color_depth(ColorDepth::TrueColor);
         let mut driver = ConsoleModelDriver::new(&backend, theme, 80, 24);
         driver.model.is_in_page = true;
+
         BrowserSession {
             driver,
             backend,
@@ -133,25 +134,30 @@ impl BrowserSession {
         let now = Duration::from_millis(request.now_ms);
         let real = now.saturating_sub(std::mem::replace(&mut self.now, now)).min(CATCH_UP_MAX);
         let is_behind = self.opening.is_none() && self.backend.active_sim().advance(real);
+
         let is_tick = matches!(request.input, PageInput::Tick);
         self.apply_input(request.input);
         self.continue_opening();
+
         let mut response = PageResponse::default();
         if self.opening.is_none() {
             self.driver.poll_cluster(&mut self.backend, now);
             self.run_page_commands();
-            if !is_tick
-                || self
-                    .time_until_scene_frame()
-                    .map_or(self.driver.is_frame_due(now), |left| left.is_zero())
-            {
+
+            let is_frame_due = match self.time_until_scene_frame() {
+                Some(left) => left.is_zero(),
+                None => self.driver.is_frame_due(now),
+            };
+            if !is_tick || is_frame_due {
                 self.draw(&mut response);
             }
+
             self.update_links();
             self.is_following_history = false;
             let wait = self.time_until_scene_frame().unwrap_or(self.driver.input_timeout(now));
             response.wait_ms = if is_behind { 0 } else { whole_millis(wait) };
         }
+
         PageResponse { effects: std::mem::take(&mut self.effects), ..response }
     }
 
@@ -164,6 +170,7 @@ impl BrowserSession {
         is_moving.then(|| (self.drawn_at + SCENE_FRAME_TIME).saturating_sub(self.now))
     }
 
+    /// Applies one input of the page. While a link is being opened, the user's input is dropped.
     fn apply_input(&mut self, input: PageInput) {
         match input {
             PageInput::Tick => {}
@@ -180,6 +187,7 @@ impl BrowserSession {
                 self.effects.push(PageEffect::Report { lines: vec![checks::seed_hash(seed)] })
             }
             PageInput::History { fragment } => self.follow_history(fragment.as_deref()),
+
             _ if self.opening.is_some() => {}
             PageInput::Key { name, control, alt, shift } => {
                 self.press(&name, modifiers(control, alt, shift))
@@ -188,8 +196,9 @@ impl BrowserSession {
             PageInput::Text { text } => self.type_text(&text),
             PageInput::Paste { text } => self.send(Msg::Paste(text)),
             PageInput::Mouse { button, column, row } => {
-                let event = mouse_event(button, column, row);
-                event.into_iter().for_each(|event| self.send(Msg::Mouse(event)));
+                if let Some(event) = mouse_event(button, column, row) {
+                    self.send(Msg::Mouse(event));
+                }
             }
             PageInput::Line { line } => self.run_line(line),
             PageInput::FieldEdit { deleted, inserted } => self.edit_field(deleted, inserted),
@@ -205,6 +214,7 @@ impl BrowserSession {
         }
     }
 
+    /// Does what one of the page's buttons for getting started offers.
     fn start(&mut self, choice: StartChoice) {
         let line = match choice {
             StartChoice::KillBroker => {
@@ -214,9 +224,11 @@ impl BrowserSession {
                 let partition_detail = Some(PartitionDetailRequest { partition, from: 0, to: 0 });
                 let view =
                     self.backend.view(&ViewRequest { partition_detail, ..ViewRequest::default() });
-                let selected = &mut self.driver.model.cluster.broker;
-                *selected =
-                    view.partition_detail.as_ref().and_then(|detail| detail.leader).or(*selected);
+                if let Some(leader) =
+                    view.partition_detail.as_ref().and_then(|detail| detail.leader)
+                {
+                    self.driver.model.cluster.broker = Some(leader);
+                }
                 line
             }
             StartChoice::FirstLesson => format!("learn {}", kafkarium_lessons::lessons()[0].name),
@@ -225,9 +237,11 @@ impl BrowserSession {
             }
             StartChoice::Scene => {
                 self.has_input = true;
-                return self.open_screen(START_NAME);
+                self.open_screen(START_NAME);
+                return;
             }
         };
+
         self.run_line(line);
     }
 
@@ -261,7 +275,9 @@ impl BrowserSession {
                 self.type_text(&String::from_iter(inserted.chars().next()))
             }
             CommandFieldMode::Text { .. } => {
-                (0..deleted).for_each(|_| self.press("Backspace", KeyModifiers::NONE));
+                for _ in 0..deleted {
+                    self.press("Backspace", KeyModifiers::NONE);
+                }
                 if is_counting_hands(&self.driver.model) {
                     self.type_text(&String::from_iter(
                         inserted.chars().filter(char::is_ascii_digit),
@@ -383,12 +399,14 @@ impl BrowserSession {
                 start::link()
             }
         };
+
         self.opening_screen.clone_from(&link.screen);
         self.effects.extend(link.version_warning().map(|text| PageEffect::Warning { text }));
         panic_link::set(Some(link.clone()));
         self.opening = Some(RunLinkReplay::new(link));
     }
 
+    /// Replays a further part of the link that is being opened, and shows its cluster at the end.
     fn continue_opening(&mut self) {
         let Some(mut replay) = self.opening.take() else { return };
         if !replay.advance() {
@@ -396,6 +414,7 @@ impl BrowserSession {
             self.opening = Some(replay);
             return;
         }
+
         let sim = replay.finish();
         self.driver.close_tails(&mut self.backend);
         if sim.lesson_view().is_some() {
@@ -409,7 +428,9 @@ impl BrowserSession {
             self.on_cluster_switched(Screen::Cluster);
         }
 
-        self.opening_screen.take().into_iter().for_each(|name| self.open_screen(&name));
+        if let Some(name) = self.opening_screen.take() {
+            self.open_screen(&name);
+        }
         panic_link::follow(self.backend.active_sim());
     }
 
@@ -447,6 +468,7 @@ impl BrowserSession {
                 key_for_name(name).or_else(|| name.strip_prefix('F')?.parse().ok().map(KeyCode::F))
             }
         };
+
         if let Some(code) = code {
             if self.driver.model.overlays.is_empty() {
                 self.leave_start();
@@ -459,7 +481,7 @@ impl BrowserSession {
         self.close_dialogs();
         let model = &mut self.driver.model;
         let screen = std::mem::replace(&mut model.screen, Screen::Learn);
-        // Otherwise they would take the key.
+        // A toast would take the key.
         model.toasts.clear();
         self.press(name, KeyModifiers::NONE);
         // The page shows an incident's text beside every screen.
@@ -484,7 +506,7 @@ impl BrowserSession {
         }
     }
 
-    /// Returns the message for the user, if there is one.
+    /// Turns a command into an effect for the page. Returns the message for the user, if any.
     fn run_page_command(&mut self, cmd: Cmd) -> Option<Result<String, String>> {
         let (effect, message) = match cmd {
             Cmd::Copy(text) => {
@@ -492,12 +514,8 @@ impl BrowserSession {
                     Some(fragment) => {
                         self.driver.model.overlays.clear();
                         let link = fragment.parse().map(|link| self.with_screen(link).to_string());
-                        (
-                            PageEffect::ShareLink {
-                                fragment: link.unwrap_or_else(|_| fragment.to_owned()),
-                            },
-                            None,
-                        )
+                        let fragment = link.unwrap_or_else(|_| fragment.to_owned());
+                        (PageEffect::ShareLink { fragment }, None)
                     }
                     None => (PageEffect::Copy { text }, Some("Copied.".to_owned())),
                 }
@@ -517,14 +535,7 @@ impl BrowserSession {
                     Err(reason) => return Some(Err(reason)),
                 }
             }
-            Cmd::Submit(line)
-                if line
-                    .split(' ')
-                    .next()
-                    .is_some_and(|verb| REAL_BROKER_COMMANDS.contains(&verb)) =>
-            {
-                (PageEffect::ExplainInstall, None)
-            }
+            Cmd::Submit(line) if needs_real_brokers(&line) => (PageEffect::ExplainInstall, None),
             Cmd::ExplainRealBrokers | Cmd::Record(_) | Cmd::SaveRecording(_) => {
                 (PageEffect::ExplainInstall, None)
             }
@@ -535,27 +546,33 @@ impl BrowserSession {
             }
             _ => return None,
         };
+
         self.effects.push(effect);
         message.map(Ok)
     }
 
+    /// Refreshes the view, and adds to the response what has changed of the terminal, the scene and
+    /// the state of the page.
     fn draw(&mut self, response: &mut PageResponse) {
         let area = self.driver.model.area;
-        let size = [self.viewport.columns, self.viewport.rows];
-        let [columns, rows] = size.map(|cells| cells.clamp(1, SIZE_MAX));
+        let columns = self.viewport.columns.clamp(1, SIZE_MAX);
+        let rows = self.viewport.rows.clamp(1, SIZE_MAX);
         if (columns, rows) != (area.width, area.height) {
             self.driver.dispatch_message(&mut self.backend, Msg::Resize(columns, rows));
         }
+
         self.driver.refresh_view(&mut self.backend);
         if self.driver.model.screen != Screen::Cluster {
             self.leave_start();
         }
         self.run_page_commands();
+
         let model = &self.driver.model;
         let scene = self.scene_options();
         if let Some(slow_motion) = &mut self.start {
             slow_motion.set(self.backend.base_sim(), start::is_failover(&model.view));
         }
+
         let picture = match &scene {
             Some(_) => PagePicture::Scene,
             None if !model.overlays.is_empty() => PagePicture::Console,
@@ -568,14 +585,16 @@ impl BrowserSession {
         if matches!(picture, PagePicture::Console | PagePicture::LessonCells) {
             response.frame = self.screen.draw(model);
         }
-        let [columns, rows] = [self.viewport.scene_columns, self.viewport.scene_rows]
-            .map(|cells| cells.min(SIZE_MAX));
+
+        let columns = self.viewport.scene_columns.min(SIZE_MAX);
+        let rows = self.viewport.scene_rows.min(SIZE_MAX);
         let scene =
             scene.map(|options| scene_frame(model, &options, Rect::new(0, 0, columns, rows)));
         if scene != self.sent_scene {
             response.scene.clone_from(&scene);
             self.sent_scene = scene;
         }
+
         let start =
             self.start.as_ref().map(|slow_motion| start::controls(&model.view, slow_motion));
         let state = page_state(model, picture, start, self.is_command_typed);
@@ -583,18 +602,24 @@ impl BrowserSession {
             self.sent_state = state.clone();
             response.state = Some(state);
         }
+
         self.driver.on_frame_drawn(self.now);
         self.drawn_at = self.now;
     }
 
     /// What the drawing shows; `None` if the page shows something else.
     fn scene_options(&self) -> Option<SceneOptions> {
-        let model = Some(&self.driver.model).filter(|model| model.overlays.is_empty())?;
+        let model = &self.driver.model;
+        if !model.overlays.is_empty() {
+            return None;
+        }
+
         match self.start {
             Some(_) => model
                 .scene_options()
                 .map(|options| SceneOptions { selected_broker: None, ..options }),
-            None => lesson_scene_options(model).filter(|_| model.shows_only_lesson_picture()),
+            None if model.shows_only_lesson_picture() => lesson_scene_options(model),
+            None => None,
         }
     }
 
@@ -616,29 +641,33 @@ impl BrowserSession {
         let has_progress =
             std::mem::replace(&mut self.address_inputs, inputs.len()) != inputs.len();
         if !std::mem::take(&mut self.has_input) && !has_progress {
-            return panic_link::set_time(sim.timeline().now());
-        }
-        panic_link::follow(sim);
-        let is_paused = sim.is_paused();
-        let inputs = inputs.to_vec();
-        // A user's lesson gets into an address only on request, and that address stays.
-        if matches!(
-            sim.run_link(),
-            Ok(RunLink { origin: SimOrigin::Lesson { text: Some(_), .. }, .. })
-        ) {
+            panic_link::set_time(sim.timeline().now());
             return;
         }
-        let fragment = sim.run_link().map_or(String::new(), |link| {
-            let link =
-                self.with_screen(RunLink { until: link.until.filter(|_| is_paused), ..link });
+        panic_link::follow(sim);
+
+        let Ok(mut link) = sim.run_link() else {
+            self.set_address(String::new());
+            return;
+        };
+        // A user's lesson gets into an address only on request, and that address stays.
+        if matches!(link.origin, SimOrigin::Lesson { text: Some(_), .. }) {
+            return;
+        }
+
+        if !sim.is_paused() {
+            link.until = None;
+        }
+        let inputs = inputs.to_vec();
+        let link = self.with_screen(link);
+
+        let fragment = if inputs.is_empty() {
+            link.to_string()
+        } else {
             // Progress beyond the limits of a link is not kept.
-            let with_progress = Some(&link)
-                .filter(|_| !inputs.is_empty())
-                .map(|link| RunLink { inputs, ..link.clone() });
-            with_progress
-                .and_then(|link| link.to_checked_string().ok())
-                .unwrap_or_else(|| link.to_string())
-        });
+            let with_progress = RunLink { inputs, ..link.clone() };
+            with_progress.to_checked_string().unwrap_or_else(|_| link.to_string())
+        };
         self.set_address(fragment);
     }
 
@@ -646,6 +675,10 @@ impl BrowserSession {
         self.effects
             .push(PageEffect::Address { fragment, is_from_history: self.is_following_history });
     }
+}
+
+fn needs_real_brokers(line: &str) -> bool {
+    line.split(' ').next().is_some_and(|verb| REAL_BROKER_COMMANDS.contains(&verb))
 }
 
 fn is_lesson_link(fragment: &str) -> bool {

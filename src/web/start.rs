@@ -63,14 +63,18 @@ pub(crate) fn controls(view: &ClusterView, slow_motion: &SlowMotion) -> StartScr
     let down: Vec<_> =
         view.brokers.iter().filter(|card| is_down(&card.state)).map(|card| card.id).collect();
     let leader = view.partition_detail.as_ref().and_then(|partition| partition.leader);
-    let button = match (&down[..], leader.filter(|_| view.faults.is_empty())) {
+
+    let button = match (&down[..], leader) {
         _ if !is_live => KeyButton::new("run", "Continue"),
         ([broker], _) => {
             KeyButton::new(format!("start {broker}"), format!("Start broker {broker} again"))
         }
-        ([], Some(leader)) => KeyButton::new(format!("kill {leader}"), "Kill the leader"),
+        ([], Some(leader)) if view.faults.is_empty() => {
+            KeyButton::new(format!("kill {leader}"), "Kill the leader")
+        }
         _ => KeyButton::new("heal", "Heal everything"),
     };
+
     let clock_notice = match (is_live, slow_motion.is_on) {
         (false, _) => "Time is paused.".to_owned(),
         (true, true) => {
@@ -78,6 +82,7 @@ pub(crate) fn controls(view: &ClusterView, slow_motion: &SlowMotion) -> StartScr
         }
         (true, false) => String::new(),
     };
+
     let second_label = "Kill a second broker";
     let second_button = match leader {
         Some(leader) if is_live && down.len() == 1 && !down.contains(&leader) => {
@@ -85,5 +90,6 @@ pub(crate) fn controls(view: &ClusterView, slow_motion: &SlowMotion) -> StartScr
         }
         _ => KeyButton::disabled("", second_label),
     };
+
     StartScreen { button, second_button, clock_notice }
 }

@@ -26,6 +26,7 @@ pub(super) fn down_since_attach_headline(
 pub(super) fn unreachable_headline(view: &ClusterView) -> StatusHeadline {
     let attached = view.host.attached.clone().unwrap_or_default();
     let name = &view.host.name;
+
     if attached.is_login_refused {
         let sentence = vec![error_span(format!("{name} refuses the login."))];
         return new_headline("LOGIN REFUSED", [sentence.clone(), sentence.clone(), sentence]);
@@ -34,6 +35,7 @@ pub(super) fn unreachable_headline(view: &ClusterView) -> StatusHeadline {
         let sentence = vec![error_span(format!("No broker answers at {name}."))];
         return new_headline("NO ANSWER", [sentence.clone(), sentence.clone(), sentence]);
     };
+
     let ago = format_duration(ago_ms);
     let from = format_cluster_time(view, view.at_ms.saturating_sub(ago_ms), 0);
     new_headline(

@@ -25,6 +25,7 @@ pub(super) fn invariant_violation_headline(
     )
 }
 
+/// Acknowledged records can no longer be read: how many, where, and by which rule.
 pub(super) fn records_lost_headline(lost: &LostRecords) -> StatusHeadline {
     let were = if lost.count.value() == Some(1) { "was" } else { "were" };
     let earlier = if lost.is_recent { "" } else { " earlier" };
@@ -67,13 +68,14 @@ fn format_lost_offsets(loss: &DiskRecordLossView) -> String {
     }
 }
 
-/// No replica has them.
+/// A disk has lost records that no other replica has.
 pub(super) fn permanent_loss_headline(loss: &DiskRecordLossView) -> StatusHeadline {
     let broker = loss.broker;
     let name = &loss.name;
     let offsets = format_lost_offsets(loss);
     let (lacks, chip) =
         if loss.is_certain { ("lacks", "RECORDS LOST") } else { ("may lack", "DISK DAMAGED") };
+
     new_headline(
         chip,
         [
@@ -95,7 +97,7 @@ pub(super) fn permanent_loss_headline(loss: &DiskRecordLossView) -> StatusHeadli
     )
 }
 
-/// A replica has them.
+/// A disk has lost records that the broker can fetch from another replica.
 pub(super) fn repairable_loss_headline(loss: &DiskRecordLossView) -> StatusHeadline {
     let broker = strong_span(format!("Broker {}", loss.broker));
     let name = &loss.name;

@@ -76,10 +76,9 @@ pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
 
     if view.host.attached.is_some() {
         // The keys that heal a fault work only on the user's own cluster.
-        headline
-            .variants
-            .iter_mut()
-            .for_each(|sentence| sentence.retain(|(tone, _)| *tone != HeadlineTextTone::Keys));
+        for sentence in &mut headline.variants {
+            sentence.retain(|(tone, _)| *tone != HeadlineTextTone::Keys);
+        }
     }
     headline
 }
@@ -157,8 +156,21 @@ fn choose_subject<'a>(
 
     let selected_group = view.groups.as_ref().and_then(|groups| groups.detail.as_ref());
     let selected_group = selected_group.map(|group| ExplanationSubject::Group(group.name.clone()));
-    let activity =
-        || groups::rebalance_headline(view).or_else(|| quorum::new_controller_headline(view));
+    let is_broker_down =
+        worst.is_some_and(|worst| matches!(worst.problem, Problem::NodeDown { .. }));
+    if !is_broker_down
+        && let Some(subject) = preferred(&|finding| Some(finding.subject()) == selected_group)
+    {
+        return Some(subject);
+    }
+
+    if !has_alarm
+        && let Some(activity) =
+            groups::rebalance_headline(view).or_else(|| quorum::new_controller_headline(view))
+    {
+        return Some(Subject::Activity(activity));
+    }
+
     let is_of_screen = |finding: &Finding| match finding.problem {
         Problem::Bottleneck { .. } | Problem::Throttled(_) => {
             view.pipelines_for_findings().is_some()
@@ -166,13 +178,7 @@ fn choose_subject<'a>(
         Problem::NoSpareVoter(_) => view.quorum.is_some(),
         _ => false,
     };
-
-    let is_broker_down =
-        worst.is_some_and(|worst| matches!(worst.problem, Problem::NodeDown { .. }));
-    preferred(&|finding| !is_broker_down && Some(finding.subject()) == selected_group)
-        .or_else(|| activity().filter(|_| !has_alarm).map(Subject::Activity))
-        .or_else(|| preferred(&is_of_screen))
-        .or(worst.map(Subject::Finding))
+    preferred(&is_of_screen).or(worst.map(Subject::Finding))
 }
 
 /// No problem is known. The `findings` are those of missing evidence.
@@ -216,6 +222,7 @@ fn severity_of(finding: &Finding) -> HeadlineSeverity {
     }
 }
 
+/// Words a finding, and gives the headline its colour and its subject.
 fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
     let ShownFinding { view, finding, .. } = shown;
     let headline = match &finding.problem {
@@ -303,6 +310,7 @@ fn empty_cluster_headline(view: &ClusterView) -> Option<StatusHeadline> {
     if !view.health.no_topics {
         return None;
     }
+
     let brokers = view.brokers.iter().filter(|card| card.state.is_responsive()).count() as u64;
     let are = if brokers == 1 { "is" } else { "are" };
     let subject = pluralize(brokers, "broker");

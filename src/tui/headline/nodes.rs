@@ -102,8 +102,8 @@ pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         return super::sentences_headline("DOWN", shown);
     };
     let keys = recovery_key_hint(view, node.id);
-    if let Some(diagnosis) =
-        finding.diagnosis.as_ref().filter(|_| finding.plainly_down_node().is_none())
+    if let Some(diagnosis) = &finding.diagnosis
+        && finding.plainly_down_node().is_none()
     {
         return diagnosis::cause_headline(shown, diagnosis, keys);
     }
@@ -131,18 +131,18 @@ pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         return attached::down_since_attach_headline(*node, state, &effects);
     }
 
-    let subject = match outage.as_ref().filter(|_| !node.is_dedicated_controller) {
-        Some(outage) => match failover_headline(shown, outage) {
+    let subject = match outage {
+        Some(outage) if !node.is_dedicated_controller => match failover_headline(shown, outage) {
             Some(headline) => return headline,
             None => strong_span(format!("{node:#} {}.", format_outage(view, outage))),
         },
-        None => symptom_span(finding),
+        _ => symptom_span(finding),
     };
     let mut variants = fit_sentences(subject, &effects, Some(keys));
 
     // The label says that it is down, so a narrow headline has only what that means for the quorum.
-    if let Some((_, active)) =
-        active_controller_span(view, *node).filter(|_| node.is_dedicated_controller)
+    if node.is_dedicated_controller
+        && let Some((_, active)) = active_controller_span(view, *node)
     {
         let keys = keys.replace(" it.", &format!(" {}.", node.id));
         [variants[0], _, _] = fit_sentences(strong_span(active), &[], Some(&keys));
@@ -258,6 +258,7 @@ fn awaiting_fencing_headline(
     new_headline(format!("BROKER {} DOWN", outage.broker), [short, medium, long])
 }
 
+/// A broker is back, and its replicas still lag.
 pub(super) fn catch_up_headline(one: &BrokerCatchUpView, is_certain: bool) -> StatusHeadline {
     let fetches = if is_certain { "fetches" } else { "has to fetch" };
     let BrokerCatchUpView { broker, replicas, records, truncated, .. } = *one;
@@ -270,6 +271,7 @@ pub(super) fn catch_up_headline(one: &BrokerCatchUpView, is_certain: bool) -> St
             pluralize(truncated, "unreplicated record")
         ),
     };
+
     new_headline(
         "CATCHING UP",
         [

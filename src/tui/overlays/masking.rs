@@ -15,15 +15,15 @@ pub(super) fn mask_secrets(line: &str) -> String {
     if redact_line(&format!("{}x=x", &line[..before])).contains(HIDDEN_VALUE) {
         return mask_secret_settings(line);
     }
+
     // A line that is not a command, or not yet, is shown up to its first secret.
     let visible = redact_line(line);
-    match visible
-        .strip_suffix(HIDDEN_VALUE)
-        .and_then(|visible| Some((visible, line.strip_prefix(visible)?)))
+    if let Some(visible) = visible.strip_suffix(HIDDEN_VALUE)
+        && let Some(secret) = line.strip_prefix(visible)
     {
-        Some((visible, secret)) => format!("{visible}{}", MASKED.repeat(secret.chars().count())),
-        None => line.to_owned(),
+        return format!("{visible}{}", MASKED.repeat(secret.chars().count()));
     }
+    line.to_owned()
 }
 
 /// The words of a line, with the values of secret settings hidden. Quoted blanks do not end a word.
@@ -32,6 +32,7 @@ fn mask_secret_settings(line: &str) -> String {
     let mut word = String::new();
     let mut quote = None;
     let mut is_hidden = false;
+
     for letter in line.chars() {
         if quote.is_none() && letter.is_whitespace() {
             is_hidden = false;
@@ -39,11 +40,13 @@ fn mask_secret_settings(line: &str) -> String {
             masked.push(letter);
             continue;
         }
+
         if is_hidden {
             masked.push_str(MASKED);
         } else {
             masked.push(letter);
         }
+
         match letter {
             '"' | '\'' if quote == Some(letter) => quote = None,
             '"' | '\'' if quote.is_none() => quote = Some(letter),

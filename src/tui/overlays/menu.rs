@@ -148,6 +148,7 @@ impl ActionMenu {
         }
     }
 
+    /// Draws the items, and below them the predicted effect of the selected command.
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = pen.theme;
         let columns = vec![

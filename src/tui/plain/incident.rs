@@ -29,13 +29,16 @@ fn subjects(view: &LessonView) -> &[EvidenceSubject] {
 }
 
 impl IncidentLine {
+    /// Interprets a typed line. Once the cause is no longer concealed, every line is a command.
     pub fn parse(line: &str, view: &LessonView) -> IncidentLine {
         use LessonReaderAction::{Back, Choose, Hint, Next, PointAt, Restart, SkipEvidence};
-        let Some(incident) = view.lesson.incident.as_ref().filter(|_| view.conceals_cause()) else {
+        let Some(incident) = &view.lesson.incident else { return IncidentLine::Other };
+        if !view.conceals_cause() {
             return IncidentLine::Other;
-        };
+        }
+
         let is_cause_open = view.incident < Some(IncidentPhase::Repairing);
-        if let Some(choice) = parse_choice(line, &incident.question).filter(|_| is_cause_open) {
+        if is_cause_open && let Some(choice) = parse_choice(line, &incident.question) {
             return IncidentLine::Actions(vec![SkipEvidence, Choose(choice), Next]);
         }
         if let Some(subject) =
@@ -43,6 +46,7 @@ impl IncidentLine {
         {
             return IncidentLine::Actions(vec![Back, PointAt(subject)]);
         }
+
         match line {
             "check" if is_cause_open => {
                 IncidentLine::Message("Name the cause first: type its letter.")
@@ -81,6 +85,7 @@ impl IncidentPrinter {
             }
             part => format_lesson_part(part),
         };
+
         let title = format!("## {} (seed {})\n", view.lesson.title, view.lesson.seed);
         let page: Vec<String> =
             [title].into_iter().chain(view.pages.iter().map(|page| format(&page.part))).collect();

@@ -76,9 +76,11 @@ pub fn format_lesson_part(passage: &ShownLessonPart) -> String {
     }
 }
 
+/// A paragraph as wrapped lines, each after the margin of its list or quotation.
 fn format_paragraph(paragraph: &Paragraph) -> String {
     let (first, rest) = paragraph.margins("- ", "> ");
     let cells = WIDTH.saturating_sub(width(&rest)).max(WIDTH / 2);
+
     let rows = match &paragraph.kind {
         ParagraphKind::Prose => wrap_lines(&paragraph.text(), cells),
         ParagraphKind::Code => {
@@ -98,6 +100,7 @@ fn format_paragraph(paragraph: &Paragraph) -> String {
         }
         ParagraphKind::Rule => vec!["---".to_owned()],
     };
+
     let margins = std::iter::once(&first).chain(std::iter::repeat(&rest));
     margins
         .zip(rows)
@@ -139,6 +142,7 @@ pub fn format_correct_answer(question: &QuizQuestion, chosen: Option<usize>) -> 
         paragraphs.push("Not quite.".to_owned());
         paragraphs.push(wrap_plain_text(&choice.explanation));
     }
+
     let begins = if chosen == Some(right) { "Right" } else { "The answer is" };
     paragraphs.push(wrap_plain_text(&format!(
         "{begins} {}: {}",

@@ -59,6 +59,7 @@ impl PlainModeReporter {
         self.clock = view.clock;
         self.chip = headline.chip;
         self.ledger_counts = view.ledger.as_ref().map(ledger_counts);
+
         let mut lines = sentences::describe_name_and_addresses(view);
         lines.extend(sentences::describe_status(view));
         lines.push(
@@ -82,6 +83,7 @@ impl PlainModeReporter {
         changes.extend(self.report_ledger_change(view));
         changes.extend(self.report_restart_progress(view));
         self.at_ms = view.at_ms;
+
         self.limiter.refill(now_ms);
         let mut lines = Vec::new();
         if self.suppressed > 0 && self.limiter.try_acquire() {
@@ -157,6 +159,7 @@ impl PlainModeReporter {
         for event in &new {
             of_kind.entry(event.kind).or_default().push(event);
         }
+
         let mut one_by_one = Vec::new();
         let mut counts = Vec::new();
         for (kind, mut same_kind) in of_kind {
@@ -169,16 +172,14 @@ impl PlainModeReporter {
                 ));
                 // The user's topics come before Kafka's own.
                 same_kind.sort_by_key(|event| {
-                    event
-                        .text
-                        .split(['-', ' ', ':'])
-                        .next()
-                        .is_some_and(kafkarium_view::is_internal)
+                    let first_word = event.text.split(['-', ' ', ':']).next();
+                    first_word.is_some_and(kafkarium_view::is_internal)
                 });
                 same_kind.truncate(SAME_KIND_MAX);
             }
             one_by_one.extend(same_kind);
         }
+
         one_by_one.sort_by_key(|event| event.id);
         let describe = |event: &TimelineEvent| match event.since_ms {
             None => to_sentence(&event.text),
@@ -187,12 +188,14 @@ impl PlainModeReporter {
         let mut lines: Vec<(u64, String)> =
             one_by_one.into_iter().map(|event| (event.at_ms, describe(event))).collect();
         lines.extend(counts);
+
         // All events of the timeline are new, so it may have dropped others since the last view.
         let is_gap =
             last_event > 0 && view.timeline.dropped > 0 && new.len() == view.timeline.events.len();
         if is_gap && !new.is_empty() {
             lines.insert(0, (new[0].at_ms, "Earlier changes are not kept.".to_owned()));
         }
+
         self.last_event = Some(newest_event_id(view).max(last_event));
         lines
     }
@@ -203,6 +206,7 @@ impl PlainModeReporter {
             return None;
         }
         self.chip.clone_from(&headline.chip);
+
         // When all is well again, the verdict on the records is added.
         let ledger_text = match (headline.level, &view.ledger) {
             (HeadlineSeverity::Good, Some(ledger)) if ledger.acked > 0 => {
@@ -248,6 +252,7 @@ fn to_sentence(text: &str) -> String {
         first => out.extend(first),
     }
     out.push_str(letters.as_str());
+
     if !out.ends_with(['.', '!', '?']) {
         out.push('.');
     }

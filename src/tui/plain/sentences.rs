@@ -36,6 +36,7 @@ pub(crate) fn describe_name_and_addresses(view: &ClusterView) -> Vec<String> {
         }
         None => format!("Kafkarium: a cluster of {brokers}."),
     }];
+
     if !view.host.bootstrap_servers.is_empty() {
         lines.push(format!("Clients connect to {}.", view.host.bootstrap_servers));
     }
@@ -79,8 +80,13 @@ fn describe_invariants(view: &ClusterView) -> String {
     }
 }
 
+/// The number of partitions in each state; `None` if there are no partitions.
 fn summarize_partitions(view: &ClusterView) -> Option<String> {
     let totals = view.totals;
+    if totals.partitions == 0 {
+        return None;
+    }
+
     let counts = [
         (totals.no_leader, "without a leader"),
         (totals.stalled, "with a stalled high watermark"),
@@ -96,13 +102,9 @@ fn summarize_partitions(view: &ClusterView) -> Option<String> {
         0 => String::new(),
         count => format!(" Internal topics have {count} of them."),
     };
-    (totals.partitions > 0).then(|| {
-        format!(
-            "{}: {}.{internal}",
-            pluralize(u64::from(totals.partitions), "partition"),
-            parts.join(", ")
-        )
-    })
+
+    let partitions = pluralize(u64::from(totals.partitions), "partition");
+    Some(format!("{partitions}: {}.{internal}", parts.join(", ")))
 }
 
 /// One broker: its state, since when, and its partitions.
@@ -124,6 +126,7 @@ pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
         BrokerState::Silent { reason } => format!("no answer for {span} ({reason})"),
         BrokerState::Unknown => card.state.description(),
     };
+
     let node = view.node_name(card.id);
     let mut line = format!("{node:#}: {state}");
     if card.quorum == QuorumRoleView::Controller && card.state.is_responsive() {
@@ -135,6 +138,7 @@ pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
     if node.is_dedicated_controller {
         return line + ".";
     }
+
     let leads = format_count(u64::from(card.leaders));
     let of = pluralize(u64::from(card.replicas), "replica");
     let _ = write!(line, ", leads {leads} of its {of}.");
@@ -151,6 +155,7 @@ pub(crate) fn describe_ledger(ledger: &LedgerView) -> String {
         format_count(ledger.duplicated),
         format_count(ledger.reordered)
     );
+
     if ledger.unavailable > 0 {
         let _ =
             write!(numbers, " Unavailable without a leader: {}.", format_count(ledger.unavailable));
@@ -163,6 +168,7 @@ pub(crate) fn describe_ledger(ledger: &LedgerView) -> String {
             format_count(ledger.unacked_found)
         );
     }
+
     match ledger.unknown_since_ms {
         Some(_) => format!("{numbers} Some events were missed, so these figures may be too low."),
         None => numbers,
@@ -184,10 +190,12 @@ pub(crate) fn describe_partitions(view: &ClusterView) -> Vec<String> {
     lines
 }
 
+/// One partition with its leader, replicas and offsets, or the summary of a collapsed topic.
 fn describe_partition(row: &PartitionRow) -> String {
     if row.folded.partitions > 0 {
         return format!("{}: {}.", row.name, mark::format_collapsed_topic(row.folded));
     }
+
     let leader =
         row.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
     let ids = |brokers: &[kafkarium_view::BrokerId]| {
@@ -204,6 +212,7 @@ fn describe_partition(row: &PartitionRow) -> String {
         number(row.high_watermark),
         number(row.log_end())
     );
+
     for replica in row.replicas.iter().filter(|replica| replica.behind > 0 && !replica.in_isr) {
         let _ = write!(
             line,
@@ -243,6 +252,7 @@ pub(crate) fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
             .map_or_else(|| "members unknown".to_owned(), |count| pluralize(count, "member"));
         format!("{}: {doing}, {members}, lag {lag}.", row.name)
     };
+
     let mut lines: Vec<String> = groups.rows.iter().map(group).collect();
     let more = groups.total.saturating_sub(lines.len());
     match (lines.is_empty(), more) {
@@ -250,6 +260,7 @@ pub(crate) fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
         (false, 0) => {}
         (false, more) => lines.push(format!("And {} more.", format_count(more as u64))),
     }
+
     lines.extend(groups.transactions.iter().filter_map(|row| {
         let open = row.open.filter(|open| !open.is_ending)?;
         let partitions = pluralize(open.partitions as u64, "partition");
@@ -287,18 +298,20 @@ pub(crate) fn format_reply(reply: &ConsoleCommandReply) -> Vec<String> {
         ConsoleCommandOutcome::Done { summary, output } => {
             let is_silent = summary.is_empty() && output.is_empty();
             let summary = if is_silent { format!("Done: {}", reply.line) } else { summary.clone() };
-            Some(summary)
-                .filter(|summary| !summary.is_empty())
-                .into_iter()
-                .chain(output.iter().cloned())
-                .collect()
+            let mut lines = output.to_vec();
+            if !summary.is_empty() {
+                lines.insert(0, summary);
+            }
+            lines
         }
         ConsoleCommandOutcome::Incomplete { reason, output } => {
             output.iter().cloned().chain([format!("Failed: {reason}")]).collect()
         }
+        ConsoleCommandOutcome::Failed { reason, hint } if hint.is_empty() => {
+            vec![format!("Failed: {reason}")]
+        }
         ConsoleCommandOutcome::Failed { reason, hint } => {
-            let hint = Some(hint.clone()).filter(|hint| !hint.is_empty());
-            std::iter::once(format!("Failed: {reason}")).chain(hint).collect()
+            vec![format!("Failed: {reason}"), hint.clone()]
         }
     }
 }
@@ -331,15 +344,17 @@ pub(crate) fn format_help(commands: &[CommandDoc], about: &str) -> Vec<String> {
         let end = "help COMMAND explains one.".to_owned();
         return own.chain(cluster_commands).chain([end]).collect();
     }
+
     if let Some((usage, summary)) =
         PLAIN_COMMANDS.iter().find(|(usage, _)| usage.split(' ').next() == Some(about))
     {
         return vec![format!("{usage}: {summary}.")];
     }
-    let of = |doc: &&CommandDoc| {
+
+    let is_meant = |doc: &&CommandDoc| {
         doc.name == about || doc.name.strip_prefix(about).is_some_and(|rest| rest.starts_with(' '))
     };
-    let found: Vec<&CommandDoc> = commands.iter().filter(of).collect();
+    let found: Vec<&CommandDoc> = commands.iter().filter(is_meant).collect();
     match found[..] {
         [] => vec![format!("There is no command {about}. help lists them all.")],
         [doc] => {
@@ -368,6 +383,7 @@ pub(crate) fn format_sql_result(result: &SqlResult) -> Vec<String> {
             result.columns.iter().zip(row).map(|(name, cell)| format!("{name}: {}", cell.text));
         cells.collect::<Vec<_>>().join("; ")
     };
+
     let mut lines: Vec<String> = result.rows.iter().take(ROWS_MAX).map(row).collect();
     match result.rows.len() {
         0 => lines.push("No row.".to_owned()),

@@ -88,6 +88,7 @@ pub(super) struct OffsetAxis {
 }
 
 impl OffsetAxis {
+    /// Divides the newest offsets of a partition into the cells that fit into `columns`.
     pub(super) fn new(
         input: &SceneInput<'_>,
         partition: &PartitionDetailView,

@@ -29,6 +29,7 @@ pub(super) fn add_brokers(scene: &mut Scene, input: &SceneInput<'_>) {
             false,
         );
     }
+
     for (card, area) in &input.geometry.brokers {
         add_frame(scene, input, card, *area);
     }
@@ -141,6 +142,7 @@ fn is_catching_up(
         && partition.replicas.iter().any(|replica| replica.broker == card.id && !replica.in_isr)
 }
 
+/// Adds the box of a broker, with its name and role at the top and notes in the bottom border.
 fn add_frame(scene: &mut Scene, input: &SceneInput<'_>, card: &BrokerCard, area: Rect) {
     let is_dead = card.state.is_dead();
     let is_selected = input.options.selected_broker == Some(card.id);
@@ -200,9 +202,12 @@ fn add_frame(scene: &mut Scene, input: &SceneInput<'_>, card: &BrokerCard, area:
         }
         notes.dedup();
     }
-    if let Some(rack) = card.rack.as_ref().filter(|_| input.geometry.racks.is_empty()) {
+    if let Some(rack) = &card.rack
+        && input.geometry.racks.is_empty()
+    {
         notes.push((format!(" rack {rack} "), border));
     }
+
     let mut free = row_inside(area, area.bottom() - 1, 0);
     for (text, role) in notes {
         if width(&text) <= free.width {

@@ -37,20 +37,17 @@ impl SceneSymbol {
 }
 
 impl Scene {
+    /// Paints the shapes in their order, so that later ones cover earlier ones.
     pub(crate) fn draw(&self, pen: &mut Pen<'_>) {
         let theme = pen.theme;
         let mut joints = BTreeMap::new();
+
         for shape in &self.shapes {
             match shape {
                 SceneShape::Frame { area, role, is_dashed, .. } if area.height == 1 => {
+                    let side = if *is_dashed { "╎" } else { "│" };
                     for x in [area.x, area.right() - 1] {
-                        pen.draw_text(
-                            x,
-                            area.y,
-                            1,
-                            if *is_dashed { "╎" } else { "│" },
-                            theme.fg(*role),
-                        );
+                        pen.draw_text(x, area.y, 1, side, theme.fg(*role));
                     }
                 }
                 SceneShape::Frame { area, role, is_dashed, .. } => {
@@ -68,20 +65,9 @@ impl Scene {
                 }
                 SceneShape::Timer { area, elapsed_permille } => {
                     let done = area.width * elapsed_permille / 1_000;
-                    let x = pen.draw_repeated_glyph(
-                        area.x,
-                        area.y,
-                        done,
-                        glyphs::LAG,
-                        theme.fg(ColorRole::Lag),
-                    );
-                    pen.draw_repeated_glyph(
-                        x,
-                        area.y,
-                        area.width - done,
-                        glyphs::SPARK[0],
-                        theme.fg(ColorRole::Lag),
-                    );
+                    let style = theme.fg(ColorRole::Lag);
+                    let x = pen.draw_repeated_glyph(area.x, area.y, done, glyphs::LAG, style);
+                    pen.draw_repeated_glyph(x, area.y, area.width - done, glyphs::SPARK[0], style);
                 }
             }
         }

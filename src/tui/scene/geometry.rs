@@ -287,6 +287,8 @@ fn expects_consumers(view: &ClusterView, options: &SceneOptions) -> bool {
 }
 
 impl<'a> SceneGeometry<'a> {
+    /// Chooses the brokers and partitions that fit into an area, distributes its rows and then its
+    /// columns, and places the brokers.
     pub(super) fn new(
         view: &'a ClusterView,
         topic: &'a SceneTopicView,
@@ -414,7 +416,7 @@ impl<'a> SceneGeometry<'a> {
         for rack in cards.chunk_by(|one, next| one.rack == next.rack) {
             let first: &'a BrokerCard = rack[0];
             let top: u16 = next.y;
-            let name = first.rack.as_deref().filter(|_| has_rack_frames);
+            let name = if has_rack_frames { first.rack.as_deref() } else { None };
             next.y += u16::from(name.is_some());
 
             for &card in rack {

@@ -49,6 +49,8 @@ fn describe_records(input: &SceneInput<'_>) -> Option<(String, ColorRole)> {
     describe_ledger(view, topic)
 }
 
+/// Adds the first row of a lesson's scene: the name of the topic or partition, the state of its
+/// records, and `min.insync.replicas`.
 pub(super) fn add_heading(scene: &mut Scene, input: &SceneInput<'_>) {
     let row = input.geometry.heading;
     let Some((_, partition)) = input.partitions().next() else { return };

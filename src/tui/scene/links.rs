@@ -218,7 +218,11 @@ fn add_dots(
     // At a pause of a lesson, the routine of fetches would only distract.
     let is_narrated = input.script.is_some_and(|script| script.is_narrated);
     let is_shown = is_along || (link.partition.name == input.options.partition && !is_narrated);
-    let Some(wire) = input.view.wire.as_ref().filter(|_| is_shown) else { return };
+    if !is_shown {
+        return;
+    }
+
+    let Some(wire) = &input.view.wire else { return };
     let least_us = match input.view.clock {
         ViewTimeMode::Live { speed_permille } => DOT_MS * u64::from(speed_permille),
         ViewTimeMode::Paused { .. } | ViewTimeMode::Rewound { .. } => 0,
@@ -238,8 +242,9 @@ fn add_dots(
     if steps.len() > DOTS_MAX {
         // A flow: dots at equal distances, which the clock moves.
         let spacing = if is_along { 5 } else { length };
-        let phase = (wire.at_us * 5).checked_div(least_us).filter(|_| !is_still).unwrap_or(1)
-            % spacing as u64;
+        let cells_moved =
+            if is_still { 1 } else { (wire.at_us * 5).checked_div(least_us).unwrap_or(1) };
+        let phase = cells_moved % spacing as u64;
         steps = (phase as usize..length).step_by(spacing).collect();
     } else if !is_along {
         steps.truncate(1);

@@ -115,6 +115,8 @@ fn add_offset_row(scene: &mut Scene, axis: &OffsetAxis, row: Rect) {
     }
 }
 
+/// Adds what stands beside a replica's log: the leader's mark, the name of the partition, and the
+/// tags for the ISR and the epoch.
 fn add_labels(
     scene: &mut Scene,
     input: &SceneInput<'_>,
@@ -187,15 +189,15 @@ fn cell_content(
 
     let has_truncated =
         partition.truncation.as_ref().is_some_and(|truncation| truncation.broker == replica.broker);
-    if let Some(offsets) =
-        truncated_offsets(partition).filter(|_| has_truncated).and_then(part_in_cell)
-    {
+    if has_truncated && let Some(offsets) = truncated_offsets(partition).and_then(part_in_cell) {
         return Some((SceneSymbol::Cross, offsets));
     }
 
     // An in-sync replica lacks new records for a moment all the time.
-    let missing =
-        part_in_cell(replica.log_end?..known_log_end(partition)?).filter(|_| !replica.in_isr)?;
+    if replica.in_isr {
+        return None;
+    }
+    let missing = part_in_cell(replica.log_end?..known_log_end(partition)?)?;
     Some((SceneSymbol::Missing, missing))
 }
 
@@ -210,6 +212,8 @@ fn known_log_end(partition: &PartitionDetailView) -> Option<i64> {
     current.filter_map(|replica| replica.log_end).max().map(|highest| highest.min(end))
 }
 
+/// Adds a replica's log to a row: a symbol with its labels for each cell of the axis, and the
+/// leader's high watermark.
 fn add_records(
     scene: &mut Scene,
     input: &SceneInput<'_>,
@@ -227,7 +231,8 @@ fn add_records(
         scene.add_text(Rect::new(row.x - 1, row.y, 1, 1), "…", ColorRole::Faint, false);
     }
     if log_end <= axis.first() && axis.first() > replica.log_start {
-        return add_log_before_axis(scene, partition, replica, row);
+        add_log_before_axis(scene, partition, replica, row);
+        return;
     }
 
     let is_dead = input.card(replica.broker).is_none_or(|card| card.state.is_dead());

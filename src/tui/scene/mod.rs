@@ -209,7 +209,11 @@ impl Scene {
         options: &SceneOptions,
         area: Rect,
     ) -> Option<Scene> {
-        let topic = view.scene.as_ref().filter(|_| !area.is_empty() && area.width >= WIDTH_MIN)?;
+        if area.is_empty() || area.width < WIDTH_MIN {
+            return None;
+        }
+
+        let topic = view.scene.as_ref()?;
         let geometry = SceneGeometry::new(view, topic, options, area, SceneText::LeftOut);
         Some(Scene::picture(&SceneInput {
             view,

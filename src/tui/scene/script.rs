@@ -89,6 +89,7 @@ impl<'a> SceneScript<'a> {
             })
     }
 
+    /// Estimates from the lesson's commands how many records it writes to the topic, and how fast.
     pub(super) fn planned_writes(self) -> PlannedWrites {
         let mut planned = PlannedWrites::default();
         let mut rates = BTreeMap::new();

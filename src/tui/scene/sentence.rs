@@ -276,10 +276,9 @@ fn describe_truncation(input: &SceneInput<'_>, partition: &PartitionDetailView) 
 fn describe_new_leader(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
     let (_, changed_ms) =
         input.geometry.partitions.iter().find(|(one, _)| one.name == partition.name)?;
-    let leader = partition
-        .leader
-        .filter(|_| changed_ms.is_some_and(|at_ms| input.view.at_ms < at_ms + NEW_LEADER_MS))?;
-    Some(format!("The controller has made broker {leader} the new leader."))
+    let leader = partition.leader?;
+    let is_new = changed_ms.is_some_and(|at_ms| input.view.at_ms < at_ms + NEW_LEADER_MS);
+    is_new.then(|| format!("The controller has made broker {leader} the new leader."))
 }
 
 fn describe_cut_link(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
@@ -330,6 +329,7 @@ fn describe_follower(input: &SceneInput<'_>, partition: &PartitionDetailView) ->
     })
 }
 
+/// The sentence for a picture in which nothing is wrong.
 fn describe_health(input: &SceneInput<'_>) -> String {
     let partitions = || input.partitions().map(|(_, partition)| partition);
     let replicas = || partitions().flat_map(|partition| &partition.replicas);

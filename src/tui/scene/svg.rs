@@ -86,6 +86,7 @@ impl Scene {
     }
 }
 
+/// The SVG elements of a shape. `canvas` is the colour of the background.
 fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
     let color = |role: ColorRole| color_to_hex(theme.fg(role).fg.unwrap_or_default(), false);
     let stroke = |role: ColorRole, is_dashed: bool| {

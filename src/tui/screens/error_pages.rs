@@ -64,6 +64,7 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUseErrorPage
     let x = area.x + 3.min(area.width / 10);
     let cells = area.right().saturating_sub(x + 1);
     let mut y = area.y + area.height / 8;
+
     pen.draw_styled(
         x,
         y,
@@ -77,6 +78,7 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUseErrorPage
         ],
     );
     y += 2;
+
     let holder = page.holder.as_deref().unwrap_or("a program this user cannot see");
     for (row, line) in wrap(holder, cells.saturating_sub(9)).into_iter().enumerate() {
         let label = if row == 0 { "held by  " } else { "         " };
@@ -89,6 +91,8 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUseErrorPage
         y += 1;
     }
     y += 1;
+
+    // Each choice has its key, its meaning, and the command line that does the same.
     let mut choices = Vec::new();
     if let Some((first, last)) = page.free {
         choices.push((
@@ -99,6 +103,7 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUseErrorPage
     }
     choices.push(("r", "try again".into(), String::new()));
     choices.push(("q", "quit".into(), String::new()));
+
     for (key, what, command) in choices {
         let at = pen.draw_text(x, y, 3, &format!(" {key} "), theme.badge_style(ColorRole::Focus));
         let at =

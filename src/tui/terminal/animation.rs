@@ -70,22 +70,28 @@ impl Animation {
                 "a recording takes at most one hour: shorten the lesson, or raise its `pace`",
             ));
         }
+
         match &mut self.encoder {
             Encoder::Asciicast { writer, shown } => {
                 let text = to_ansi(&frame.buffer);
                 let mut output = String::from(if shown.is_empty() { "\x1b[?25l" } else { "" });
+
+                // Only the rows that differ from the previous frame are written.
                 let mut earlier = shown.lines();
-                for (row, number) in
-                    text.lines().zip(1..).filter(|(row, _)| earlier.next() != Some(row))
-                {
-                    let _ = write!(output, "\x1b[{number};1H{row}");
+                for (row, number) in text.lines().zip(1..) {
+                    if earlier.next() != Some(row) {
+                        let _ = write!(output, "\x1b[{number};1H{row}");
+                    }
                 }
+
                 writer.write_output(self.now_ms, &output)?;
                 *shown = text;
             }
             Encoder::Svg { start, elements } => {
                 let rows;
                 (*start, rows) = frame.svg_parts(theme);
+
+                // An element that the previous frame has too stays visible for longer.
                 for (layer, lines) in rows.iter().flat_map(|layers| layers.iter().enumerate()) {
                     for element in lines.lines() {
                         let intervals = elements.entry((layer, element.to_owned())).or_default();
@@ -99,6 +105,7 @@ impl Animation {
                 }
             }
         }
+
         self.now_ms = end_ms;
         Ok(())
     }
@@ -135,6 +142,7 @@ fn animate_elements(elements: BTreeMap<(usize, String), Intervals>, duration_ms:
     for ((layer, element), intervals) in elements {
         groups.entry((layer, intervals)).or_default().push_str(&element);
     }
+
     let mut style = format!(
         "g{{animation:{duration_ms}ms step-end \
          infinite}}@media(prefers-reduced-motion){{g{{animation:none!important}}}}\n"
@@ -151,6 +159,7 @@ fn animate_elements(elements: BTreeMap<(usize, String), Intervals>, duration_ms:
             );
         }
         style.push_str("}\n");
+
         // A viewer without animations shows the frame in the middle.
         let opacity = u8::from(
             intervals
@@ -162,5 +171,6 @@ fn animate_elements(elements: BTreeMap<(usize, String), Intervals>, duration_ms:
             "<g opacity=\"{opacity}\" style=\"animation-name:k{index}\">{elements}</g>"
         );
     }
+
     format!("<style>{style}</style>\n{body}")
 }

@@ -190,6 +190,8 @@ impl InputDecoder {
         }
     }
 
+    /// Advances the state machine by one byte. If the byte only settles what the earlier ones
+    /// meant, it is handled again in the new state.
     fn on_byte(&mut self, byte: u8) {
         match self.state {
             State::Ground => self.on_key_byte(byte, KeyModifiers::NONE),

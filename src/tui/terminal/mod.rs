@@ -52,10 +52,12 @@ pub fn enter_raw_mode(mouse: bool) -> io::Result<()> {
     // Crossterm drops all attributes with an empty NO_COLOR-inspired sequence; colours are ours to
     // leave out (see `theme`).
     crossterm::style::force_color_output(true);
+
     install_panic_hook();
     *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner) =
         Some(std::thread::current().id());
     ACTIVE.store(true, Ordering::SeqCst);
+
     // After a stop the shell has reset the terminal, but crossterm still counts it as raw.
     disable_raw_mode()?;
     enable_raw_mode()?;
@@ -83,6 +85,7 @@ pub fn restore() {
         Show
     );
     let _ = disable_raw_mode();
+
     let panics = std::mem::take(&mut *OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner));
     for panic in panics {
         let _ = writeln!(escape::sanitized_stderr(), "{panic}");
@@ -128,9 +131,9 @@ fn install_panic_hook() {
     HOOKED.call_once(|| {
         let earlier = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
-            let ours = *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner);
+            let console_thread = *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner);
             if ACTIVE.load(Ordering::SeqCst)
-                && (is_expected() || ours != Some(std::thread::current().id()))
+                && (is_expected() || console_thread != Some(std::thread::current().id()))
             {
                 let mut others = OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner);
                 let message = info.to_string();
@@ -140,6 +143,7 @@ fn install_panic_hook() {
                 }
                 return;
             }
+
             restore();
             earlier(info);
         }));
@@ -205,11 +209,12 @@ enum UnixSignal {
     Resize,
 }
 
-/// Signals on a channel.
+/// Starts a thread that forwards the signals of the process to the returned channel.
 fn listen_for_signals() -> io::Result<Receiver<UnixSignal>> {
     use tokio::signal::unix::{SignalKind, signal};
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let (send, receive) = channel();
+
     let context = runtime.enter();
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -219,6 +224,7 @@ fn listen_for_signals() -> io::Result<Receiver<UnixSignal>> {
     let number = if cfg!(target_os = "linux") { 18 } else { 19 };
     let mut resume = signal(SignalKind::from_raw(number))?;
     drop(context);
+
     std::thread::Builder::new().name("console signals".into()).spawn(move || {
         runtime.block_on(async move {
             loop {

@@ -159,6 +159,7 @@ pub fn run_console(
     let signals = terminal::listen_for_signals()?;
     terminal::enter_raw_mode(options.mouse)?;
     let (theme, probe) = detect_theme(&options);
+
     let history_file = options.history_file.clone();
     let result = ConsoleApp::new(theme, probe, options, &mut backend).and_then(|mut console| {
         let exit = console.run(&mut backend, &signals);
@@ -169,6 +170,7 @@ pub fn run_console(
         }
         recorded.and(exit)
     });
+
     terminal::restore();
     match result {
         Err(error) if is_terminal_closed(&error) => Ok(ConsoleExitReason::TerminalGone),
@@ -192,6 +194,7 @@ pub fn prompt_for_port(
     result
 }
 
+/// Draws the page again and again, until a key or a signal makes the choice.
 fn port_prompt_loop(
     page: &PortInUseErrorPage,
     mut theme: Theme,
@@ -325,6 +328,8 @@ struct ConsoleApp {
 }
 
 impl ConsoleApp {
+    /// Builds the model from the options and the user's saved state, and starts the recording if
+    /// the options ask for one.
     fn new(
         theme: Theme,
         probe: TerminalFeatures,
@@ -396,6 +401,7 @@ impl ConsoleApp {
         })
     }
 
+    /// Handles signals, input and changes of the cluster, and draws frames, until the console ends.
     fn run(
         &mut self,
         backend: &mut impl ConsoleBackend,
@@ -413,6 +419,7 @@ impl ConsoleApp {
                     UnixSignal::Resize => self.driver.request_frame(),
                 }
             }
+
             if self.was_stopped && !terminal::is_in_foreground() {
                 if self.quit_flag.load(Ordering::Acquire) {
                     return Ok(ConsoleExitReason::Quit);
@@ -494,6 +501,7 @@ impl ConsoleApp {
         cmd: Cmd,
     ) -> io::Result<Option<Msg>> {
         let failure = |reason| notice_from_result(Err(reason));
+
         Ok(Some(match cmd {
             Cmd::Copy(text) => copy_with_notice(&text)?,
             Cmd::CopyFile(path) => match read_utf8_file(&path, FileSizeLimit::SETTINGS) {
@@ -519,6 +527,7 @@ impl ConsoleApp {
             Cmd::OpenQuery(name) => {
                 saved_queries::read(&name).map_or_else(failure, Msg::SavedQuery)
             }
+
             Cmd::Submit(line) => {
                 // The marker has the time of the key: a simulated cluster may have taken long to
                 // run the line.
@@ -556,34 +565,29 @@ impl ConsoleApp {
             Ok(ended) => ended,
             Err(error) => return Ok(notice_from_result(Err(format!("Cannot record to {error}")))),
         };
+        let Some(path) = path else {
+            return Ok(notice_from_result(match ended {
+                Some(path) => Ok(format!("Recorded {}", path.display())),
+                None => Err("Nothing is recorded".to_owned()),
+            }));
+        };
+
         let area = self.driver.model.area;
-        Ok(match (path, ended) {
-            (None, Some(path)) => {
-                Msg::Notice { is_ok: true, text: format!("Recorded {}", path.display()) }
-            }
-            (None, None) => Msg::Notice { is_ok: false, text: "Nothing is recorded".to_owned() },
-            (Some(path), _) => {
-                match ScreenRecording::start(
-                    &path,
-                    self.asciicast_version,
-                    (area.width, area.height),
-                    &self.screen.capture,
-                    self.now_ms(),
-                ) {
-                    Ok(recording) => {
-                        self.recording = Some(recording);
-                        self.screen.clear()?;
-                        Msg::Notice {
-                            is_ok: true,
-                            text: format!("Records to {}; record off ends it", path.display()),
-                        }
-                    }
-                    Err(error) => {
-                        Msg::Notice { is_ok: false, text: format!("Cannot record to {error}") }
-                    }
-                }
-            }
-        })
+        let started = ScreenRecording::start(
+            &path,
+            self.asciicast_version,
+            (area.width, area.height),
+            &self.screen.capture,
+            self.now_ms(),
+        );
+        match started {
+            Ok(recording) => self.recording = Some(recording),
+            Err(error) => return Ok(notice_from_result(Err(format!("Cannot record to {error}")))),
+        }
+
+        // The recording has to begin with a whole frame.
+        self.screen.clear()?;
+        Ok(notice_from_result(Ok(format!("Records to {}; record off ends it", path.display()))))
     }
 
     /// If the recording cannot be written, it ends with a message, and the console continues.

@@ -24,8 +24,9 @@ use kafkarium_command::{Command, ConsoleCommandOutcome, TopicCommand, parse_line
 use kafkarium_view::FaultPrompt;
 use kafkarium_view::write_recording_file;
 use kafkarium_view::{
-    ClusterView, CommandEffectSeverity, ConsoleBackend, ExplanationSubject, GroupsViewParameters,
-    LessonState, PartitionName, SqlQueryState, SubmittedCommandId, ViewChangeLevel, ViewRequest,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, DeleteCommandPreview, ExplanationSubject,
+    GroupsViewParameters, LessonState, PartitionName, SqlQueryState, SubmittedCommandId,
+    ViewChangeLevel, ViewRequest,
 };
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -83,6 +84,7 @@ pub fn run_plain_mode(
         has_failed: false,
         line_count: 0,
     };
+
     if let Some(path) = record {
         session.start_recording(path)?;
     }
@@ -205,11 +207,14 @@ struct PlainModeSession<'a, P, W> {
 }
 
 impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
+    /// Prints the summary, handles lines, replies and changes until the session ends, and prints
+    /// the verdict on the records.
     fn run(&mut self, lines: &Receiver<String>, is_ending: &AtomicBool) -> io::Result<()> {
         let view = self.backend.view(&ViewRequest::default());
         let summary = self.reporter.report_summary(&view);
         self.out.print_lines(&summary)?;
         self.print_incident(&view)?;
+
         let mut had_lines = false;
         let mut has_ended = false;
         while !is_ending.load(Ordering::Acquire) && !self.has_quit {
@@ -226,6 +231,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                     Err(RecvTimeoutError::Disconnected) => has_ended = true,
                 }
             }
+
             self.print_replies()?;
             self.print_changes(false)?;
             self.answer_fault_prompt(lines, is_ending)?;
@@ -233,11 +239,13 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 break;
             }
         }
+
         if let Some(CommandAwaitingConfirmation { line, .. }) = self.confirmation.take() {
             // A script has to see that the command did not run.
             self.has_failed = true;
             self.out.print_line(format!("No answer, so nothing was changed: {line}"))?;
         }
+
         self.print_changes(true)?;
         let view = self.backend.view(&ViewRequest::default());
         let ledger_line = view.ledger.as_ref().map(sentences::describe_ledger);
@@ -254,6 +262,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             return Ok(());
         }
         self.reported_at = Some(Instant::now());
+
         // Countdowns and ages change the headline without an event.
         if self.backend.poll_change() == ViewChangeLevel::Nothing
             && !self.reporter.has_suppressed_changes()
@@ -261,13 +270,11 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         {
             return Ok(());
         }
+
         let view = self.backend.view(&ViewRequest::default());
-        self.fault_prompt = view
-            .host
-            .attached
-            .as_ref()
-            .and_then(|attached| attached.fault_prompt.clone())
-            .map(|prompt| (view.host.name.clone(), prompt));
+        let prompt = view.host.attached.as_ref().and_then(|attached| attached.fault_prompt.clone());
+        self.fault_prompt = prompt.map(|prompt| (view.host.name.clone(), prompt));
+
         let now_ms = self.out.now_ms();
         let changes = self.reporter.report_changes(&view, now_ms);
         if !changes.is_empty() {
@@ -319,11 +326,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     /// Handles an answer, `hint` or `check`. False if the line is none of them.
     fn on_incident_line(&mut self, line: &str) -> io::Result<bool> {
         let view = self.backend.view(&ViewRequest::default());
-        match view
-            .lesson
-            .as_ref()
-            .map_or(IncidentLine::Other, |page| IncidentLine::parse(line, page))
-        {
+        let Some(page) = &view.lesson else { return Ok(false) };
+
+        match IncidentLine::parse(line, page) {
             IncidentLine::Other => return Ok(false),
             IncidentLine::Message(text) => self.out.print_line(text)?,
             IncidentLine::Actions(_) if line == "restart" => {
@@ -355,24 +360,30 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         Ok(())
     }
 
+    /// Handles a typed line: a confirmation, an answer in an incident, a command of plain mode, or
+    /// else a command of the cluster.
     fn on_line(&mut self, line: &str) -> io::Result<()> {
         let line = &*redact_line(line.trim_start_matches(':').trim());
         if let Some(pending) = self.confirmation.take() {
             if line == pending.expected {
                 return self.submit_command(&pending.line);
             }
+
+            // Any other line cancels the command. Unless it only declines, it then runs as usual.
             self.has_failed |= pending.would_fail;
-            match line {
-                "" | "no" => return self.out.print_line("Left as it was."),
-                _ => self.out.print_line("Left as it was.")?,
+            self.out.print_line("Left as it was.")?;
+            if matches!(line, "" | "no") {
+                return Ok(());
             }
         }
+
         if line.is_empty()
             || line.starts_with('#')
             || (self.incident.has_printed() && self.on_incident_line(line)?)
         {
             return Ok(());
         }
+
         let (verb, rest) =
             line.split_once(' ').map_or((line, ""), |(verb, rest)| (verb, rest.trim()));
         let plain = ViewRequest { row_count: LIST_ROWS_MAX, ..ViewRequest::default() };
@@ -417,6 +428,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                     sentences::format_explanation(view, view.explanation.as_ref())
                 })
             }
+
             "screenshot" if !rest.is_empty() => self.save_screenshot(Path::new(rest)),
             "record" => self.run_record_command(rest),
             "keep" if !rest.is_empty() => {
@@ -473,6 +485,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             }
         };
         self.backend.set_sql_query(None);
+
         match result {
             Some(result) => self.out.print_lines(&sentences::format_sql_result(&result)),
             None => self
@@ -485,84 +498,92 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     /// confirmation.
     fn run_command(&mut self, line: &str) -> io::Result<()> {
         let command = parse_line(line).ok();
-        let destructive = command.as_ref().filter(|command| command.is_destructive());
+        let is_destructive = command.as_ref().is_some_and(Command::is_destructive);
         let mut preview = self.backend.preview_deletion(line);
-        let mut needs_confirmation =
-            destructive.is_some() || (self.is_interactive && preview.is_some());
-        let is_read_only = self.await_preview(command.as_ref().filter(|_| needs_confirmation));
+        let mut needs_confirmation = is_destructive || (self.is_interactive && preview.is_some());
+
+        let attached = self.backend.view(&ViewRequest::default()).host.attached.clone();
+        let is_read_only = attached.as_ref().is_some_and(|attached| !attached.may_change);
+        if needs_confirmation
+            && attached.is_some()
+            && !is_read_only
+            && let Some(command) = &command
+        {
+            self.await_preview(command);
+        }
         if needs_confirmation && preview.is_some() {
             // The users of the topic or group are known by now.
             preview = self.backend.preview_deletion(line);
-            needs_confirmation = destructive.is_some() || preview.is_some();
+            needs_confirmation = is_destructive || preview.is_some();
         }
-        let effect = self
-            .backend
-            .predict_effect(line)
-            .filter(|effect| effect.severity > CommandEffectSeverity::Harmless);
-        if let Some(effect) = &effect {
-            self.out.print_line(format!("What it means: {}", effect.text))?;
-        }
-        let moving = command
-            .as_ref()
-            .filter(|command| command.reassign_options().is_some_and(|moving| !moving.plan));
-        if let Some(moving) =
-            moving.and_then(Command::reassign_options).filter(|_| effect.is_some())
+
+        let mut would_fail = false;
+        if let Some(effect) = self.backend.predict_effect(line)
+            && effect.severity > CommandEffectSeverity::Harmless
         {
-            let options = format_kafka_reassign_flags(moving.throttle.map(|rate| rate.0.0));
-            let server = match self.backend.view(&ViewRequest::default()).host.kafka_tool_options()
-            {
-                server if server.is_empty() => "SERVER".to_owned(),
-                server => server,
-            };
-            self.out.print_line(format!(
-                "Same as kafka-reassign-partitions.sh --bootstrap-server {server} {options}"
-            ))?;
+            would_fail = effect.severity == CommandEffectSeverity::Refused;
+            self.out.print_line(format!("What it means: {}", effect.text))?;
+            if let Some(command) = &command {
+                self.print_kafka_reassign_command(command)?;
+            }
         }
-        let Some(command) =
-            command.filter(|_| needs_confirmation && !(is_read_only && preview.is_some()))
-        else {
-            return self.submit_command(line);
+
+        // A read-only cluster refuses the change, so there is nothing to confirm.
+        let is_refused = is_read_only && preview.is_some();
+        match command {
+            Some(command) if needs_confirmation && !is_refused => {
+                self.ask_for_confirmation(&command, preview, would_fail)
+            }
+            _ => self.submit_command(line),
+        }
+    }
+
+    /// If a command moves replicas, prints the call of Kafka's tool that does the same.
+    fn print_kafka_reassign_command(&mut self, command: &Command) -> io::Result<()> {
+        let Some(moving) = command.reassign_options().filter(|moving| !moving.plan) else {
+            return Ok(());
         };
-        let would_fail =
-            effect.is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
+
+        let options = format_kafka_reassign_flags(moving.throttle.map(|rate| rate.0.0));
+        let server = self.backend.view(&ViewRequest::default()).host.kafka_tool_options();
+        let server = if server.is_empty() { "SERVER" } else { &server };
+        self.out.print_line(format!(
+            "Same as kafka-reassign-partitions.sh --bootstrap-server {server} {options}"
+        ))
+    }
+
+    /// Holds a command back until the next line confirms it. With the `preview` of an attached
+    /// cluster, that line has to be the name in the preview, and otherwise `yes`.
+    fn ask_for_confirmation(
+        &mut self,
+        command: &Command,
+        preview: Option<DeleteCommandPreview>,
+        would_fail: bool,
+    ) -> io::Result<()> {
+        let expected = preview.as_ref().map_or("yes", |preview| &preview.name).to_owned();
+        self.confirmation =
+            Some(CommandAwaitingConfirmation { line: command.to_string(), expected, would_fail });
+
         let Some(preview) = preview else {
-            self.confirmation = Some(CommandAwaitingConfirmation {
-                line: command.to_string(),
-                expected: "yes".to_owned(),
-                would_fail,
-            });
             return self.out.print_line(format!(
                 "{command} cannot be undone. Type yes to do it, no to leave it."
             ));
         };
-        // It belongs to an attached cluster.
+
         let mut lines = preview.users;
         if !preview.effect.is_empty() {
             lines.insert(0, preview.effect);
         }
         lines.push(format!("Sends {} to {}.", preview.request, preview.to));
-        lines.extend(
-            Some(format!("Same as {}", preview.same_as)).filter(|_| !preview.same_as.is_empty()),
-        );
+        if !preview.same_as.is_empty() {
+            lines.push(format!("Same as {}", preview.same_as));
+        }
         lines.push(format!("It cannot be undone. Type {} to do it, no to leave it.", preview.name));
-        self.confirmation = Some(CommandAwaitingConfirmation {
-            line: command.to_string(),
-            expected: preview.name,
-            would_fail,
-        });
         self.out.print_lines(&lines)
     }
 
-    /// Waits until an attached cluster has reported what a command destroys, and its users. Returns
-    /// whether the cluster is read-only: then there is nothing to confirm.
-    fn await_preview(&mut self, command: Option<&Command>) -> bool {
-        let Some(attached) = self.backend.view(&ViewRequest::default()).host.attached.clone()
-        else {
-            return false;
-        };
-        let Some(command) = command.filter(|_| attached.may_change) else {
-            return !attached.may_change;
-        };
+    /// Waits until an attached cluster has reported what a command destroys, and its users.
+    fn await_preview(&mut self, command: &Command) {
         let topic = match command {
             Command::Topic(TopicCommand::Empty { name }) => name.clone(),
             Command::Topic(TopicCommand::Delete { names, .. }) => names[0].clone(),
@@ -571,6 +592,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             }
             _ => String::new(),
         };
+
         let opened = (!topic.is_empty()).then(BTreeSet::new);
         self.await_view(&ViewRequest {
             row_count: LIST_ROWS_MAX,
@@ -578,7 +600,6 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             opened,
             ..ViewRequest::default()
         });
-        false
     }
 
     fn submit_command(&mut self, line: &str) -> io::Result<()> {
@@ -596,10 +617,13 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             SCREEN_SIZE.1,
         )
         .model;
+
+        // The first view can move the window of the list, which then needs a second one.
         for _ in 0..2 {
             let view = self.backend.view(&model.view_request());
             let _ = update(&mut model, Msg::View(view));
         }
+
         match formats::check_screenshot_name(path).and_then(|()| {
             kafkarium_text::replace_file(path, render_screenshot(&model, &name)).map(drop)
         }) {

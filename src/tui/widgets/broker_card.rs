@@ -48,6 +48,7 @@ pub(crate) fn draw(
         (false, role @ (ColorRole::Dead | ColorRole::Lag)) if silent => theme.fg(role),
         _ => theme.fg(ColorRole::Line),
     };
+
     let mut title =
         vec![styled_name(theme, card, area.width.saturating_sub(8), area.width, selected)];
     if let Some(quorum) = mark::quorum_role_indicator(card.quorum) {
@@ -57,6 +58,7 @@ pub(crate) fn draw(
     // A simulated broker has no port.
     let has_port = area.width >= 20 && view.host.world.is_none();
     let details: &[StyledText<'_>] = if has_port { &port } else { &[] };
+
     let inside = pen.draw_border(area, border, silent, &title, details);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
     let after = if silent {
@@ -68,9 +70,14 @@ pub(crate) fn draw(
         let shown = truncate_rack(rack, inside.right().saturating_sub(after + 2));
         pen.draw_text_right(after, inside.right(), inside.y, &shown, theme.fg(ColorRole::Dim));
     }
+
     // At full speed it would flicker.
     let slow = !matches!(view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > 250);
-    if let Some(wake) = card.next_wake.as_ref().filter(|_| slow && selected && !silent) {
+    if slow
+        && selected
+        && !silent
+        && let Some(wake) = &card.next_wake
+    {
         let text = format!(
             " {} in {} ",
             wake.why,
@@ -105,6 +112,7 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
     let x = inside.x;
     let end = inside.right();
     let mut y = inside.y;
+
     let dim = theme.fg(ColorRole::Dim);
     let number = |count: u32| styled(format_count(count.into()), theme.bold(ColorRole::Text));
     let roles = [
@@ -117,6 +125,7 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
     let has_room = styled_width(&roles) + rack_cells <= inside.width;
     let after = pen.draw_styled(x, y, inside.width, if has_room { &roles } else { &roles[..2] });
     y += 1;
+
     let wide = inside.width >= 26;
     let in_bytes = |rate: u64| {
         if wide { format!("{}/s", format_bytes(rate)) } else { format_bytes_narrow(rate) }
@@ -137,6 +146,7 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
         (label, &card.in_history, rate_in, ColorRole::Sync),
         ("out ", &card.out_history, rate_out, ColorRole::SyncLow),
     ];
+
     for (label, history, unit, role) in rates {
         let from = pen.draw_text(x, y, 4, label, theme.fg(ColorRole::Dim));
         // The cells of the number, and a gap.
@@ -147,6 +157,7 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
         pen.draw_text_right(from, end, y, &unit, theme.fg(ColorRole::Text));
         y += 1;
     }
+
     draw_disk_or_fault(pen, Rect { y, height: 1, ..inside }, view, card);
     after
 }
@@ -185,7 +196,8 @@ fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &B
     }
 }
 
-/// Draws the card of a broker that does not respond.
+/// Draws the card of a broker that does not respond: its state, the cause, its fencing, and the key
+/// that brings it back. Returns the end of its first row.
 fn draw_unresponsive(
     pen: &mut Pen<'_>,
     inside: Rect,
@@ -199,6 +211,7 @@ fn draw_unresponsive(
     let x = inside.x;
     let mut y = inside.y;
     let cells = inside.width;
+
     let chip = format!(" {} ", mark.label.to_uppercase());
     let was_never_up = was_never_up(view, card);
     let since = if was_never_up { String::new() } else { format!(" {ago}") };
@@ -209,6 +222,7 @@ fn draw_unresponsive(
         &[styled(chip, theme.badge_style(mark.role)), styled(since, theme.fg(mark.role))],
     );
     y += 1;
+
     let cause = match &card.state {
         BrokerState::Crashed { message } | BrokerState::Silent { reason: message } => {
             message.as_str()
@@ -226,15 +240,19 @@ fn draw_unresponsive(
         );
     }
     y += 1;
+
     match card.fenced_at_ms {
         Some(at) if at > view.at_ms => {
             let text = format!("fenced in {}", format_duration(at - view.at_ms));
             pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Lag));
         }
-        Some(_) => _ = pen.draw_text(x, y, cells, "fenced", theme.fg(ColorRole::Dim)),
+        Some(_) => {
+            pen.draw_text(x, y, cells, "fenced", theme.fg(ColorRole::Dim));
+        }
         None => {}
     }
     y += 1;
+
     draw_recovery_key(pen, Rect { y, ..inside }, view, card);
     first
 }
@@ -317,18 +335,23 @@ pub(crate) fn draw_title(
     let mut x = pen.draw_styled(row.x - u16::from(is_selected), row.y, row.width + 2, &[name])
         + 1
         + u16::from(!is_selected);
+
     let mut append = |labels: &[&str], role| {
         let cells = row.right().saturating_sub(x);
         x = pen.draw_text(x, row.y, cells, longest_fitting(labels, cells), theme.fg(role)) + 1;
     };
     if card.state != BrokerState::Running {
-        let long = format!("{} {}", mark.label, format_time_in_state(view, card));
-        append(&[&long, mark.label, ""][usize::from(was_never_up(view, card))..], mark.role);
+        if was_never_up(view, card) {
+            append(&[mark.label, ""], mark.role);
+        } else {
+            let with_time = format!("{} {}", mark.label, format_time_in_state(view, card));
+            append(&[&with_time, mark.label, ""], mark.role);
+        }
     } else if card.quorum == QuorumRoleView::Controller {
-        append(
-            &["controller", glyphs::CONTROLLER][usize::from(card.rack.is_some())..],
-            ColorRole::Lead,
-        );
+        match card.rack {
+            Some(_) => append(&[glyphs::CONTROLLER], ColorRole::Lead),
+            None => append(&["controller", glyphs::CONTROLLER], ColorRole::Lead),
+        }
     }
     if let Some(rack) = &card.rack {
         append(&[&format!("rack {rack}"), rack, ""], ColorRole::Dim);
@@ -340,35 +363,34 @@ pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card
     let theme = pen.theme;
     let dim = pen.theme.fg(ColorRole::Dim);
     if row.width < STATUS_CELLS_MIN {
-        let state = card.faults.first().filter(|_| card.state.is_responsive());
-        let state = state.map_or_else(
-            || mark::broker_indicator(card),
-            |badge| mark::fault_indicator(badge.kind),
-        );
+        let state = match card.faults.first() {
+            Some(fault) if card.state.is_responsive() => mark::fault_indicator(fault.kind),
+            _ => mark::broker_indicator(card),
+        };
         pen.draw_text(row.x, row.y, 1, state.glyph, theme.fg(state.role));
         return;
     }
+
     if !card.state.is_responsive() {
         if !view.host.can.faults {
             pen.draw_text(row.x, row.y, row.width, mark::broker_indicator(card).label, dim);
         }
-        return draw_recovery_key(pen, row, view, card);
+        draw_recovery_key(pen, row, view, card);
+        return;
     }
+
     if let Some((text, role)) = fault_summary::in_one_line(view, card, row.width) {
         pen.draw_text(row.x, row.y, row.width, &text, theme.fg(role));
         return;
     }
-    let count = format_count(user_partition_counts(view, card).0.into());
-    let x = pen.draw_text(
-        row.x,
-        row.y,
-        row.width,
-        longest_fitting(
-            &[&format!("leads {count}"), &format!("{} {count}", glyphs::LEADER)],
-            row.width,
-        ),
-        dim,
-    ) + 1;
+
+    let (leaders, _) = user_partition_counts(view, card);
+    let count = format_count(leaders.into());
+    let long = format!("leads {count}");
+    let short = format!("{} {count}", glyphs::LEADER);
+    let label = longest_fitting(&[&long, &short], row.width);
+    let x = pen.draw_text(row.x, row.y, row.width, label, dim) + 1;
+
     let rate = match card.bytes_in_per_s {
         Some(bytes) if row.width < WIDE_STATUS_CELLS => format_bytes(bytes).replace(' ', ""),
         Some(bytes) => format_bytes(bytes),

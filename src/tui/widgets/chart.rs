@@ -38,7 +38,7 @@ pub fn parse_x_value(text: &str) -> Option<f64> {
 fn tick_label(at: f64, span: f64) -> String {
     let day = 86_400_000.0;
     let time =
-        (at >= MIN_TIMESTAMP_MS).then(|| Timestamp::from_millisecond(at as i64).ok()).flatten();
+        if at >= MIN_TIMESTAMP_MS { Timestamp::from_millisecond(at as i64).ok() } else { None };
     match time {
         Some(time) if span > 2.0 * day => time.strftime("%Y-%m-%d").to_string(),
         Some(time) => time.strftime("%H:%M:%S").to_string(),
@@ -83,6 +83,7 @@ fn render_bar_chart(points: &[ChartPoint], width: usize) -> Vec<String> {
     let figure = figures.iter().map(String::len).max().unwrap_or(0);
     let available = width.saturating_sub(label + figure + 4).max(8);
     let most = points.iter().map(|point| point.value).fold(0.0, f64::max);
+
     let bar = |(point, value): (&ChartPoint, &String)| {
         let part = if most > 0.0 { point.value.max(0.0) / most } else { 0.0 };
         let eighths = (part * available as f64 * 8.0).round() as usize;
@@ -94,27 +95,26 @@ fn render_bar_chart(points: &[ChartPoint], width: usize) -> Vec<String> {
     points.iter().zip(&figures).map(bar).collect()
 }
 
+/// The title, and below it a line through the points, in Braille patterns.
 fn render_line_chart(points: &[(f64, f64)], title: &str, width: u16, height: u16) -> Vec<String> {
     let ends = |of: fn(&(f64, f64)) -> f64| {
         let least = points.iter().map(of).fold(f64::INFINITY, f64::min);
         [least, points.iter().map(of).fold(f64::NEG_INFINITY, f64::max)]
     };
-    let across = ends(|point| point.0);
-    let mut up = ends(|point| point.1);
+    let [left, right] = ends(|point| point.0);
+    let [least, most] = ends(|point| point.1);
+
     // The scale starts at zero, and a constant line needs a height.
-    up[0] = up[0].min(0.0);
-    up[1] = if up[0] == up[1] { up[1] + 1.0 } else { up[1] };
-    let labels = |[from, to]: [f64; 2]| {
-        [from, f64::midpoint(from, to), to].map(|at| tick_label(at, to - from))
-    };
+    let bottom = least.min(0.0);
+    let top = if most == bottom { most + 1.0 } else { most };
+
+    let x_labels = [left, f64::midpoint(left, right), right].map(|at| tick_label(at, right - left));
+    let y_labels = [bottom, f64::midpoint(bottom, top), top].map(format_number);
     let data = Dataset::default().marker(Marker::Braille).graph_type(GraphType::Line).data(points);
     let plot = Chart::new(vec![data])
-        .x_axis(Axis::default().bounds(across).labels(labels(across)))
-        .y_axis(
-            Axis::default()
-                .bounds(up)
-                .labels([up[0], f64::midpoint(up[0], up[1]), up[1]].map(format_number)),
-        );
+        .x_axis(Axis::default().bounds([left, right]).labels(x_labels))
+        .y_axis(Axis::default().bounds([bottom, top]).labels(y_labels));
+
     let area = Rect::new(0, 0, width, height.saturating_sub(1));
     let mut buffer = Buffer::empty(area);
     plot.render(area, &mut buffer);

@@ -57,8 +57,8 @@ impl<'a> EventLine<'a> {
 
         let mut notes = String::new();
         // The end of a start would read as a crash.
-        if let Some(until_ms) =
-            event.until_ms.filter(|_| event.kind != TimelineEventKind::BrokerStarting)
+        if let Some(until_ms) = event.until_ms
+            && event.kind != TimelineEventKind::BrokerStarting
         {
             notes = match event.since_ms {
                 // Only bounds of its start and its end are known.

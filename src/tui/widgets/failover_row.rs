@@ -53,7 +53,7 @@ fn describe_steps(steps: &FailoverSteps, is_attached: bool, detail: Detail) -> V
     all.push((steps.is_started, start.to_owned()));
 
     let mut in_sync = "in sync".to_owned();
-    if let Some(ms) = steps.in_sync_after_ms.filter(|_| !is_attached) {
+    if !is_attached && let Some(ms) = steps.in_sync_after_ms {
         in_sync += &after(ms);
         if steps.missed_records > 0 {
             in_sync += &format!(", {} copied", pluralize(steps.missed_records, "record"));

@@ -17,17 +17,20 @@ const INLINE_MAX_CELLS: usize = 40;
 pub(crate) fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
     serde_json::from_str::<serde::de::IgnoredAny>(text).ok()?;
     let tokens = tokenize(text);
+
     let mut lines = vec![StyledJsonLine::new()];
     let mut depth = 0;
     let mut at = 0;
     while at < tokens.len() {
-        let token = &tokens[at].1;
-        let end = if depth > 0 { find_inline_end(&tokens, at) } else { None };
-        if let Some(end) = end {
+        if depth > 0
+            && let Some(end) = find_inline_end(&tokens, at)
+        {
             push_tokens(&mut lines, &tokens[at..=end]);
             at = end + 1;
             continue;
         }
+
+        let (_, token) = &tokens[at];
         match token.as_str() {
             "{" | "[" => {
                 push_tokens(&mut lines, &tokens[at..=at]);
@@ -39,8 +42,7 @@ pub(crate) fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
             }
             "}" | "]" => {
                 depth -= 1;
-                if !matches!(tokens.get(at.wrapping_sub(1)), Some((_, before)) if before == "{" || before == "[")
-                {
+                if !matches!(tokens[..at].last(), Some((_, last)) if last == "{" || last == "[") {
                     push_indented_line(&mut lines, depth);
                 }
                 push_tokens(&mut lines, &tokens[at..=at]);
@@ -110,6 +112,7 @@ fn find_inline_end(tokens: &[(ColorRole, String)], at: usize) -> Option<usize> {
 fn tokenize(text: &str) -> Vec<(ColorRole, String)> {
     let mut tokens: Vec<(ColorRole, String)> = Vec::new();
     let mut characters = text.chars().peekable();
+
     while let Some(character) = characters.next() {
         match character {
             '{' | '}' | '[' | ']' | ',' => tokens.push((ColorRole::Dim, character.to_string())),
@@ -134,6 +137,8 @@ fn tokenize(text: &str) -> Vec<(ColorRole, String)> {
                 tokens.push((ColorRole::Sync, string));
             }
             character if character.is_whitespace() => {}
+
+            // A number, `true`, `false` or `null`.
             character => {
                 let mut word = String::from(character);
                 while let Some(next) =

@@ -40,7 +40,8 @@ pub(crate) fn has_large_letters(text: &str) -> bool {
 /// cut off.
 pub(crate) fn draw_enlarged_line(pen: &mut Pen<'_>, area: Rect, line: &str, style: Style) {
     if let Some(texts) = &mut pen.svg_texts {
-        return texts.push(SvgLargeText { at: area.as_position(), text: line.to_owned(), style });
+        texts.push(SvgLargeText { at: area.as_position(), text: line.to_owned(), style });
+        return;
     }
 
     let area = area.intersection(pen.buffer.area);

@@ -19,10 +19,12 @@ pub(crate) fn has_content(view: &ClusterView) -> bool {
     view.ledger.is_some() || (view.host.attached.is_none() && !view.health.no_topics)
 }
 
+/// Draws the verdict as a symbol, a broken rule if there is one, and the counts that fit.
 pub(crate) fn draw(pen: &mut Pen<'_>, row: Rect, view: &ClusterView) {
     if !has_content(view) {
         return;
     }
+
     let theme = pen.theme;
     let broken = view.verdict.broken.as_ref();
     let is_harmed =

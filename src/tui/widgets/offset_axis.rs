@@ -116,10 +116,9 @@ pub(crate) fn zoom_in(now: u64) -> u64 {
 /// the records of two seconds. `before` is kept if it fits, so that the scale is stable.
 pub(crate) fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, before: u64) -> u64 {
     let end = max_log_end(view);
-    let of_replica = |replica: &kafkarium_view::ReplicaLogView| {
-        let counts =
-            !matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::Suspended);
-        replica.diverges_at.or(replica.log_end.filter(|_| counts))
+    let of_replica = |replica: &kafkarium_view::ReplicaLogView| match replica.role {
+        ReplicaSyncStatus::Dead | ReplicaSyncStatus::Suspended => replica.diverges_at,
+        _ => replica.diverges_at.or(replica.log_end),
     };
     let marks = [view.high_watermark, view.last_stable_offset];
     let cut = view.truncation.as_ref().filter(|cut| !cut.is_over).map(|cut| cut.to);
@@ -130,10 +129,12 @@ pub(crate) fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, befo
         .chain(marks.into_iter().flatten())
         .chain(cut)
         .min();
+
     let spread = u64::try_from(end - lowest.unwrap_or(end)).unwrap_or(0);
     let needed =
         spread.max(view.records_per_s.unwrap_or_default().rounded() * MIN_VISIBLE_MS / 1_000);
     let available = u64::from(cells.max(4)) * 2 / 3;
+
     let serves = |step: u64| available.saturating_mul(step) >= needed;
     let is_far_too_wide = |step: u64| needed.saturating_mul(8) < available.saturating_mul(step);
     if before > 0 && serves(before) && (before == 1 || !is_far_too_wide(before)) {

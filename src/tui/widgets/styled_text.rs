@@ -38,23 +38,32 @@ pub(crate) fn wrap(pieces: &[(Cow<'_, str>, Style)], cells: u16) -> Vec<StyledLi
     let mut used: u16 = 0;
     let mut space = None;
     let mut word = StyledWord::default();
+
+    // Moves the finished word to the rows. The space before it is dropped at the start of a row.
     let mut put = |word: &mut StyledWord, space: &mut Option<Style>| {
         let word = std::mem::take(word);
         if word.cells == 0 {
             return;
         }
-        let before = space.take().filter(|_| used > 0);
+
+        let before = space.take();
         if used > 0 && used + u16::from(before.is_some()) + word.cells > cells {
             rows.push(StyledLine::new());
             used = 0;
-        } else if let Some(style) = before {
+        } else if used > 0
+            && let Some(style) = before
+        {
             append(rows.last_mut().expect("a row"), " ", style);
             used += 1;
         }
+
         let row = rows.last_mut().expect("a row");
-        word.parts.iter().for_each(|(text, style)| append(row, text, *style));
+        for (text, style) in &word.parts {
+            append(row, text, *style);
+        }
         used += word.cells;
     };
+
     for (text, style) in pieces {
         for character in text.chars() {
             if character.is_whitespace() {
@@ -83,6 +92,7 @@ pub(crate) fn wrap_lines(pieces: &[StyledText<'_>], cells: u16) -> Vec<StyledLin
             lines.last_mut().expect("a line").push(styled(part, *style));
         }
     }
+
     let mut rows = Vec::new();
     for (index, line) in lines.iter().enumerate() {
         let spaces = line

@@ -22,35 +22,12 @@ pub(crate) fn table_rows(
     let Some(widths) = column_widths(table, alignments.len(), cells) else {
         return stacked_rows(table, cells);
     };
-    let blank = |cells: u16| styled(" ".repeat(usize::from(cells)), Style::new());
-    let mut records: Vec<Vec<StyledLine>> = Vec::new();
-    for record in table {
-        let columns: Vec<Vec<StyledLine>> =
-            record.iter().zip(&widths).map(|(cell, width)| wrap(cell, *width)).collect();
-        let row = |index: usize| {
-            let mut row = StyledLine::new();
-            let mut pending = 0;
-            for ((column, width), alignment) in columns.iter().zip(&widths).zip(alignments) {
-                let text = column.get(index).map_or(&[][..], Vec::as_slice);
-                let free = width.saturating_sub(styled_width(text));
-                let before = match alignment {
-                    ColumnAlignment::Left => 0,
-                    ColumnAlignment::Center => free / 2,
-                    ColumnAlignment::Right => free,
-                };
-                pending += before;
-                if !text.is_empty() {
-                    row.push(blank(std::mem::take(&mut pending)));
-                    row.extend_from_slice(text);
-                }
-                pending += free - before + GAP;
-            }
-            row
-        };
-        records.push((0..columns.iter().map(Vec::len).max().unwrap_or(0)).map(row).collect());
-    }
+    let records: Vec<Vec<StyledLine>> =
+        table.iter().map(|record| record_rows(record, &widths, alignments)).collect();
+
     let rules: Vec<String> = widths.iter().map(|width| rule.repeat(usize::from(*width))).collect();
-    let rules = vec![styled(rules.join(&*blank(GAP).0), rule_style)];
+    let rules = vec![styled(rules.join(&" ".repeat(usize::from(GAP))), rule_style)];
+
     // Without a rule, the second row of a cell would look like the next record.
     let is_wrapped = records.iter().skip(1).any(|rows| rows.len() > 1);
     let mut rows = Vec::new();
@@ -63,6 +40,40 @@ pub(crate) fn table_rows(
     rows
 }
 
+/// The rows of one record, with each cell wrapped and aligned in its column.
+fn record_rows(
+    record: &[StyledLine],
+    widths: &[u16],
+    alignments: &[ColumnAlignment],
+) -> Vec<StyledLine> {
+    let columns: Vec<Vec<StyledLine>> =
+        record.iter().zip(widths).map(|(cell, width)| wrap(cell, *width)).collect();
+    let height = columns.iter().map(Vec::len).max().unwrap_or(0);
+
+    let mut rows = vec![StyledLine::new(); height];
+    for (index, row) in rows.iter_mut().enumerate() {
+        // Blanks are written only before a text, so that no row ends with them.
+        let mut blanks = 0;
+        for ((column, width), alignment) in columns.iter().zip(widths).zip(alignments) {
+            let text = column.get(index).map_or(&[][..], Vec::as_slice);
+            let free = width.saturating_sub(styled_width(text));
+            let before = match alignment {
+                ColumnAlignment::Left => 0,
+                ColumnAlignment::Center => free / 2,
+                ColumnAlignment::Right => free,
+            };
+
+            blanks += before;
+            if !text.is_empty() {
+                row.push(styled(" ".repeat(usize::from(blanks)), Style::new()));
+                row.extend_from_slice(text);
+                blanks = 0;
+            }
+            blanks += free - before + GAP;
+        }
+    }
+    rows
+}
 /// The width of each column; the widest ones shrink first. `None`: their longest words do not fit.
 fn column_widths(table: &[Vec<StyledLine>], columns: usize, cells: u16) -> Option<Vec<u16>> {
     let available = usize::from(cells).checked_sub(usize::from(GAP) * columns.saturating_sub(1))?;
@@ -74,6 +85,7 @@ fn column_widths(table: &[Vec<StyledLine>], columns: usize, cells: u16) -> Optio
         longest_words[column] =
             text.split_whitespace().map(crate::pen::width).fold(longest_words[column], u16::max);
     }
+
     let total = |widths: &[u16]| widths.iter().copied().map(usize::from).sum::<usize>();
     for _ in available..total(&widths) {
         let shrinkable = (0..columns).filter(|column| widths[*column] > longest_words[*column]);

@@ -165,6 +165,7 @@ fn clock_label(view: &ClusterView) -> &'static str {
     }
 }
 
+/// Draws the rule above the timeline, with the keys for time that work now.
 fn draw_title(
     pen: &mut Pen<'_>,
     frame: &ScreenLayout,

@@ -324,30 +324,33 @@ impl Form {
         let dependent = self.fields.iter().enumerate().filter_map(|(index, field)| {
             let (_, option) = field.condition.filter(|(label, _)| *label == choice.label)?;
             let is_number = field.raw_value().starts_with(|first: char| first.is_ascii_digit());
-            Some((index, options.iter().position(|known| *known == option).filter(|_| is_number)?))
+            if !is_number {
+                return None;
+            }
+            Some((index, options.iter().position(|known| *known == option)?))
         });
         dependent.min_by_key(|(_, option)| *option != chosen)
     }
 
+    /// The keys for the key bar. They depend on the field with the focus.
     pub(crate) fn keys(&self) -> Vec<KeyLabel<'static>> {
         let mut keys = vec![(ENTER, self.content.verb(self))];
         if self.fields.len() > 1 {
             keys.push(("Tab", "next field"));
         }
-        match self.fields[self.focus].value {
+
+        let field = &self.fields[self.focus];
+        match field.value {
             FieldValue::Choice(..) => keys.push(("← →", "choose")),
             FieldValue::More { is_open } => {
                 keys.push(("Space", if is_open { "hide" } else { "show" }))
             }
-            _ if self
-                .suggestions()
-                .iter()
-                .any(|suggestion| suggestion != self.fields[self.focus].raw_value()) =>
-            {
+            _ if self.suggestions().iter().any(|suggestion| suggestion != field.raw_value()) => {
                 keys.push(("→", "next suggestion"));
             }
             _ => {}
         }
+
         keys.push(("Esc", "cancel"));
         keys
     }
@@ -366,8 +369,10 @@ impl Form {
 
     fn on_editing_key(&mut self, key: &KeyEvent) {
         if let Some(suggestion) = self.suggestion_for_key(key) {
-            return self.accept_suggestion(&suggestion);
+            self.accept_suggestion(&suggestion);
+            return;
         }
+
         if let (KeyCode::Char('0'..='9'), Some((index, option))) =
             (key.code, self.number_field_of_choice())
         {

@@ -33,6 +33,8 @@ const COMMAND_ROWS_MAX: usize = 4;
 const USUAL_TEXT_ROWS: u16 = 12;
 
 impl Form {
+    /// Draws the fields around the focus, the suggestions, the text below them, and the buttons.
+    /// Rows that do not fit are counted.
     pub(crate) fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         let cells = FORM_CELLS_MAX.min(area.width.saturating_sub(2));
         let label_cells =
@@ -150,6 +152,7 @@ impl Form {
         lines
     }
 
+    /// Draws the row of a field: its label, its value, and the result of its validation.
     fn draw_field(&self, pen: &mut Pen<'_>, index: usize, row: Rect, label_cells: u16) {
         let theme = pen.theme;
         let field = &self.fields[index];

@@ -113,6 +113,7 @@ fn build_fields(subject: AccessForm, acl: Option<&Acl>) -> Vec<Field> {
         .unwrap_or(0);
     let resource = Field::choice("resource", KINDS, kind, "The type of the resource.");
     let name = Field::text("name", of_acl(|acl| acl.name.clone()), NAME_HELP);
+
     match subject {
         AccessForm::Explain => {
             let host =
@@ -174,6 +175,7 @@ fn validate_field(form: &Form, subject: AccessForm, label: &str) -> Validation {
         Ok(meaning) => Validation::Info(meaning),
         Err(reason) => Validation::from_parse_error(&reason),
     };
+
     match (subject, label) {
         (AccessForm::Quota, _) => validate_quota(form, label),
         (AccessForm::Password, "user" | "password") if form.raw_value(label).is_empty() => {
@@ -201,9 +203,12 @@ fn invalid_operation_message(_: String) -> String {
     "no such operation".to_owned()
 }
 
+/// Validates a field of a quota. The rate of connections is limited for an address, and everything
+/// else for a user, a client or both.
 fn validate_quota(form: &Form, label: &str) -> Validation {
     let is_of_address = form.value("quota") == "connection_creation_rate";
     let has = |label: &str| !form.value(label).is_empty();
+
     match label {
         "address" if is_of_address && !has("address") => {
             Validation::Invalid("a name, or * for all others".to_owned())
@@ -245,6 +250,7 @@ fn parse_resource(form: &Form) -> Option<AclResource> {
 fn build_command(form: &Form, subject: AccessForm) -> Option<Command> {
     let given = |label: &str| Some(form.value(label).to_owned()).filter(|text| !text.is_empty());
     let user = || parse_principal(form.value("user")).ok();
+
     match subject {
         AccessForm::Explain => Some(Command::Acl(AclCommand::Explain {
             principal: user()?,

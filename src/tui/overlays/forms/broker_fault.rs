@@ -43,6 +43,7 @@ pub(crate) fn broker_fault_form(fault: BrokerFault, broker: BrokerId) -> Form {
             )]
         }
     };
+
     Form::new(BrokerFaultForm { fault, broker }, fields)
 }
 
@@ -74,6 +75,8 @@ impl FormContent for BrokerFaultForm {
                     Err(message) => Validation::from_parse_error(&message),
                 }
             }
+
+            // The fields of a corruption are optional, and the command's parser checks them.
             (_, "") => Validation::Valid,
             ("offset", _) if form.value("partition").is_empty() => {
                 Validation::Invalid("of which partition?".to_owned())

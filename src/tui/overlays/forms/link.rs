@@ -32,7 +32,11 @@ pub(crate) fn link_form(from: BrokerId, to: BrokerId, view: &ClusterView) -> For
     };
     let rate =
         before.bytes_per_s.map(|rate| ByteRate(ByteSize(rate)).to_string()).unwrap_or_default();
-    let traffic = if before.is_cut { 1 } else { usize::from(before.is_held) * 2 };
+    let traffic = match (before.is_cut, before.is_held) {
+        (true, _) => 1,
+        (false, true) => 2,
+        (false, false) => 0,
+    };
     let optional =
         |label, value: String, help| Field::text(label, value, help).with_placeholder("none");
 
@@ -128,9 +132,11 @@ impl FormContent for LinkForm {
             "rate" => value.parse::<ByteRate>().map(|_| Validation::Valid),
             _ => Ok(Validation::Valid),
         };
+
         validation.unwrap_or_else(|message| Validation::from_parse_error(&message))
     }
 
+    /// The commands that turn the link's earlier faults into those of the fields.
     fn command_lines(&self, form: &Form) -> Vec<String> {
         let is_both = form.value("applies to") == BOTH_DIRECTIONS;
         let between = if is_both { " " } else { " to " };
@@ -157,6 +163,7 @@ impl FormContent for LinkForm {
             let jitter = if after.jitter.is_zero() { "" } else { &jitter };
             lines.push(format!("link delay {link} {}{jitter}", format_duration_arg(after.delay)));
         }
+
         let shares = [
             ("lose", before.loss_per_million, after.loss_per_million),
             ("reorder", before.reordered_per_million, after.reordered_per_million),
@@ -166,11 +173,13 @@ impl FormContent for LinkForm {
                 lines.push(format!("link {verb} {link} {}", Percentage { per_million }));
             }
         }
+
         if let Some(rate) =
             after.bytes_per_s.filter(|rate| is_new(before.bytes_per_s != Some(*rate), true))
         {
             lines.push(format!("link throttle {link} {}", ByteRate(ByteSize(rate))));
         }
+
         for (verb, was_set, is_set) in
             [("cut", before.is_cut, after.is_cut), ("hold", before.is_held, after.is_held)]
         {

@@ -122,20 +122,21 @@ impl ProduceForm {
         self.resend.as_ref().map(|resend| if label == "key" { &resend.key } else { &resend.value })
     }
 
+    /// The record that the fields describe. A part that the user has not edited keeps its bytes.
     fn input(&self, form: &Form) -> ProduceFormInput {
         let resend = self.resend.clone().unwrap_or_default();
         let mut headers = resend.parse_headers(form.value("headers")).unwrap_or_default();
-        let mut part = |label: &str, before: &EditableResendKeyOrValue| match (
-            form.value(label),
-            chosen_encoding(form, label),
-        ) {
-            (typed, _) if before.is_unchanged(typed) => before.bytes.clone(),
-            ("", _) => None,
-            (typed, None) => Some(typed.into()),
-            (typed, Some(encoding)) => {
-                // Consumers would prefer the schema in the old header to that in the new bytes.
-                headers.retain(|(name, _)| name != encoding.id_header_name());
-                encoding.encode(typed).ok()
+
+        let mut part = |label: &str, before: &EditableResendKeyOrValue| {
+            match (form.value(label), chosen_encoding(form, label)) {
+                (typed, _) if before.is_unchanged(typed) => before.bytes.clone(),
+                ("", _) => None,
+                (typed, None) => Some(typed.into()),
+                (typed, Some(encoding)) => {
+                    // Consumers would prefer the schema in the old header to that in the new bytes.
+                    headers.retain(|(name, _)| name != encoding.id_header_name());
+                    encoding.encode(typed).ok()
+                }
             }
         };
         let key = part("key", &resend.key);
@@ -159,6 +160,8 @@ impl ProduceForm {
         }
     }
 
+    /// Validates the field `key` or `value`: by its schema if it has one, and otherwise by the
+    /// rules for tombstones and for the bytes of a record that is sent again.
     fn validate_key_or_value(&self, form: &Form, label: &str) -> Validation {
         let typed = form.value(label);
         let original = self.original(label);

@@ -88,24 +88,24 @@ impl ResendFormRecord {
         if typed == self.headers_text().trim() {
             return Ok(unused.into_iter().map(|(_, header)| header).collect());
         }
+
         let mut rest = typed;
         let mut headers = Vec::new();
         while let Some(word) = rest.split_whitespace().next() {
+            // A header of the record may contain blanks, so its whole text is compared.
             let is_next = |text: &str| {
                 rest.strip_prefix(text)
                     .is_some_and(|after| after.is_empty() || after.starts_with(' '))
             };
-            let (length, header) = match unused.iter().position(|(text, _)| is_next(text)) {
-                Some(index) => (unused[index].0.len(), unused.remove(index).1),
-                None => (
-                    word.len(),
-                    word.split_once('=')
-                        .map(|(name, value)| (name.into(), Some(value.into())))
-                        .ok_or(word)?,
-                ),
-            };
-            headers.push(header);
-            rest = rest[length..].trim_start();
+            if let Some(index) = unused.iter().position(|(text, _)| is_next(text)) {
+                let (text, header) = unused.remove(index);
+                headers.push(header);
+                rest = rest[text.len()..].trim_start();
+            } else {
+                let (name, value) = word.split_once('=').ok_or(word)?;
+                headers.push((name.into(), Some(value.into())));
+                rest = rest[word.len()..].trim_start();
+            }
         }
         Ok(headers)
     }

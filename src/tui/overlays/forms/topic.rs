@@ -304,6 +304,7 @@ impl FormContent for TopicForm {
         let value = form.value(label);
         let is_as_before =
             |before: fn(&ExistingTopic) -> &str| self.existing.as_ref().map(before) == Some(value);
+
         match label {
             "name" => validate_name(form, value),
             "partitions" => self.validate_partitions(value),
@@ -347,6 +348,7 @@ impl FormContent for TopicForm {
         needed.map(|(command, options)| format!("{command} {}{options}", existing.name)).collect()
     }
 
+    /// To alter a topic, Kafka needs one tool for the partitions and another for the settings.
     fn kafka_commands(&self, form: &Form, server: &str) -> Vec<String> {
         let settings = self.changed_settings(form);
         let partitions = form.value("partitions");
@@ -368,6 +370,7 @@ impl FormContent for TopicForm {
                  {partitions}"
             ));
         }
+
         let changes =
             [("add", settings.join(",")), ("delete", self.deleted_settings(form).join(","))];
         let changes = changes.into_iter().filter(|(_, settings)| !settings.is_empty());

@@ -73,16 +73,26 @@ type HelpListRow = ((&'static str, Style), &'static str);
 /// The text of the help.
 struct HelpPage {
     lines: Vec<Vec<StyledText<'static>>>,
-    /// The entries of the lists, each with the index of its line, its first column, its width and
-    /// its keys.
-    entries: Vec<(usize, u16, u16, &'static str)>,
+    /// The keys that a click can press.
+    entries: Vec<HelpEntryPlace>,
+}
+
+/// Where an entry of a list is in the text.
+struct HelpEntryPlace {
+    /// An index of [`HelpPage::lines`].
+    line: usize,
+    column: u16,
+    cells: u16,
+    keys: &'static str,
 }
 
 impl HelpDialog {
     /// The help of the open screen.
     pub(crate) fn for_model(model: &Model) -> HelpDialog {
-        let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
-        let terms = lesson.map(terms::lesson_terms).unwrap_or_default();
+        let terms = match &model.view.lesson {
+            Some(lesson) if model.screen == Screen::Learn => terms::lesson_terms(lesson),
+            _ => Vec::new(),
+        };
         let commands = Arc::clone(&model.commands);
         HelpDialog {
             spec: model.screen_spec(),
@@ -102,6 +112,7 @@ impl HelpDialog {
         self.scroll = 0;
     }
 
+    /// Scrolls or closes the help. Any other key edits the search.
     pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogResponse {
         // The search takes one row.
         let rect = help_rect(context.area);
@@ -161,8 +172,8 @@ impl HelpDialog {
         let page = self.build_page(theme, view, inside.width);
         let text = Rect { y: inside.y + 1, height: inside.height.saturating_sub(1), ..inside };
         let visible = draw_scrolled_lines(pen, text, &page.lines, self.scroll);
-        for (line, column, cells, keys) in
-            page.entries.into_iter().filter(|(line, ..)| visible.contains(line))
+        for HelpEntryPlace { line, column, cells, keys } in
+            page.entries.into_iter().filter(|entry| visible.contains(&entry.line))
         {
             let y = text.y + (line - visible.start) as u16;
             if let Some(name) =
@@ -175,98 +186,121 @@ impl HelpDialog {
         }
     }
 
-    /// All lines, at most `cells` wide.
-    fn build_page(&self, theme: &Theme, view: &ClusterView, cells: u16) -> HelpPage {
+    /// The keys of a screen that this cluster supports and that match the search.
+    fn screen_key_rows(
+        &self,
+        theme: &Theme,
+        view: &ClusterView,
+        spec: &ScreenSpec,
+    ) -> Vec<HelpListRow> {
         let typed = self.search.value().trim();
-        let key = |shown: &'static str| (shown, theme.bold(ColorRole::Focus));
-        let is_found = |shown: &str, help: &str| matches_search(typed, &[shown, help]);
-        let of_sheet = |sheet: &ScreenSpec| -> Vec<HelpListRow> {
-            let matching = sheet.keys.help_rows().filter(|(need, shown, help)| {
-                need.is_available(&view.host) && is_found(shown, help)
-            });
-            matching.map(|(_, shown, help)| (key(shown), help)).collect()
-        };
-        // The help lists a key that this screen replaces above.
+        let matching = spec.keys.help_rows().filter(|(need, keys, help)| {
+            need.is_available(&view.host) && matches_search(typed, &[keys, help])
+        });
+        matching.map(|(_, keys, help)| ((keys, theme.bold(ColorRole::Focus)), help)).collect()
+    }
+
+    /// The shared keys of a section that work on the open screen and match the search.
+    fn shared_key_rows(
+        &self,
+        theme: &Theme,
+        view: &ClusterView,
+        section: HelpSection,
+    ) -> Vec<HelpListRow> {
+        // A key that the screen overrides is in the screen's own list.
         let is_replaced =
-            |shown: &str| self.spec.keys.0.iter().any(|row| row.is_override && row.has_key(shown));
-        let of_group = |group: HelpSection| -> Vec<HelpListRow> {
-            let rows = KEYMAP
-                .iter()
-                .filter(|row| row.group == group && row.requirement.is_available(&view.host));
-            // A key that has an effect only on some screens is listed only there.
-            let is_bound = |row: &KeyBinding| {
-                row.action.is_some()
-                    || row.keys.split(' ').any(|key| find_binding(self.spec, key).is_some())
-            };
-            let rows = rows.filter(|row| {
-                is_bound(row) && !is_replaced(row.keys) && is_found(row.keys, row.help)
-            });
-            rows.map(|row| (key(row.keys), row.help)).collect()
+            |keys: &str| self.spec.keys.0.iter().any(|row| row.is_override && row.has_key(keys));
+        // A key that has an effect only on some screens is listed only there.
+        let is_bound = |row: &KeyBinding| {
+            row.action.is_some()
+                || row.keys.split(' ').any(|key| find_binding(self.spec, key).is_some())
         };
+
+        let typed = self.search.value().trim();
+        KEYMAP
+            .iter()
+            .filter(|row| row.group == section && row.requirement.is_available(&view.host))
+            .filter(|row| is_bound(row) && !is_replaced(row.keys))
+            .filter(|row| matches_search(typed, &[row.keys, row.help]))
+            .map(|row| ((row.keys, theme.bold(ColorRole::Focus)), row.help))
+            .collect()
+    }
+
+    /// Adds the terms of the open lesson, the explanation of the screen, and its symbols.
+    fn push_screen_guide(
+        &self,
+        lines: &mut Vec<Vec<StyledText<'static>>>,
+        theme: &Theme,
+        cells: u16,
+    ) {
+        let terms = self.terms.iter().map(|term| terms::describe_term(term));
+        push_definitions(lines, theme, "Terms on this page", terms, cells);
+
+        push_heading(lines, theme, "How to read this screen", cells);
+        for paragraph in self.spec.help {
+            let rows = wrap(paragraph, cells.min(110)).into_iter();
+            lines.extend(rows.map(|text| vec![styled(text, theme.fg(ColorRole::Text))]));
+            lines.push(Vec::new());
+        }
+
+        let symbols: Vec<HelpListRow> = GLYPH_LEGEND
+            .iter()
+            .map(|&(glyph, role, word)| ((glyph, theme.fg(role)), word))
+            .collect();
+        push_list(lines, theme, "What you see", &symbols, cells);
+    }
+
+    /// Adds the terms, lessons, commands and keys of other screens that match the search.
+    fn push_search_results(
+        &self,
+        lines: &mut Vec<Vec<StyledText<'static>>>,
+        theme: &Theme,
+        view: &ClusterView,
+        cells: u16,
+    ) {
+        let typed = self.search.value().trim();
+        let terms = terms::search(typed).into_iter().map(terms::describe_term);
+        push_definitions(lines, theme, "Terms", terms, cells);
+
+        let lessons = lessons().iter().filter(|lesson| lesson_matches(lesson, typed));
+        let lessons = lessons.map(|lesson| {
+            (lesson.title.clone(), format!("You learn {}. :learn {}", lesson.teaches, lesson.name))
+        });
+        push_definitions(lines, theme, "Lessons", lessons, cells);
+
+        let commands = self
+            .commands
+            .iter()
+            .filter(|doc| matches_search(typed, &[&doc.name, &doc.summary, &doc.description]))
+            .map(|doc| (format!(":{}", doc.name), doc.summary.clone()));
+        push_definitions(lines, theme, "Commands", commands, cells);
+
+        for spec in pages::ALL.into_iter().filter(|spec| spec.name != self.spec.name) {
+            push_list(lines, theme, spec.name, &self.screen_key_rows(theme, view, spec), cells);
+        }
+    }
+
+    /// All lines, at most `cells` wide: the keys of the screen, then its guide or the results of
+    /// the search, then the shared keys.
+    fn build_page(&self, theme: &Theme, view: &ClusterView, cells: u16) -> HelpPage {
         let mut lines = Vec::new();
-        let mut entries = push_list(&mut lines, theme, self.spec.name, &of_sheet(self.spec), cells);
-        let (title, terms) = match typed {
-            "" => ("Terms on this page", self.terms.clone()),
-            typed => ("Terms", terms::search(typed)),
-        };
-        push_definitions(
-            &mut lines,
-            theme,
-            title,
-            terms.iter().map(|term| terms::describe_term(term)),
-            cells,
-        );
-        if !typed.is_empty() {
-            let found = lessons().iter().filter(|lesson| lesson_matches(lesson, typed));
-            let entries = found.map(|lesson| {
-                (
-                    lesson.title.clone(),
-                    format!("You learn {}. :learn {}", lesson.teaches, lesson.name),
-                )
-            });
-            push_definitions(&mut lines, theme, "Lessons", entries, cells);
-            let found = self
-                .commands
-                .iter()
-                .filter(|doc| matches_search(typed, &[&doc.name, &doc.summary, &doc.description]));
-            push_definitions(
-                &mut lines,
-                theme,
-                "Commands",
-                found.map(|doc| (format!(":{}", doc.name), doc.summary.clone())),
-                cells,
-            );
-        }
+        let own_keys = self.screen_key_rows(theme, view, self.spec);
+        let mut entries = push_list(&mut lines, theme, self.spec.name, &own_keys, cells);
+
+        let typed = self.search.value().trim();
         if typed.is_empty() {
-            push_heading(&mut lines, theme, "How to read this screen", cells);
-            for paragraph in self.spec.help {
-                let rows = wrap(paragraph, cells.min(110)).into_iter();
-                lines.extend(rows.map(|text| vec![styled(text, theme.fg(ColorRole::Text))]));
-                lines.push(Vec::new());
-            }
-            let sign = |&(glyph, role, word): &(&'static str, ColorRole, &'static str)| {
-                ((glyph, theme.fg(role)), word)
-            };
-            push_list(
-                &mut lines,
-                theme,
-                "What you see",
-                &GLYPH_LEGEND.iter().map(sign).collect::<Vec<_>>(),
-                cells,
-            );
+            self.push_screen_guide(&mut lines, theme, cells);
         } else {
-            for sheet in pages::ALL.into_iter().filter(|sheet| sheet.name != self.spec.name) {
-                push_list(&mut lines, theme, sheet.name, &of_sheet(sheet), cells);
-            }
+            self.push_search_results(&mut lines, theme, view, cells);
         }
-        entries.extend(push_list(
-            &mut lines,
-            theme,
-            "Everywhere",
-            &of_group(HelpSection::Everywhere),
-            cells,
-        ));
-        entries.extend(push_list(&mut lines, theme, "Time", &of_group(HelpSection::Time), cells));
+
+        for (title, section) in
+            [("Everywhere", HelpSection::Everywhere), ("Time", HelpSection::Time)]
+        {
+            let keys = self.shared_key_rows(theme, view, section);
+            entries.extend(push_list(&mut lines, theme, title, &keys, cells));
+        }
+
         if lines.is_empty() {
             let text = format!(
                 "Nothing here is about “{typed}”: no key, no term, no lesson and no command."
@@ -297,6 +331,7 @@ fn push_definitions(
     if entries.peek().is_none() {
         return;
     }
+
     push_heading(lines, theme, title, cells);
     for (name, text) in entries {
         let text = format!("{name}: {text}");
@@ -321,19 +356,20 @@ fn push_heading(lines: &mut Vec<Vec<StyledText<'static>>>, theme: &Theme, title:
 }
 
 /// A list under its heading, in as many columns as its longest entry leaves room for, read
-/// downwards. Returns the place of each entry, as in [`HelpPage::entries`].
+/// downwards. Returns the place of each entry.
 fn push_list(
     lines: &mut Vec<Vec<StyledText<'static>>>,
     theme: &Theme,
     title: &str,
     entries: &[HelpListRow],
     cells: u16,
-) -> Vec<(usize, u16, u16, &'static str)> {
+) -> Vec<HelpEntryPlace> {
     let mut places = Vec::new();
     if entries.is_empty() {
         return places;
     }
     push_heading(lines, theme, title, cells);
+
     let key_cells = entries.iter().map(|((key, _), _)| width(key)).max().unwrap_or(0) + 2;
     let each = key_cells + entries.iter().map(|(_, help)| width(help)).max().unwrap_or(0) + 2;
     let across = usize::from(((cells + 2) / each).clamp(1, 4));
@@ -341,10 +377,16 @@ fn push_list(
     let padded = |text: &str, cells: u16| {
         format!("{text}{}", " ".repeat(usize::from(cells.saturating_sub(width(text)))))
     };
+
     for row in 0..rows {
         let mut line = Vec::new();
         for (column, ((key, style), help)) in (0..).zip(entries.iter().skip(row).step_by(rows)) {
-            places.push((lines.len(), column * each, key_cells + width(help), *key));
+            places.push(HelpEntryPlace {
+                line: lines.len(),
+                column: column * each,
+                cells: key_cells + width(help),
+                keys: key,
+            });
             line.push(styled(padded(key, key_cells), *style));
             line.push(styled(padded(help, each - key_cells), theme.fg(ColorRole::Text)));
         }

@@ -103,6 +103,7 @@ fn build_command_match(
     }
 }
 
+/// The entry for a word that stands for a screen, a lesson or a command line.
 fn build_synonym_match(
     word: &str,
     synonym: PaletteAliasTarget,
@@ -128,6 +129,7 @@ fn build_synonym_match(
             ("", format!(":{line}"), PaletteAction::Line(line.to_owned()))
         }
     };
+
     CommandPaletteMatch {
         text: word.to_owned(),
         highlights: Vec::new(),
@@ -167,12 +169,14 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<CommandPal
     if typed.len() > NAME_MAX {
         return Vec::new();
     }
+
     let lower = typed.to_lowercase();
     let is_ended = line.ends_with(' ');
     let mut matcher = Matcher::new(Config::DEFAULT);
     let pattern = Pattern::parse(typed, CaseMatching::Ignore, Normalization::Smart);
     let mut characters = Vec::new();
-    // Of equal rank: commands that only read, then the best match, then the shortest.
+
+    // Each match with its score.
     let mut found: Vec<(u32, CommandPaletteMatch)> = Vec::new();
     for doc in commands {
         let mut letters = Vec::new();
@@ -183,6 +187,8 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<CommandPal
             (Some(rank), _) => {
                 found.push((score.unwrap_or(0), build_command_match(doc, letters, rank)))
             }
+
+            // A similar name comes before a match in the summary.
             (None, Some(score)) => found
                 .push((score + 1_000, build_command_match(doc, letters, PaletteMatchRank::Fuzzy))),
             (None, None) if doc.summary.to_lowercase().contains(&lower) => {
@@ -191,6 +197,7 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<CommandPal
             (None, None) => {}
         }
     }
+
     for (word, synonym) in SYNONYMS {
         if *word == lower {
             found.push((0, build_synonym_match(word, *synonym, PaletteMatchRank::Synonym)));
@@ -198,14 +205,11 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<CommandPal
             found.push((0, build_synonym_match(word, *synonym, PaletteMatchRank::WordPrefix)));
         }
     }
-    found.sort_by(|(a, left), (b, right)| {
-        let order = left.rank.cmp(&right.rank);
-        let order = if left.rank == PaletteMatchRank::Fuzzy {
-            order
-        } else {
-            order.then(right.is_read_only.cmp(&left.is_read_only))
-        };
-        order.then(b.cmp(a)).then_with(|| left.text.len().cmp(&right.text.len()))
+
+    // Of equal rank: commands that only read, then the best match, then the shortest.
+    found.sort_by_key(|(score, found)| {
+        let is_demoted = found.rank != PaletteMatchRank::Fuzzy && !found.is_read_only;
+        (found.rank, is_demoted, std::cmp::Reverse(*score), found.text.len())
     });
     found.into_iter().map(|(_, found)| found).collect()
 }

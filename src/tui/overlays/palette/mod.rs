@@ -251,6 +251,7 @@ impl CommandPalette {
         if (self.is_chosen && !is_taken) || self.has_partial_value() {
             return self.accept_match();
         }
+
         match self.parse_error.clone() {
             _ if line.is_empty() => DialogResponse::stay_open(),
             None => DialogResponse::stay_open_with(Cmd::Run(line)),
@@ -299,10 +300,11 @@ impl CommandPalette {
     /// Whether the last word is an incomplete beginning of the highlighted value.
     fn has_partial_value(&self) -> bool {
         let line = self.line().trim_start();
-        let Some(found) = self.matches.get(self.list.index).filter(|_| self.is_typing_args())
-        else {
+        let Some(found) = self.matches.get(self.list.index) else { return false };
+        if !self.is_typing_args() {
             return false;
-        };
+        }
+
         let typed = line.get(self.completion.from..).unwrap_or_default().trim_end();
         (!self.completion.argument.is_empty() || typed.starts_with('-'))
             && !self.completion.allows_other
@@ -343,21 +345,25 @@ impl CommandPalette {
         if inside.height < 3 {
             return;
         }
+
         let theme = pen.theme;
         pen.set_background(Rect { height: 1, ..inside }, ThemeBackgroundRole::Selection);
         let x = pen.draw_text(inside.x, inside.y, 1, ":", theme.bold(ColorRole::Focus));
         let masked_line = Input::new(self.masked_line.clone()).with_cursor(self.input.cursor());
         let at = draw_input(pen, x, inside.y, inside.width.saturating_sub(1), &masked_line, true);
         self.draw_inline_suggestion(pen, x, at, inside.y);
+
+        // The help is beside the list if there is room, and otherwise below it.
         let body = Rect { y: inside.y + 1, height: inside.height - 1, ..inside };
-        let two = inside.width >= 80;
-        let list_cells = if two { inside.width * 48 / 100 } else { inside.width };
-        let list_rows = if two { body.height } else { body.height / 2 };
+        let is_side_by_side = inside.width >= 80;
+        let list_cells = if is_side_by_side { inside.width * 48 / 100 } else { inside.width };
+        let list_rows = if is_side_by_side { body.height } else { body.height / 2 };
         self.draw_list(
             pen,
             Rect { x: body.x - 1, width: list_cells + 2, height: list_rows, ..body },
         );
-        let doc = if two {
+
+        let doc = if is_side_by_side {
             Rect {
                 x: body.x + list_cells + 3,
                 width: body.width.saturating_sub(list_cells + 3),
@@ -411,6 +417,8 @@ impl CommandPalette {
             .draw(pen, area);
     }
 
+    /// Draws the error of the line, then the help of its command and the predicted effect, as far
+    /// as the rows reach.
     fn draw_command_help(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = pen.theme;
         let label = |name: &str| styled(format!("{name:<11} "), theme.fg(ColorRole::Faint));
@@ -421,6 +429,7 @@ impl CommandPalette {
             }
             y += 1;
         };
+
         if let Some(error) = &self.error {
             for text in wrap(error, area.width.saturating_sub(2)) {
                 line(
@@ -430,6 +439,7 @@ impl CommandPalette {
             }
             line(pen, &[]);
         }
+
         let Some(doc) = self.shown_command_help() else { return };
         line(pen, &[styled(doc.usage.as_str(), theme.bold(ColorRole::Text))]);
         line(pen, &[]);
@@ -437,6 +447,7 @@ impl CommandPalette {
         for text in wrap(long, area.width).into_iter().take(usize::from(area.height / 2)) {
             line(pen, &[styled(text, theme.fg(ColorRole::Text))]);
         }
+
         if !doc.arguments.is_empty() {
             line(pen, &[]);
         }
@@ -448,6 +459,7 @@ impl CommandPalette {
                 line(pen, &[label(name), styled(text, theme.fg(ColorRole::Text))]);
             }
         }
+
         if let Some(forecast) = &self.forecast {
             if forecast.effect.is_some() {
                 line(pen, &[]);
@@ -460,6 +472,7 @@ impl CommandPalette {
                 line(pen, &[label("UNDO"), styled(undo.as_str(), theme.fg(ColorRole::Text))]);
             }
         }
+
         if !doc.see_also.is_empty() {
             line(pen, &[label("SEE"), styled(doc.see_also.join(", "), theme.fg(ColorRole::Text))]);
         }
@@ -476,10 +489,11 @@ pub(crate) fn effect_lines(
     cells: u16,
 ) -> Vec<StyledLine> {
     let Some(effect) = &forecast.effect else { return Vec::new() };
-    let (role, mut glyph) = severity_color_and_glyph(effect.severity);
-    let rows = wrap(&effect.text, cells.saturating_sub(2)).into_iter();
-    rows.map(|text| {
-        vec![styled(format!("{} {text}", std::mem::replace(&mut glyph, " ")), theme.fg(role))]
+    let (role, glyph) = severity_color_and_glyph(effect.severity);
+    let rows = wrap(&effect.text, cells.saturating_sub(2)).into_iter().enumerate();
+    rows.map(|(index, text)| {
+        let margin = if index == 0 { glyph } else { " " };
+        vec![styled(format!("{margin} {text}"), theme.fg(role))]
     })
     .collect()
 }

@@ -28,7 +28,7 @@ const ADMIN_CLIENT: &str = "admin";
 /// The most clients in the panel.
 const CLIENTS_MAX: usize = 3;
 
-/// Draws the panel.
+/// Draws the brokers that are about to be fenced, then the clients, and events in the other rows.
 pub(super) fn draw_client_activity(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
     let end = area.right().saturating_sub(1);
@@ -39,6 +39,7 @@ pub(super) fn draw_client_activity(pen: &mut Pen<'_>, view: &ClusterView, area: 
         &[styled("Meanwhile", theme.bold(ColorRole::Text))],
         &[],
     );
+
     let mut y = area.y + 1;
     let available = area.width.saturating_sub(1);
     let names = name_width(area);
@@ -49,6 +50,7 @@ pub(super) fn draw_client_activity(pen: &mut Pen<'_>, view: &ClusterView, area: 
         draw_fence_countdown(pen, view, card, Rect { y, height: 1, width: available, ..area });
         y += 1;
     }
+
     for (name, progress) in client_statuses(view).into_iter().take(CLIENTS_MAX) {
         if y + 1 >= area.bottom() {
             return;
@@ -64,6 +66,7 @@ pub(super) fn draw_client_activity(pen: &mut Pen<'_>, view: &ClusterView, area: 
         pen.draw_styled(area.x + names, y, available.saturating_sub(names), &pieces);
         y += 1;
     }
+
     // The newest events, in their order.
     let rows = usize::from(area.bottom().saturating_sub(y));
     let events = &view.timeline.events;
@@ -91,7 +94,8 @@ fn fence_deadline_ms(view: &ClusterView, card: &BrokerCard) -> Option<u64> {
 /// `★ controller   broker 2 silent for 0.4 s ━━━━━───── fences it in 0.2 s`
 fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard, area: Rect) {
     let theme = pen.theme;
-    let (Some(at_ms), names) = (fence_deadline_ms(view, card), name_width(area)) else { return };
+    let Some(at_ms) = fence_deadline_ms(view, card) else { return };
+    let names = name_width(area);
     pen.draw_text(
         area.x,
         area.y,
@@ -99,6 +103,7 @@ fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard
         &format!("{} controller", glyphs::CONTROLLER),
         theme.bold(ColorRole::Lead),
     );
+
     let x = area.x + names;
     let heartbeat_ms = card.last_heartbeat_ms.unwrap_or(card.since_ms);
     let silent_ms = view.at_ms.saturating_sub(heartbeat_ms);
@@ -110,6 +115,7 @@ fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard
         &text,
         theme.fg(ColorRole::Text),
     );
+
     let timeout_ms = at_ms.saturating_sub(heartbeat_ms).max(1);
     let mut after = format!(" fences it in {}", format_duration(at_ms - view.at_ms));
     let in_kafka = format!(
@@ -119,6 +125,7 @@ fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard
     if at + width(&after) + width(&in_kafka) + 6 <= area.right() {
         after.push_str(&in_kafka);
     }
+
     let Some(available) = area.right().checked_sub(at + width(&after)) else { return };
     let cells = if available < 6 { 0 } else { available.min(20) };
     let done =
@@ -178,6 +185,7 @@ fn client_statuses(view: &ClusterView) -> Vec<(Arc<str>, LessonClientStatus)> {
             }
             _ => continue,
         };
+
         let progress = clients.entry(Arc::clone(name)).or_default();
         match (message_error(message, broker), message.is_response) {
             (Some(error), _) => {
@@ -198,6 +206,7 @@ fn client_statuses(view: &ClusterView) -> Vec<(Arc<str>, LessonClientStatus)> {
             (None, false) => progress.in_flight = Some(format!("{broker}: {}", message.summary)),
         }
     }
+
     let mut clients: Vec<(Arc<str>, LessonClientStatus)> = clients.into_iter().collect();
     clients.sort_by_key(|(_, progress)| (progress.failures == 0, progress.in_flight.is_none()));
     clients

@@ -106,6 +106,7 @@ fn enter_hint(model: &Model) -> &'static str {
     let Some(lesson) = &model.view.lesson else {
         return label_if(model.learn.selected_lesson().is_some(), "read it");
     };
+
     match &lesson.state {
         LessonState::Broken(_) => "",
         _ if lesson.is_away => "return",

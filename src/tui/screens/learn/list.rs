@@ -29,6 +29,7 @@ pub(super) static LESSONS: ListSpec = ListSpec {
 
 fn lesson_columns(screen: &LearnScreen) -> Vec<Column<'_, &'static Lesson>> {
     let score = |lesson: &Lesson| screen.scores.get(lesson.name.as_str());
+
     vec![
         Column::number("", |lesson: &&Lesson| {
             let number =
@@ -54,10 +55,8 @@ pub(super) fn draw_lesson_list(pen: &mut Pen<'_>, screen: &LearnScreen, frame: S
     let body = frame.body;
     let is_side_by_side = body.width >= SIDE_BY_SIDE_CELLS;
     let [list, description] = if is_side_by_side {
-        [
-            Rect { width: LIST_CELLS, ..body },
-            Rect { x: body.x + LIST_CELLS, width: body.width - LIST_CELLS, ..body },
-        ]
+        let list = Rect { width: LIST_CELLS, ..body };
+        [list, Rect { x: body.x + LIST_CELLS, width: body.width - LIST_CELLS, ..body }]
     } else {
         stack(body, [(1, DESCRIPTION_ROWS), (0, u16::MAX)])
     };

@@ -242,6 +242,7 @@ struct Paginator<'a> {
 }
 
 impl Paginator<'_> {
+    /// Divides the present page into as few parts as possible, which are shown one at a time.
     fn parts(&self) -> Vec<Vec<PageRow>> {
         let Paginator { model, lesson, .. } = *self;
         let (earlier, mut new) = lesson.pages.split_at(page_start(lesson));

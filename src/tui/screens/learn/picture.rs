@@ -140,11 +140,11 @@ fn draw_pane_title(pen: &mut Pen<'_>, view: &ClusterView, lesson: &LessonView, a
         }
         _ => "time runs".to_owned(),
     };
+
     let mut title = vec![styled(name, theme.bold(ColorRole::Text))];
-    title.extend(
-        loss_notice(view, lesson)
-            .map(|text| styled(format!("  {text}"), theme.bold(ColorRole::Dead))),
-    );
+    if let Some(notice) = loss_notice(view, lesson) {
+        title.push(styled(format!("  {notice}"), theme.bold(ColorRole::Dead)));
+    }
     let time = [styled(time, theme.fg(ColorRole::Dim))];
     pen.draw_titled_rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
 }
@@ -172,6 +172,7 @@ fn without_distractions(view: &ClusterView) -> ClusterView {
     reduced
 }
 
+/// Draws the screen of the console that the lesson has in focus, as its picture.
 fn draw_embedded_screen(
     pen: &mut Pen<'_>,
     model: &Model,

@@ -38,7 +38,8 @@ pub(crate) fn draw_presenter_mode(
     frame: ScreenLayout,
 ) {
     if lesson.running_screenshot().is_some() {
-        return draw_slide(pen, model, view, lesson, frame.area);
+        draw_slide(pen, model, view, lesson, frame.area);
+        return;
     }
 
     let Some(page) = PageText::in_frame(model, frame, lesson) else { return };
@@ -87,6 +88,8 @@ impl SlideText {
     }
 }
 
+/// Draws the title of the step, the picture, and a caption: that of the running line, or else the
+/// cluster's headline.
 fn draw_slide(
     pen: &mut Pen<'_>,
     model: &Model,

@@ -72,16 +72,18 @@ impl RenderedLesson {
         cells: u16,
     ) -> RenderedLesson {
         let mut text = RenderedLesson::default();
-        let mut previous = None;
+        let mut previous_paragraph = None;
         let mut follows_command = false;
+
         for page in pages {
             text.pages.push(text.rows.len());
-            previous = previous.filter(|_| matches!(page.part, ShownLessonPart::Text(_)));
+            let previous = previous_paragraph.take();
             match &page.part {
                 ShownLessonPart::LessonScene(_) => {}
                 ShownLessonPart::Text(paragraph) => {
-                    text.push_paragraph_gap(previous.replace(paragraph), paragraph, theme);
+                    text.push_paragraph_gap(previous, paragraph, theme);
                     text.push_paragraph(paragraph, theme, cells);
+                    previous_paragraph = Some(paragraph);
                 }
                 ShownLessonPart::Command { line, output } => {
                     let Some(typed) = line.typed_command() else { continue };
@@ -98,6 +100,7 @@ impl RenderedLesson {
             }
             follows_command = matches!(page.part, ShownLessonPart::Command { .. });
         }
+
         text.status = text.rows.len();
         text.push_lesson_status(lesson, theme, cells);
         text
@@ -140,12 +143,14 @@ impl RenderedLesson {
         if paragraph.is_item && previous.is_none_or(is_alike) {
             return;
         }
+
         match previous.is_some_and(is_quoted) && is_quoted(paragraph) {
             true => self.rows.push(vec![styled("│", theme.fg(ColorRole::Faint))]),
             false => self.push_blank_row(),
         }
     }
 
+    /// Adds the rows of prose, code, a table or a rule, after the margin of its list or quotation.
     fn push_paragraph(&mut self, paragraph: &Paragraph, theme: &Theme, cells: u16) {
         let (first, rest) = paragraph.margins("· ", "│ ");
         // Deeply nested text keeps half of the width.
@@ -155,6 +160,7 @@ impl RenderedLesson {
         let table_cells = if cells == UNWRAPPED_WIDTH { UNWRAPPED_TABLE_WIDTH } else { cells };
         let cells = cells - width(&rest);
         let table_cells = table_cells.saturating_sub(width(&rest));
+
         let rule = ("─", theme.fg(ColorRole::Line));
         let rows = match &paragraph.kind {
             ParagraphKind::Prose => {
@@ -179,18 +185,14 @@ impl RenderedLesson {
                 vec![vec![styled(rule.0.repeat(usize::from(table_cells)), rule.1)]]
             }
         };
+
         if paragraph.kind != ParagraphKind::Prose {
             self.monospace.push(self.rows.len()..self.rows.len() + rows.len());
         }
         for (index, mut row) in rows.into_iter().enumerate() {
             if !rest.is_empty() {
-                row.insert(
-                    0,
-                    styled(
-                        if index == 0 { first.clone() } else { rest.clone() },
-                        theme.fg(ColorRole::Faint),
-                    ),
-                );
+                let margin = if index == 0 { &first } else { &rest };
+                row.insert(0, styled(margin.clone(), theme.fg(ColorRole::Faint)));
             }
             self.rows.push(row);
         }
@@ -203,9 +205,11 @@ impl RenderedLesson {
             &[styled(typed, theme.fg(ColorRole::Client))],
             cells,
         );
-        let is_silent = output == format!("`{typed}` is done.");
-        let lines: Vec<&str> = output.lines().filter(|_| !is_silent).collect();
+        if output == format!("`{typed}` is done.") {
+            return;
+        }
 
+        let lines: Vec<&str> = output.lines().collect();
         for output in lines.iter().take(OUTPUT_ROWS) {
             let has_columns = output.trim().contains("  ");
             if has_columns || width(output) + 2 <= cells {
@@ -225,6 +229,8 @@ impl RenderedLesson {
         }
     }
 
+    /// Adds a question with its choices, and records their rows. Once the answer is revealed, the
+    /// choices get their marks and explanations.
     fn push_question(
         &mut self,
         label: &str,
@@ -244,6 +250,7 @@ impl RenderedLesson {
         if !page.is_revealed {
             self.push_blank_row();
         }
+
         self.choices.clear();
         for (index, choice) in question.choices.iter().enumerate() {
             let is_chosen = page.chosen == Some(index);
@@ -259,6 +266,7 @@ impl RenderedLesson {
             } else {
                 theme.fg(role)
             };
+
             let key = styled(
                 format!("{glyph} {}  ", choice_letter(index)),
                 theme.bold(if page.is_revealed { role } else { ColorRole::Focus }),
@@ -268,6 +276,7 @@ impl RenderedLesson {
             if is_chosen && !page.is_revealed {
                 self.chosen = Some(index);
             }
+
             if page.is_revealed && !choice.explanation.is_empty() {
                 let sentence = [styled(choice.explanation.as_str(), theme.fg(ColorRole::Dim))];
                 self.push_wrapped(styled("     ", theme.fg(ColorRole::Dim)), &sentence, cells);
@@ -275,7 +284,8 @@ impl RenderedLesson {
         }
     }
 
-    /// The activity of the lesson, if that is not text.
+    /// Adds what follows the pages: the running command, the reason of a failure, or the end with
+    /// the score.
     fn push_lesson_status(&mut self, lesson: &LessonView, theme: &Theme, cells: u16) {
         match &lesson.state {
             LessonState::Running(_) | LessonState::Finished if lesson.incident.is_some() => {}
@@ -289,6 +299,7 @@ impl RenderedLesson {
                         cells,
                     );
                 }
+
                 if let Some(screenshot) =
                     lesson.running_screenshot().filter(|one| !one.caption.is_empty())
                 {
@@ -323,6 +334,7 @@ impl RenderedLesson {
                     end.push(styled(score, theme.fg(ColorRole::Text)));
                 }
                 self.rows.push(end);
+
                 if let Some(next) = next_lesson(&lesson.lesson.name) {
                     let pieces = [
                         styled("Next: ", theme.fg(ColorRole::Dim)),

@@ -33,6 +33,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let lesson = view.lesson.as_ref()?;
     let is_control = key.modifiers.contains(KeyModifiers::CONTROL);
+
     if model.is_presenting && !is_control && awaits_answer(lesson) {
         let choices = model.learn.choice_count(lesson);
         if let Some(cmds) = model.learn.votes.on_key(lesson, choices, key.code) {
@@ -40,6 +41,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
             return Some(cmds);
         }
     }
+
     match key.code {
         KeyCode::Up | KeyCode::Down if is_control => {
             model.learn.is_large = Some(key.code == KeyCode::Up);
@@ -111,6 +113,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
             move_in_focused(model, to)
         };
     };
+
     match to {
         SelectionMove::Right => return open_or_advance_lesson(model),
         SelectionMove::Left => return previous_page(model, lesson),
@@ -120,7 +123,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         }
         SelectionMove::Up | SelectionMove::Down if awaits_answer(lesson) => {
             let choices = model.learn.choice_count(lesson);
-            let last = model.learn.choice_count(lesson).saturating_sub(1);
+            let last = choices.saturating_sub(1);
             let choice = match chosen_answer(lesson) {
                 Some(now) => to.target_index(now, choices, 1),
                 None if to == SelectionMove::Up => last,
@@ -184,26 +187,32 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     if lesson.state == LessonState::Finished && !lesson.is_away {
-        if let Some(index) = model.learn.course.iter().position(|name| *name == lesson.lesson.name)
-        {
-            let next =
-                model.learn.course.get(index + 1).and_then(|name| kafkarium_lessons::lesson(name));
-            return next.map_or_else(Vec::new, |next| open_lesson(model, next));
-        }
-        if model.learn.next_title.is_some() {
-            return vec![Cmd::Quit];
-        }
-        // One key too many must not end a talk.
-        if model.is_presenting {
-            return Vec::new();
-        }
-        let next = next_lesson(&lesson.lesson.name);
-        return next.map_or_else(
-            || vec![Cmd::Lesson(LessonReaderAction::Leave)],
-            |next| open_lesson(model, next),
-        );
+        return continue_after_lesson(model, &lesson.lesson.name);
     }
     vec![Cmd::Lesson(LessonReaderAction::Next)]
+}
+
+/// Goes on after the last page of the lesson with this name: to the next one of the course, of the
+/// console's caller, or of the list.
+fn continue_after_lesson(model: &mut Model, finished: &str) -> Vec<Cmd> {
+    let course = &model.learn.course;
+    if let Some(index) = course.iter().position(|name| name == finished) {
+        let next = course.get(index + 1).and_then(|name| kafkarium_lessons::lesson(name));
+        return next.map_or_else(Vec::new, |next| open_lesson(model, next));
+    }
+
+    if model.learn.next_title.is_some() {
+        return vec![Cmd::Quit];
+    }
+    // One key too many must not end a talk.
+    if model.is_presenting {
+        return Vec::new();
+    }
+
+    match next_lesson(finished) {
+        Some(next) => open_lesson(model, next),
+        None => vec![Cmd::Lesson(LessonReaderAction::Leave)],
+    }
 }
 
 /// Shows this step again.
@@ -236,6 +245,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) {
         return Vec::new();
     }
+
     let view = Arc::clone(&model.view);
     match &view.lesson {
         // The incident of a class runs on the user's cluster.
@@ -246,10 +256,13 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
         Some(lesson) => return leave_lesson(model, lesson),
         None => {}
     }
-    match model.learn.selected_lesson().filter(|_| !model.learn.list.filter.is_empty()) {
-        Some(lesson) => model.learn.select_lesson(&lesson.name),
-        None if !model.learn.list.filter.is_empty() => model.learn.list.filter.clear(),
-        None => model.screen = Screen::Cluster,
+
+    if model.learn.list.filter.is_empty() {
+        model.screen = Screen::Cluster;
+    } else if let Some(lesson) = model.learn.selected_lesson() {
+        model.learn.select_lesson(&lesson.name);
+    } else {
+        model.learn.list.filter.clear();
     }
     Vec::new()
 }
@@ -283,6 +296,7 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
     if !lesson.conceals_cause() && (lesson.state == LessonState::Finished || !lesson.can_go_back) {
         return vec![cmd];
     }
+
     let step = lesson.scene + 1;
     let steps = lesson.lesson.scenes.len();
     let (title, position) = match lesson.incident {
@@ -316,6 +330,7 @@ fn try_page_down(model: &mut Model, lesson: &LessonView) -> bool {
         model.learn.part = page.part + usize::from(turns);
         return turns;
     }
+
     let Some((text, height)) = render_incident(model, lesson) else {
         return false;
     };
@@ -354,6 +369,7 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
+/// Records the score of a finished lesson, selects what the lesson shows, and scrolls to new text.
 fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     let phase_before = std::mem::replace(&mut model.learn.incident, lesson.incident);
     // The page of a class arrives by itself, and so does its end.
@@ -366,6 +382,7 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     if lesson.state == LessonState::Finished || lesson.incident >= Some(IncidentPhase::Solved) {
         model.learn.scores.insert(lesson.lesson.name.as_str().into(), lesson.score);
     }
+
     // A lesson may show a partition or a group before it exists, while another is selected.
     let is_missed = match &lesson.focus {
         LessonFocus::Partition(name) => {
@@ -380,6 +397,7 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
         model.learn.focus = Some(lesson.focus.clone());
         select_lesson_focus(model, &lesson.focus);
     }
+
     let revealed = lesson.pages.last().is_some_and(|page| page.is_revealed);
     let now = (lesson.scene, lesson.pages.len(), revealed);
     let before = std::mem::replace(&mut model.learn.last_text_state, now);
@@ -446,6 +464,7 @@ pub(super) fn on_click(
     if !awaits_answer(lesson) || !area.contains(click.at.into()) {
         return Some(Vec::new());
     }
+
     let (text, _) = render_incident(model, lesson)?;
     let row = model.learn.scroll + usize::from(click.at.1 - area.y);
     let choice = text.choices.iter().position(|(from, to)| (*from..*to).contains(&row));

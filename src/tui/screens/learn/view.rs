@@ -101,6 +101,7 @@ fn draw_incident_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, are
         }
         pen.draw_styled(area.x, y, area.width, row);
     }
+
     if below > 0 {
         let y = area.bottom().saturating_sub(1);
         pen.clear(Rect { y, height: 1, ..area }, ThemeBackgroundRole::Canvas);
@@ -210,17 +211,18 @@ fn progress_pieces(theme: &Theme, lesson: &LessonView) -> Vec<StyledText<'static
 
 /// The letters of the answers and their label, while a question waits on the screen.
 pub(crate) fn answer_keys(model: &Model) -> Option<(String, &'static str)> {
-    let lesson = model
-        .view
-        .lesson
-        .as_ref()
-        .filter(|_| model.screen == Screen::Learn && !model.is_in_page)?;
+    if model.screen != Screen::Learn || model.is_in_page {
+        return None;
+    }
+
+    let lesson = model.view.lesson.as_ref()?;
     if lesson.state != LessonState::Asking
         || lesson.is_away
         || !update::shows_choices(model, lesson)
     {
         return None;
     }
+
     let label = if lesson.conceals_cause() { "choose" } else { "predict" };
     Some((text::choice_keys(model.learn.choice_count(lesson)), label))
 }

@@ -61,6 +61,8 @@ impl QuizVotes {
     ) -> Option<Vec<Cmd>> {
         let question = question_id(lesson);
         let choice = self.choice_being_counted(lesson);
+
+        // The choice that is counted after this key. `None` ends the count.
         let to = match (choice, code) {
             (None, KeyCode::Char('#')) => {
                 self.counts.insert(question, vec![0; choices]);
@@ -73,7 +75,8 @@ impl QuizVotes {
             (Some(choice), KeyCode::Up | KeyCode::BackTab) => Some(choice.saturating_sub(1)),
             (Some(_), KeyCode::Esc | KeyCode::Char('#')) => None,
             (Some(choice), KeyCode::Char(letter @ 'a'..='z')) => {
-                Some(usize::from(letter as u8 - b'a')).filter(|to| *to < choices).or(Some(choice))
+                let named = usize::from(letter as u8 - b'a');
+                Some(if named < choices { named } else { choice })
             }
             (Some(_), KeyCode::Char(_) | KeyCode::Backspace) => {
                 self.edit_count(code);
@@ -81,31 +84,28 @@ impl QuizVotes {
             }
             (Some(_), _) => return None,
         };
+
         self.counting = to.map(|choice| QuizHandCountField { question, choice, is_fresh: true });
         Some(if to.is_none() { self.choose_winner(question) } else { Vec::new() })
     }
 
+    /// Applies a digit or Backspace to the count that is being typed.
     fn edit_count(&mut self, code: KeyCode) {
         let Some(counting) = &mut self.counting else { return };
-        let Some(count) = self
-            .counts
-            .get_mut(&counting.question)
-            .and_then(|votes| votes.get_mut(counting.choice))
-        else {
-            return;
-        };
-        let digit = |letter: char| letter.to_digit(10);
-        *count = match code {
-            KeyCode::Backspace => *count / 10,
-            KeyCode::Char(letter) => match digit(letter) {
-                Some(digit) if counting.is_fresh => digit,
-                Some(digit) => {
-                    Some(*count * 10 + digit).filter(|count| *count <= VOTES_MAX).unwrap_or(*count)
+        let Some(votes) = self.counts.get_mut(&counting.question) else { return };
+        let Some(count) = votes.get_mut(counting.choice) else { return };
+
+        match code {
+            KeyCode::Backspace => *count /= 10,
+            KeyCode::Char(letter) => {
+                let Some(digit) = letter.to_digit(10) else { return };
+                let typed = if counting.is_fresh { digit } else { *count * 10 + digit };
+                if typed <= VOTES_MAX {
+                    *count = typed;
                 }
-                None => return,
-            },
+            }
             _ => return,
-        };
+        }
         counting.is_fresh = false;
     }
 
@@ -117,6 +117,7 @@ impl QuizVotes {
             self.counts.remove(&question);
             return Vec::new();
         }
+
         let mut first =
             votes.iter().enumerate().filter(|(_, count)| **count == most).map(|(choice, _)| choice);
         match (first.next(), first.next()) {
@@ -145,6 +146,7 @@ impl QuizVotes {
             (false, 1) => " 1 hand".to_owned(),
             (false, count) => format!(" {count} hands"),
         };
+
         let room = u32::from(row.width.saturating_sub(width(&number)));
         let bar = u16::try_from(room * count / all.max(1)).unwrap_or(row.width);
         pen.draw_repeated_glyph(row.x, row.y, bar, "▆", theme.fg(role));

@@ -104,6 +104,8 @@ fn draw_compacted_offsets(
     }
 }
 
+/// Draws the ruler, the name and log of each replica, and over them the watermarks and the records
+/// to truncate.
 pub(super) fn draw_replica_logs(
     pen: &mut Pen<'_>,
     model: &Model,
@@ -315,7 +317,10 @@ fn draw_log(
     draw_batches(pen, replica, track, axis);
 
     // The second row names the epochs.
-    for span in spans.iter().filter(|_| track.height > 1) {
+    if track.height < 2 {
+        return;
+    }
+    for span in &spans {
         let columns = axis.columns_of(span.from, span.to);
         let available = columns.end.saturating_sub(columns.start + 1);
         let long = format!("epoch {}", span.epoch);
@@ -512,6 +517,7 @@ fn draw_watermarks(
     let label = format!("LSO {} ", format_offset(stable));
     let dim = theme.fg(ColorRole::Dim);
     let line = theme.fg(ColorRole::Line);
+
     for before in [
         format!("readers with read_committed stop at the LSO{owner} "),
         "open transaction ".to_owned(),
@@ -610,6 +616,7 @@ fn draw_log_end(
         }
         _ => (ColorRole::Lag, format!("lag {}", format_lag(replica.behind))),
     };
+
     let text = match width(&text) <= cells {
         true => text,
         false if is_leader => String::new(),

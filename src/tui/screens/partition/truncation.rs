@@ -60,6 +60,7 @@ fn step_title(step: u8, truncation: &TruncationView) -> String {
     }
 }
 
+/// What the follower does in a step, from 1 to 4.
 fn step_text(step: u8, truncation: &TruncationView) -> String {
     let leader = truncation
         .leader
@@ -67,6 +68,7 @@ fn step_text(step: u8, truncation: &TruncationView) -> String {
     let old = truncation
         .epoch
         .map_or_else(|| "an older epoch".to_owned(), |epoch| format!("epoch {epoch}"));
+
     match step {
         1 => format!(
             "Broker {} wrote {} in {old}. No replica copied them.",
@@ -103,6 +105,7 @@ fn short_step_text(step: u8, truncation: &TruncationView) -> String {
     }
 }
 
+/// Draws the box of one step: a sketch of the leader's and the follower's log, and its text.
 fn draw_step(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
@@ -159,7 +162,9 @@ fn draw_step(
     pen.draw_repeated_glyph(bar.x, y, shared, " ", old);
     let x = bar.x + shared;
     match step {
-        1 => _ = pen.draw_repeated_glyph(x, y, extra, " ", old),
+        1 => {
+            pen.draw_repeated_glyph(x, y, extra, " ", old);
+        }
         2 => {
             pen.draw_text(x, y, 1, glyphs::ATTENTION, old);
             pen.draw_repeated_glyph(x + 1, y, extra.saturating_sub(1), "?", old);
@@ -174,7 +179,9 @@ fn draw_step(
                 theme.fg(ColorRole::Dead),
             );
         }
-        _ => _ = pen.draw_repeated_glyph(x, y, bar.width - shared, " ", new),
+        _ => {
+            pen.draw_repeated_glyph(x, y, bar.width - shared, " ", new);
+        }
     }
 
     let text_y = y + 1 + u16::from(is_spacious);

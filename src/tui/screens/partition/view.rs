@@ -73,7 +73,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 
     draw_summary(pen, detail, &axis, &layout, frame, is_log_unrecorded(view, detail));
     tracks::draw_replica_logs(pen, model, view, detail, &axis, &layout, frame);
-    if let Some(truncation) = detail.truncation.as_ref().filter(|_| layout.truncation.height > 0) {
+    if let Some(truncation) = &detail.truncation
+        && layout.truncation.height > 0
+    {
         truncation::draw_truncation_steps(
             pen,
             detail,

@@ -58,6 +58,8 @@ fn quorum_lost_headline(view: &ClusterView, election: &QuorumOutage, ago: &str) 
     new_headline("NO CONTROLLER", [vec![short.clone()], vec![short, consequence], long])
 }
 
+/// The active controller reaches no majority. `resigns` is the time at which it gives up, in
+/// milliseconds. Once another voter is a candidate, the headline is about that election.
 fn isolated_leader_headline(
     view: &ClusterView,
     election: &QuorumOutage,
@@ -89,6 +91,7 @@ fn isolated_leader_headline(
             ],
         );
     };
+
     let QuorumOutage { epoch, needed, .. } = election;
     let missing = needed.saturating_sub(*votes);
     let makes = if missing == 1 {
@@ -101,6 +104,7 @@ fn isolated_leader_headline(
         1 => "with its own vote".to_owned(),
         votes => format!("with {votes} votes"),
     };
+
     new_headline(
         "ELECTION",
         [
@@ -121,18 +125,20 @@ fn isolated_leader_headline(
     )
 }
 
+/// No candidate has won. `split` has each candidate with the number of its votes.
 fn split_vote_headline(
     view: &ClusterView,
     election: &QuorumOutage,
     split: &[(BrokerId, usize)],
 ) -> StatusHeadline {
     let needed = election.needed;
-    let epoch = view.quorum.as_ref().map_or(election.epoch, |quorum| quorum.epoch);
+    // A pre-vote is already for the epoch after the one in which the votes were split.
     let epoch = if election.candidates.iter().any(|(.., is_pre_vote)| *is_pre_vote) {
         election.epoch - 1
     } else {
-        epoch
+        view.quorum.as_ref().map_or(election.epoch, |quorum| quorum.epoch)
     };
+
     let score: Vec<String> = split.iter().map(|(_, votes)| votes.to_string()).collect();
     let tally: Vec<String> =
         split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
@@ -146,6 +152,7 @@ fn split_vote_headline(
         }
         None => "Each tries again after a wait of its own.".to_owned(),
     };
+
     new_headline(
         "SPLIT VOTE",
         [
@@ -167,6 +174,7 @@ fn split_vote_headline(
     )
 }
 
+/// The progress of the first candidate. `ago` is the time without a controller.
 fn election_headline(election: &QuorumOutage, ago: &str) -> StatusHeadline {
     let QuorumOutage { epoch, needed, .. } = election;
     let (broker, votes, is_pre_vote) = election.candidates[0];
@@ -179,6 +187,7 @@ fn election_headline(election: &QuorumOutage, ago: &str) -> StatusHeadline {
     let stands = if is_pre_vote { "asks for pre-votes in" } else { "is a candidate in" };
     let own =
         if votes == 1 { "with its own vote".to_owned() } else { format!("with {votes} votes") };
+
     new_headline(
         "ELECTION",
         [
@@ -227,6 +236,7 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
     if term.until_ms.is_some() || ago_ms >= RECENT_ELECTION_MS {
         return None;
     }
+
     let leader = term.leader;
     let epoch = term.epoch;
     let ago = format_duration(ago_ms);
@@ -248,6 +258,7 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
         let granted = ballot.granted_count();
         format!(" with {granted} of {} votes", ballot.votes.len())
     });
+
     let headline = new_headline(
         "ELECTED",
         [
@@ -280,6 +291,7 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
     };
     let quorum = view.quorum.as_ref().filter(|quorum| !quorum.replicas.iter().any(is_electing))?;
     let term = quorum.terms.last().filter(|term| term.until_ms.is_none())?;
+
     let since = format_duration(view.at_ms.saturating_sub(term.from_ms));
     // When its epoch began is unknown from outside.
     let since = if view.host.attached.is_some() { format!("at least {since}") } else { since };
@@ -288,6 +300,7 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
     let voters = quorum.replicas.iter().filter(|replica| replica.is_voter).count();
     let spare = voters.saturating_sub(quorum.needed);
     let may = if spare == 1 { "1 may fail".to_owned() } else { format!("{spare} may fail") };
+
     let healthy_headline = new_headline(
         "QUORUM",
         [

@@ -7,7 +7,7 @@ use crate::glyphs;
 use crate::list::{Cell, Column, List};
 use crate::model::Model;
 use crate::numbers::{format_duration, format_offset, format_round_duration};
-use crate::pen::{Pen, styled, width};
+use crate::pen::{Pen, longest_fitting, styled, width};
 use crate::screen::Screen;
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
@@ -24,6 +24,8 @@ const HISTORY_MIN_MS: u64 = 10_000;
 /// Why votes and records of an attached cluster are unknown.
 pub(super) const NOT_EXPOSED_LABEL: &str = "only brokers exchange them";
 
+/// Draws the lists in two columns. A short terminal (not `bordered`) has one column, without the
+/// requests.
 pub(super) fn draw_quorum_lists(
     pen: &mut Pen<'_>,
     model: &Model,
@@ -35,12 +37,14 @@ pub(super) fn draw_quorum_lists(
     if area.height < 2 {
         return;
     }
+
     if !bordered {
         draw_controller_history(pen, view, quorum, Rect { height: 2, ..area });
         let list = Rect { y: area.y + 2, height: area.height - 2, ..area };
         draw_records_or_votes(pen, model, view, quorum, list);
         return;
     }
+
     let left = Rect { width: (area.width / 2).saturating_sub(1), ..area };
     let right =
         Rect { x: left.right() + 2, width: area.width.saturating_sub(left.width + 2), ..area };
@@ -54,6 +58,8 @@ pub(super) fn draw_quorum_lists(
     draw_records_or_votes(pen, model, view, quorum, right);
 }
 
+/// Draws the terms of the controllers as coloured blocks on a time axis, and a question mark after
+/// them while there is no controller.
 fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, area: Rect) {
     let theme = pen.theme;
     let first_ms = quorum.terms.first().map_or(view.at_ms, |term| term.from_ms);
@@ -65,6 +71,7 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
         theme.fg(ColorRole::Dim),
     )];
     pen.draw_heading(area, area.y, "Past controllers", &details);
+
     let election = view.health.election.as_ref();
     let tail = election.map_or_else(String::new, |election| match election.candidates.is_empty() {
         true => " ?".to_owned(),
@@ -75,6 +82,7 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
         let place = at_ms.saturating_sub(from_ms).min(span_ms) * cells / span_ms.max(1);
         area.x + u16::try_from(place).unwrap_or(0)
     };
+
     let is_shown = |term: &&QuorumLeaderTerm| term.until_ms.is_none_or(|until| until >= from_ms);
     for term in quorum.terms.iter().filter(is_shown) {
         let x = column(term.from_ms);
@@ -83,16 +91,17 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
         let available =
             if until > x + 2 { until - x - u16::from(term.until_ms.is_some()) } else { until - x };
         let style = theme.quorum_epoch_style(term.epoch);
-        let text = format!(" {}  {}", term.epoch, view.node_name(term.leader));
-        let text =
-            if width(&text) > available { format!("{} {}", term.epoch, term.leader) } else { text };
-        let text = if width(&text) > available { String::new() } else { text };
+        let long = format!(" {}  {}", term.epoch, view.node_name(term.leader));
+        let short = format!("{} {}", term.epoch, term.leader);
+        let text = longest_fitting(&[&long, &short, ""], available);
+
         let filler = if style.bg.is_some() || term.epoch % 2 != 0 { " " } else { glyphs::ABOVE_HW };
         for y in area.y + 1..area.bottom() {
             pen.draw_repeated_glyph(x, y, available, filler, style);
         }
-        pen.draw_text(x, area.y + 1, available, &text, style);
+        pen.draw_text(x, area.y + 1, available, text, style);
     }
+
     if !tail.is_empty() {
         pen.draw_text_right(area.x, area.right(), area.y + 1, &tail, theme.bold(ColorRole::Lead));
     }
@@ -119,6 +128,7 @@ fn draw_in_flight_requests(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
             None => Cell::new(request.detail.clone(), ColorRole::Dim),
         }),
     ];
+
     List::new(columns, &quorum.messages)
         .titled(Panel::new("Requests in flight"))
         .draw(pen, area.outer(Margin::new(1, 0)));

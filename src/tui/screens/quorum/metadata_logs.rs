@@ -42,6 +42,8 @@ struct MetadataLogAxis {
 }
 
 impl MetadataLogAxis {
+    /// An axis that ends with the longest log. It reaches back far enough to show where the log of
+    /// each running voter or observer ends or diverges.
     fn new(quorum: &QuorumView, x: u16, cells: u16) -> MetadataLogAxis {
         let known =
             || quorum.replicas.iter().filter(|replica| replica.state != QuorumState::Unknown);
@@ -56,6 +58,7 @@ impl MetadataLogAxis {
         let span =
             SPANS.into_iter().find(|span| worst * 4 <= span * 3).unwrap_or(SPANS[SPANS.len() - 1]);
         let count = span.min(end).max(1);
+
         // Separate records all have the same width.
         let wide = i64::from(cells.max(1));
         let cells = if wide / count >= i64::from(SEPARATED_CELLS) {
@@ -141,6 +144,7 @@ pub(super) fn draw_metadata_logs(
     let x = area.x + NAME_CELLS;
     let cells = area.width.saturating_sub(NAME_CELLS + note_cells + 2).max(8);
     let axis = MetadataLogAxis::new(quorum, x, cells);
+
     let newest =
         format!("newest {}, coloured by epoch", pluralize(axis.count.unsigned_abs(), "record"));
     let details = [styled(newest, theme.fg(ColorRole::Dim))];
@@ -150,6 +154,7 @@ pub(super) fn draw_metadata_logs(
         draw_offset_ruler(pen, axis, y);
         y += 1;
     }
+
     let top = y;
     for replica in quorum.replicas.iter().take(shape.lanes) {
         let (rows, gap) = if replica.is_voter { (shape.rows, shape.gap) } else { (1, 0) };
@@ -164,6 +169,7 @@ pub(super) fn draw_metadata_logs(
         );
         y += rows + gap;
     }
+
     for row in top..y {
         pen.draw_text(axis.watermark_column(), row, 1, glyphs::BAR, theme.bold(ColorRole::Text));
     }
@@ -191,6 +197,7 @@ fn draw_committed_label(
         x
     };
     pen.draw_text(x, area.y, area.right().saturating_sub(x), &text, theme.bold(ColorRole::Text));
+
     let hidden: Vec<&QuorumMemberView> = quorum.replicas.iter().skip(shape.lanes).collect();
     if !hidden.is_empty() {
         let behind = hidden.iter().filter_map(|replica| replica.behind).max().unwrap_or(0);
@@ -213,6 +220,7 @@ fn draw_offset_ruler(pen: &mut Pen<'_>, axis: MetadataLogAxis, y: u16) {
     let fits = |step: &i64| step * i64::from(axis.cells) / axis.count >= 10;
     let step = STEPS.into_iter().find(fits).unwrap_or(5_000);
     let style = pen.theme.fg(ColorRole::Dim);
+
     let mut at = (axis.first + step - 1) / step * step;
     while at < axis.first + axis.count {
         let x = axis.column_of(at);
@@ -252,6 +260,7 @@ fn draw_replica_log(
     if replica.state != QuorumState::Unknown {
         draw_records(pen, replica, axis, lane);
     }
+
     let notes = replica_notes(replica, quorum, role);
     let x = lane.right().saturating_sub(note_cells);
     let rows = usize::from(lane.height);
@@ -260,15 +269,17 @@ fn draw_replica_log(
     }
 }
 
+/// Draws the log of one replica, column by column. Without background colours, the brightness tells
+/// neighbouring epochs apart.
 fn draw_records(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLogAxis, lane: Rect) {
     let theme = pen.theme;
     let separates = axis.cells_per_record() >= SEPARATED_CELLS;
-    let mut before: Option<(i64, MetadataLogCell)> = None;
     for index in 0..axis.cells {
         let at = axis.offset_at(index);
         let cell = classify_offset(replica, at, axis.committed);
         let x = axis.x + index + u16::from(at >= axis.committed);
-        let begins = before.is_some_and(|(other, _)| other != at);
+        let begins = index > 0 && axis.offset_at(index - 1) != at;
+
         let (symbol, style) = match cell {
             MetadataLogCell::Committed(epoch) => match theme.quorum_epoch_style(epoch).bg {
                 Some(_) if begins && separates => ("▏", theme.quorum_epoch_style(epoch)),
@@ -283,13 +294,14 @@ fn draw_records(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLog
             MetadataLogCell::InSnapshot => (" ", theme.fg(ColorRole::Faint)),
             MetadataLogCell::UnknownEpoch => (glyphs::COMMITTED, theme.fg(ColorRole::Faint)),
         };
+
         // Uncommitted and missing records are at the bottom of a tall lane.
         let is_low = matches!(cell, MetadataLogCell::Uncommitted(_) | MetadataLogCell::Missing);
         for row in lane.rows().skip(if is_low { usize::from(lane.height) - 1 } else { 0 }) {
             pen.draw_text(x, row.y, 1, symbol, style);
         }
-        before = Some((at, cell));
     }
+
     draw_epoch_labels(pen, replica, axis, lane);
 }
 
@@ -309,6 +321,7 @@ fn draw_epoch_labels(
         if from >= until {
             continue;
         }
+
         let cells = (axis.column_of(until - 1) + axis.cells_per_record().max(1))
             .saturating_sub(axis.column_of(from) + 1);
         let long = format!("epoch {epoch}");
@@ -322,6 +335,7 @@ fn draw_epoch_labels(
             pen.draw_text(axis.column_of(from) + 1, lane.y, cells, &text, style);
         }
     }
+
     if replica.log_end <= axis.first {
         let text = format!(" its log ends at {} ", format_offset(replica.log_end));
         pen.draw_text(axis.x, lane.y, axis.cells, &text, theme.fg(ColorRole::Dim));
@@ -347,6 +361,7 @@ fn replica_notes(
         QuorumReachability::Unknown => return vec![("unknown".to_owned(), ColorRole::Dim)],
         QuorumReachability::Majority | QuorumReachability::Minority => {}
     }
+
     if let Some(at) = replica.cut_at.filter(|at| *at < replica.log_end) {
         let records = u64::try_from(replica.log_end - at).unwrap_or(0);
         notes.push((format!("{records} to cut"), ColorRole::Dead));
@@ -358,6 +373,7 @@ fn replica_notes(
             if role == ColorRole::Sync { ColorRole::Dim } else { role },
         ));
     }
+
     match replica.behind {
         Some(0) if replica.state == QuorumState::Leader => {
             notes.push(("leads".to_owned(), ColorRole::Dim))

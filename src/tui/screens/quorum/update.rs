@@ -76,8 +76,9 @@ pub(super) fn actions(model: &Model) -> Actions {
         "the quorum as a client sees it",
         "quorum describe".to_owned(),
     );
-    let Some(card) = changes::selected_broker(model).filter(|_| model.view.host.can.faults) else {
-        return Actions { title: String::new(), items: vec![describe] };
+    let card = match changes::selected_broker(model) {
+        Some(card) if model.view.host.can.faults => card,
+        _ => return Actions { title: String::new(), items: vec![describe] },
     };
 
     let id = card.id;

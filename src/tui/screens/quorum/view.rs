@@ -52,11 +52,14 @@ fn is_bordered(frame: ScreenLayout) -> bool {
     frame.height > HeightBreakpoint::Short
 }
 
+/// Divides the rows. Cards, votes and lists have their least heights, the logs take as much of the
+/// rest as they can use, and the lists get what remains.
 fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
     let body =
         Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
     let bordered = is_bordered(frame);
     let is_spacious = body.height >= 32;
+
     let card_rows = match (bordered, is_spacious) {
         (false, _) => 3,
         (true, false) => 6,
@@ -64,13 +67,19 @@ fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
     };
     let ballot_rows = if is_spacious { 2 } else { 1 };
     let ballots = u16::try_from(quorum.ballots.len().clamp(1, BALLOTS_MAX)).unwrap_or(1);
-    let votes = 1 + ballots * ballot_rows + u16::from(bordered);
-    let (around, bottom_least) = if bordered {
-        (3, if is_spacious { 8 } else { 7 })
-    } else {
-        (1 + u16::from(body.height >= 18), if frame.is_lesson_view { 0 } else { 2 })
+    let vote_rows = 1 + ballots * ballot_rows + u16::from(bordered);
+
+    // The heading, the ruler and the label of the high watermark.
+    let rows_around_lanes = if bordered { 3 } else { 1 + u16::from(body.height >= 18) };
+    let list_rows_min = match bordered {
+        true if is_spacious => 8,
+        true => 7,
+        false if frame.is_lesson_view => 0,
+        false => 2,
     };
-    let available = body.height.saturating_sub(card_rows + votes + around + bottom_least);
+    let available =
+        body.height.saturating_sub(card_rows + vote_rows + rows_around_lanes + list_rows_min);
+
     let voters = quorum.replicas.iter().filter(|replica| replica.is_voter).count();
     let all = quorum.replicas.len();
     let rows_of = |lanes: usize, rows: u16, gap: u16| {
@@ -80,6 +89,7 @@ fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
     let fits = |lanes: usize, rows: u16, gap: u16| rows_of(lanes, rows, gap) <= available;
     let shapes: &[(u16, u16)] =
         if bordered { &[(3, 1), (2, 1), (1, 1), (1, 0)] } else { &[(1, 0)] };
+
     // Lanes for as many replicas as fit come before higher lanes.
     let lanes = (voters..=all)
         .rev()
@@ -87,7 +97,8 @@ fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
         .unwrap_or(voters.min(usize::from(available)));
     let (lane_rows, lane_gap) =
         shapes.iter().copied().find(|(rows, gap)| fits(lanes, *rows, *gap)).unwrap_or((1, 0));
-    let log_rows = around + rows_of(lanes, lane_rows, lane_gap);
+    let log_rows = rows_around_lanes + rows_of(lanes, lane_rows, lane_gap);
+
     let mut y = body.y;
     let mut take = |height: u16| {
         let part = Rect { y, height: height.min(body.bottom().saturating_sub(y)), ..body };
@@ -95,7 +106,7 @@ fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
         part
     };
     let cards = take(card_rows);
-    let votes = take(votes);
+    let votes = take(vote_rows);
     let log = take(log_rows);
     let bottom = take(u16::MAX);
     QuorumScreenLayout { cards, votes, ballot_rows, log, lanes, lane_rows, lane_gap, bottom }
@@ -108,9 +119,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         draw_empty_state(pen, frame.body);
         return;
     }
+
     let layout = layout(quorum, frame);
     draw_voter_cards(pen, model, view, quorum, layout.cards, is_bordered(frame));
     draw_votes(pen, view, quorum, &layout, is_bordered(frame));
+
     let shape = metadata_logs::MetadataLogChartLayout {
         rows: layout.lane_rows,
         gap: layout.lane_gap,
@@ -132,7 +145,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, body: Rect) {
     pen.draw_text(body.x + (body.width - cells) / 2, y, cells, text, pen.theme.fg(ColorRole::Dim));
 }
 
-/// Its activity, in a sentence without a full stop.
+/// What a voter does, as a sentence without a subject and a full stop.
 fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &QuorumView) -> String {
     let left = |word: &str| match &replica.timer {
         Some(timer) => format!(
@@ -145,6 +158,7 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
     let is_slow =
         !matches!(view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > 250);
     let epoch = replica.epoch;
+
     match (replica.reach, replica.state) {
         (QuorumReachability::Down | QuorumReachability::Suspended, QuorumState::Leader) => {
             format!("led epoch {epoch}")
@@ -157,10 +171,13 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
         }
         (_, QuorumState::Leader) => {
             let since = quorum.terms.iter().rev().find(|term| term.leader == replica.broker);
-            let since = since.map(|term| format_duration(view.at_ms.saturating_sub(term.from_ms)));
-            since.map_or(format!("leads epoch {epoch}"), |since| {
-                format!("leads epoch {epoch} for {since}")
-            })
+            match since {
+                Some(term) => {
+                    let since = format_duration(view.at_ms.saturating_sub(term.from_ms));
+                    format!("leads epoch {epoch} for {since}")
+                }
+                None => format!("leads epoch {epoch}"),
+            }
         }
         (_, QuorumState::Candidate) => match &replica.timer {
             Some(timer) if timer.why == "election backoff" => {
@@ -241,6 +258,7 @@ fn format_voted_for(replica: &QuorumMemberView) -> String {
     }
 }
 
+/// Draws a voter in three rows without a border: its name, its activity, and its offsets.
 fn draw_small_card(
     pen: &mut Pen<'_>,
     view: &ClusterView,
@@ -255,6 +273,7 @@ fn draw_small_card(
         pen.set_background(Rect { height: 1, ..card }, ThemeBackgroundRole::Raised);
         pen.draw_text(card.x, card.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
     }
+
     let inside = Rect { x: card.x + 1, width: card.width.saturating_sub(1), ..card };
     let name = |text: String| {
         [
@@ -266,6 +285,7 @@ fn draw_small_card(
     let name =
         if styled_width(&long) > inside.width { name(replica.broker.to_string()) } else { long };
     pen.draw_styled(inside.x, inside.y, inside.width, &name);
+
     let text = replica_status(view, replica, quorum);
     let text = if width(&text) > inside.width {
         format!("epoch {}, vote {}", replica.epoch, format_voted_for(replica))
@@ -274,6 +294,7 @@ fn draw_small_card(
     };
     let style = theme.fg(if is_healthy(replica, role) { ColorRole::Dim } else { role });
     pen.draw_text(inside.x, inside.y + 1, inside.width, &text, style);
+
     let ends = [
         styled("end ", theme.fg(ColorRole::Dim)),
         styled(format_offset(replica.log_end), theme.bold(ColorRole::Text)),
@@ -283,6 +304,8 @@ fn draw_small_card(
     pen.draw_styled(inside.x, inside.y + 2, inside.width, &ends);
 }
 
+/// Draws a voter in a box: its activity, epoch, vote and offsets. The border is dashed unless the
+/// voter reaches a majority.
 fn draw_big_card(
     pen: &mut Pen<'_>,
     view: &ClusterView,
@@ -305,9 +328,11 @@ fn draw_big_card(
     ];
     let inside = pen.draw_border(card, theme.fg(border), dashed, &title, &[]);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
+
     let style = if is_healthy(replica, role) { theme.fg(ColorRole::Dim) } else { theme.bold(role) };
     let text = replica_status(view, replica, quorum);
     pen.draw_text(inside.x, inside.y, inside.width, &truncate_middle(&text, inside.width), style);
+
     let is_tall = inside.height >= 6;
     let mut y = inside.y + if is_tall { 2 } else { 1 };
     let mut row = |pen: &mut Pen<'_>, name: &str, value: &[StyledText<'_>]| {
@@ -318,6 +343,7 @@ fn draw_big_card(
         }
         y += 1;
     };
+
     let value = theme.fg(ColorRole::Text);
     let number = theme.bold(ColorRole::Text);
     let open = replica.uncommitted_record_count(quorum.committed);
@@ -326,6 +352,7 @@ fn draw_big_card(
     } else {
         String::new()
     };
+
     if is_tall {
         row(pen, "epoch", &[styled(replica.epoch.to_string(), number)]);
     } else {
@@ -352,6 +379,7 @@ fn draw_vote_badge(pen: &mut Pen<'_>, quorum: &QuorumView, voter: BrokerId, insi
     let own = quorum.ballots.iter().find(|ballot| ballot.candidate == voter && !ballot.is_pre_vote);
     let ballot = own.unwrap_or(ballot);
     let vote = ballot.votes.iter().find(|(other, _)| *other == voter).map(|(_, vote)| vote);
+
     let (text, role) = match vote {
         Some(VoterAnswer::Granted) if ballot.candidate == voter => {
             (format!("{} own vote", glyphs::DONE), ColorRole::Lead)
@@ -364,6 +392,7 @@ fn draw_vote_badge(pen: &mut Pen<'_>, quorum: &QuorumView, voter: BrokerId, insi
         Some(VoterAnswer::Silent(_)) => ("no answer".to_owned(), ColorRole::Faint),
         Some(VoterAnswer::Unknown) | None => return,
     };
+
     let cells = width(&text) + 4;
     if inside.width < cells + 26 || inside.height < 5 {
         return;
@@ -382,6 +411,8 @@ fn leads_majority(quorum: &QuorumView, voter: BrokerId) -> bool {
     })
 }
 
+/// Draws a bar of votes for each candidate, with a line at the majority, or the reason why there
+/// are no votes to show.
 fn draw_votes(
     pen: &mut Pen<'_>,
     view: &ClusterView,
@@ -435,25 +466,19 @@ fn draw_votes(
         pen.draw_text(area.x, area.y + 1, area.width, reason, theme.fg(ColorRole::Dim));
         return;
     }
+
     let bar_at = area.x + TALLY_CELLS;
     let each =
         (area.right().saturating_sub(bar_at + 1) / u16::try_from(count.max(1)).unwrap_or(1)).max(4);
     let needed = u16::try_from(quorum.needed).unwrap_or(1);
     let mark_at = bar_at + needed * each;
-    let many = quorum.ballots.len() > 1;
     let mut y = area.y + 1;
     for ballot in quorum.ballots.iter().take(BALLOTS_MAX) {
-        draw_ballot_bar(
-            pen,
-            view,
-            ballot,
-            Rect { y, height: layout.ballot_rows, ..area },
-            each,
-            (needed, quorum.needed),
-            many,
-        );
+        let bar = Rect { y, height: layout.ballot_rows, ..area };
+        draw_ballot_bar(pen, view, quorum, ballot, bar, each);
         y += layout.ballot_rows;
     }
+
     for row in area.y + 1..y {
         pen.draw_text(mark_at, row, 1, glyphs::BAR, theme.bold(ColorRole::Text));
     }
@@ -476,21 +501,22 @@ fn vote_sort_key(vote: &VoterAnswer) -> u8 {
     }
 }
 
+/// Draws the tally of a candidate, and beside it the answer of each voter in `voter_cells` cells.
 fn draw_ballot_bar(
     pen: &mut Pen<'_>,
     view: &ClusterView,
+    quorum: &QuorumView,
     ballot: &CandidateVotes,
     area: Rect,
-    each: u16,
-    needed: (u16, usize),
-    many: bool,
+    voter_cells: u16,
 ) {
     let theme = pen.theme;
     // Only an election in progress needs attention.
     let granted = if ballot.is_won { ColorRole::Sync } else { ColorRole::Lead };
     let has = styled(ballot.granted_count().to_string(), theme.bold(granted));
-    let of = styled(format!(" of {}", needed.1), theme.fg(ColorRole::Text));
-    let tally = match many {
+    let of = styled(format!(" of {}", quorum.needed), theme.fg(ColorRole::Text));
+    let has_rivals = quorum.ballots.len() > 1;
+    let tally = match has_rivals {
         true => vec![styled(format!("{}: ", ballot.candidate), theme.fg(ColorRole::Text)), has, of],
         false if ballot.is_won => {
             vec![has, styled(format!(" of {} voted", ballot.votes.len()), theme.fg(ColorRole::Dim))]
@@ -498,12 +524,15 @@ fn draw_ballot_bar(
         false => vec![has, of, styled(" needed", theme.fg(ColorRole::Dim))],
     };
     pen.draw_styled(area.x, area.y, TALLY_CELLS - 1, &tally);
+
     let mut votes: Vec<&(BrokerId, VoterAnswer)> = ballot.votes.iter().collect();
     votes.sort_by_key(|(voter, vote)| (vote_sort_key(vote), *voter != ballot.candidate, *voter));
     for (at, (voter, vote)) in (0u16..).zip(votes) {
-        let after_mark = u16::from(at >= needed.0);
-        let x = area.x + TALLY_CELLS + at * each + after_mark;
-        let cells = each - 1;
+        // The line of the majority takes one column.
+        let after_mark = u16::from(usize::from(at) >= quorum.needed);
+        let x = area.x + TALLY_CELLS + at * voter_cells + after_mark;
+        let cells = voter_cells - 1;
+
         let name = view.node_name(*voter).to_string();
         let (text, style, line): (String, Style, ColorRole) = match vote {
             VoterAnswer::Granted if cells < width(&name) + 4 => {
@@ -527,6 +556,7 @@ fn draw_ballot_bar(
                 (format!("– {voter}, {reason}"), theme.fg(ColorRole::Dim), ColorRole::Line)
             }
         };
+
         if *vote == VoterAnswer::Granted {
             for row in area.rows() {
                 pen.draw_text(x, row.y, cells, &" ".repeat(usize::from(cells)), style);

@@ -69,8 +69,12 @@ fn first_hex_row(model: &Model, detail: &NetworkMessageDetail, height: u16) -> u
 
 /// The bytes of the selected field.
 fn selected_byte_range(model: &Model, detail: &NetworkMessageDetail) -> Option<Range<usize>> {
+    if !model.wire.is_detail_focused {
+        return None;
+    }
+
     let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
-    detail.fields.get(at).filter(|_| model.wire.is_detail_focused)?.range.clone()
+    detail.fields.get(at)?.range.clone()
 }
 
 /// The innermost field with the byte at a cell.
@@ -83,16 +87,23 @@ pub(crate) fn field_at(
 ) -> Option<usize> {
     let detail = wire.detail.as_ref()?;
     let layout = WireDetailPanelLayout::new(detail, area);
-    let row = y.checked_sub(layout.dump.y + 1).filter(|_| layout.dump.contains((x, y).into()))?;
+    if !layout.dump.contains((x, y).into()) {
+        return None;
+    }
+
+    let row = y.checked_sub(layout.dump.y + 1)?;
     let column = usize::from(x.checked_sub(layout.dump.x + 5)?) / 3;
     let row = first_hex_row(model, detail, layout.dump.height) + usize::from(row);
     let byte = row * BYTES_PER_ROW + column.min(BYTES_PER_ROW - 1);
+
     let has = |field: &NetworkMessageField| {
         field.range.as_ref().is_some_and(|range| range.contains(&byte))
     };
     detail.fields.iter().rposition(has)
 }
 
+/// Draws the selected message: its ends, its delivery, its fields, its bytes and its purpose. Draws
+/// nothing until the host has decoded that message.
 pub(crate) fn draw_message_detail(
     pen: &mut Pen<'_>,
     model: &Model,
@@ -120,6 +131,7 @@ pub(crate) fn draw_message_detail(
     );
     let (text, role) = delivery_status(message);
     pen.draw_text(area.x, area.y + 1, area.width, &text, theme.fg(role));
+
     let WireDetailPanelLayout { list, dump: bytes, meaning } =
         WireDetailPanelLayout::new(detail, area);
     draw_fields(pen, model, detail, list);
@@ -135,6 +147,7 @@ fn delivery_status(message: &NetworkMessageRow) -> (String, ColorRole) {
         let us = at_us.saturating_sub(message.sent_us);
         format!("{}.{} ms", us / 1_000, us / 100 % 10)
     };
+
     match (message.state, message.error) {
         (NetworkMessageState::Dropped(_, reason), _) => {
             (format!("never arrives: {reason}"), ColorRole::Dead)
@@ -180,13 +193,16 @@ fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail, 
         .draw(pen, area.outer(Margin::new(1, 0)));
 }
 
+/// Draws the bytes around the selected field, each row with its offset, hex digits and ASCII.
 fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail, area: Rect) {
     if area.height < 2 {
         return;
     }
+
     let theme = pen.theme;
     let marked = selected_byte_range(model, detail);
     pen.draw_text(area.x, area.y, area.width, "BYTES", theme.fg(ColorRole::Faint));
+
     let all = detail.bytes.len().div_ceil(BYTES_PER_ROW);
     let first = first_hex_row(model, detail, area.height);
     for (row, y) in (first..all).zip(area.y + 1..area.bottom()) {
@@ -200,6 +216,7 @@ fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail
                 if is_marked { theme.bold(ColorRole::Focus) } else { theme.fg(ColorRole::Text) };
             x = pen.draw_text(x, y, 2, &format!("{byte:02x}"), style) + 1;
         }
+
         let text: String = bytes
             .iter()
             .map(|byte| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' })

@@ -12,10 +12,11 @@ use kafkarium_view::{ClusterView, NetworkMessageState, NetworkMessagesView, View
 
 /// Time is paused, and the user steps through messages.
 pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
-    let wire = view.wire.as_ref().filter(|_| view.host.can.step)?;
-    if matches!(view.clock, ViewTimeMode::Live { .. }) {
+    let wire = view.wire.as_ref()?;
+    if !view.host.can.step || matches!(view.clock, ViewTimeMode::Live { .. }) {
         return None;
     }
+
     let messages = in_flight_messages(wire);
     let many = pluralize(messages.len() as u64, "message");
     let Some(next) = messages.first() else {
@@ -35,6 +36,7 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
             ],
         ));
     };
+
     let what = if next.is_response { format!("{} answer", next.api) } else { next.api.to_owned() };
     if next.state == NetworkMessageState::Held {
         return Some(new_headline(
@@ -53,6 +55,7 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
             ],
         ));
     }
+
     Some(new_headline(
         "STEP",
         [
@@ -83,6 +86,7 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let span = format_duration(last.sent_us.saturating_sub(first.sent_us) / 1_000);
     let losses = format_dropped_count(wire);
     let stops = if view.host.can.step { "b stops it at the next such message, " } else { "" };
+
     Some(new_headline(
         "MESSAGES",
         [

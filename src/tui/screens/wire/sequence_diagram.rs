@@ -20,6 +20,7 @@ use kafkarium_view::{
     NetworkMessagesView, QuorumRoleView, TimelineEvent, WallClockHistory, short_client_id,
 };
 use ratatui::layout::Rect;
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 /// Cells for the time of a row.
@@ -52,33 +53,39 @@ struct SequenceLifelines {
 }
 
 impl SequenceLifelines {
+    /// Chooses the brokers and clients with the most messages, as many as fit. The clients keep at
+    /// least one lifeline, and those without their own share one.
     fn new(view: &ClusterView, messages: &[NetworkMessageRow], area: Rect) -> SequenceLifelines {
         let available = area.width.saturating_sub(TIME_CELLS + 2);
         let most = usize::from(available / LANE_CELLS).clamp(2, LANES_MAX);
+
         // Clients that were silent for long have no lifeline.
         let newest = messages.last().map_or(0, |message| message.id);
-        let talk =
+        let first_recent =
             messages.partition_point(|message| message.id + CAPTURED_MESSAGES_MAX as u64 <= newest);
-        let messages = &messages[talk..];
+        let messages = &messages[first_recent..];
         let uses = |end: &CapturedMessageEndpoint| {
             messages.iter().filter(|message| message.from == *end || message.to == *end).count()
         };
+
         let mut clients: Vec<CapturedMessageEndpoint> = Vec::new();
         for end in messages.iter().flat_map(|message| [&message.from, &message.to]) {
             if matches!(end, CapturedMessageEndpoint::Client(_)) && !clients.contains(end) {
                 clients.push(end.clone());
             }
         }
-        clients.sort_by_key(|end| (usize::MAX - uses(end), end.clone()));
+        clients.sort_by_key(|end| (Reverse(uses(end)), end.clone()));
         let mut brokers: Vec<CapturedMessageEndpoint> =
             view.nodes().map(|card| CapturedMessageEndpoint::Broker(card.id)).collect();
-        brokers.sort_by_key(|end| (usize::MAX - uses(end), end.clone()));
+        brokers.sort_by_key(|end| (Reverse(uses(end)), end.clone()));
+
         brokers.truncate(most - usize::from(!clients.is_empty()));
         let client_lanes = most - brokers.len();
         if clients.len() > client_lanes {
             clients.truncate(client_lanes.saturating_sub(1));
             clients.push(CapturedMessageEndpoint::Client(OTHERS.into()));
         }
+
         clients.sort();
         brokers.sort();
         let ends: Vec<CapturedMessageEndpoint> = clients.into_iter().chain(brokers).collect();
@@ -123,6 +130,8 @@ struct SequenceDiagramLayout<'a> {
 }
 
 impl<'a> SequenceDiagramLayout<'a> {
+    /// Builds the rows, and scrolls to the newest one, or so that the selected one is in the
+    /// middle.
     fn new(
         model: &Model,
         view: &'a ClusterView,
@@ -131,6 +140,7 @@ impl<'a> SequenceDiagramLayout<'a> {
     ) -> SequenceDiagramLayout<'a> {
         let lifelines = SequenceLifelines::new(view, &wire.messages, area);
         let rows = build_rows(view, wire, &lifelines);
+
         let follows = model
             .wire
             .list
@@ -141,6 +151,7 @@ impl<'a> SequenceDiagramLayout<'a> {
             if follows && upcoming > 0 { (area.height / 3).min(1 + upcoming) } else { 0 };
         let list =
             Rect { y: area.y + 1, height: area.height.saturating_sub(1 + upcoming_rows), ..area };
+
         let chosen = selected_message(model, wire).map(|message| message.id);
         let index = rows.iter().position(
             |row| matches!(row, SequenceDiagramRow::Message(message) if Some(message.id) == chosen),
@@ -184,6 +195,7 @@ pub(super) fn draw(
     for y in list.y..list.bottom() {
         draw_lifelines(pen, view, lifelines, y);
     }
+
     for (y, row) in (list.y..list.bottom()).zip(rows.iter().skip(*first)) {
         let cells = Rect { y, height: 1, ..*list };
         match row {
@@ -204,6 +216,7 @@ pub(super) fn draw(
             SequenceDiagramRow::Event(event) => draw_event(pen, lifelines, event, cells),
         }
     }
+
     if *upcoming_rows > 0 {
         let used = u16::try_from(rows.len().saturating_sub(*first))
             .unwrap_or(list.height)
@@ -216,6 +229,7 @@ pub(super) fn draw(
             Rect { y: list.y + used, height: *upcoming_rows, ..area },
         );
     }
+
     if wire.messages.is_empty() {
         let text = "No message matches. z shows all, and / changes the filter.";
         pen.draw_text(
@@ -228,6 +242,8 @@ pub(super) fn draw(
     }
 }
 
+/// Merges the messages with the events of brokers by time, with a row for each long silence. A
+/// message without lifelines for both ends counts as hidden.
 fn build_rows<'a>(
     view: &'a ClusterView,
     wire: &'a NetworkMessagesView,
@@ -237,6 +253,7 @@ fn build_rows<'a>(
     let from_ms = first.sent_us / 1_000;
     let of_brokers = |event: &&TimelineEvent| event.at_ms >= from_ms && event.broker.is_some();
     let mut events = view.timeline.events.iter().filter(of_brokers).peekable();
+
     let mut rows = Vec::new();
     let mut before_us = first.sent_us;
     let mut hidden = 0;
@@ -244,6 +261,7 @@ fn build_rows<'a>(
         while let Some(event) = events.next_if(|event| event.at_ms * 1_000 <= message.sent_us) {
             rows.push(SequenceDiagramRow::Event(event));
         }
+
         hidden += message.hidden_before;
         if lifelines.column_of(&message.from).is_none()
             || lifelines.column_of(&message.to).is_none()
@@ -251,6 +269,7 @@ fn build_rows<'a>(
             hidden += 1;
             continue;
         }
+
         let silence_us = message.sent_us.saturating_sub(before_us);
         if silence_us >= SILENCE_US {
             rows.push(SequenceDiagramRow::Gap(silence_us, hidden));
@@ -259,10 +278,12 @@ fn build_rows<'a>(
         rows.push(SequenceDiagramRow::Message(message));
         before_us = message.sent_us;
     }
+
     rows.extend(events.map(SequenceDiagramRow::Event));
     rows
 }
 
+/// Draws the name above each lifeline, with the state of a broker.
 fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifelines, area: Rect) {
     for end in &lifelines.ends {
         let Some(x) = lifelines.column_of(end) else { continue };
@@ -286,6 +307,7 @@ fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifel
                 (format!("{glyph} broker {id}{star}"), role)
             }
         };
+
         let text = truncate_middle(&text, lifelines.step.saturating_sub(1)).into_owned();
         let start = (x + 1).saturating_sub(width(&text).div_ceil(2)).max(area.x);
         pen.draw_text(start, area.y, lifelines.step, &text, pen.theme.bold(role));
@@ -343,10 +365,12 @@ fn draw_arrow(
     else {
         return;
     };
+
     let theme = pen.theme;
     let role = if faint.is_some() { ColorRole::Faint } else { message_color(message) };
     let when = faint.map_or_else(|| lifelines.format_time(message.sent_us), str::to_owned);
     pen.draw_text(row.x, row.y, TIME_CELLS - 1, &when, theme.fg(ColorRole::Faint));
+
     let left = from.min(to) + 1;
     let right = from.max(to);
     let cells = right.saturating_sub(left);
@@ -354,17 +378,15 @@ fn draw_arrow(
         return;
     }
     let is_right = to > from;
-    let (head_x, head) = if is_right { (right - 1, "►") } else { (left, "◄") };
-    let label = message_label(message, cells.saturating_sub(5));
-    let label_x = if is_right { left + 1 } else { right.saturating_sub(1 + width(&label)) };
-    let text_role =
-        if matches!(role, ColorRole::Dead | ColorRole::Faint) { role } else { ColorRole::Text };
     if faint.is_none() && message.state.is_in_flight() {
-        return draw_in_flight_message(pen, wire, message, (left, right, is_right), row);
+        draw_in_flight_message(pen, wire, message, (left, right, is_right), row);
+        return;
     }
+
     pen.draw_repeated_glyph(left, row.y, cells, "─", theme.fg(role));
     match message.state {
         NetworkMessageState::Dropped(_, reason) if faint.is_none() => {
+            // The arrow ends in a cross before it reaches the receiver.
             let x = if is_right { right.saturating_sub(2) } else { left + 1 };
             pen.draw_repeated_glyph(
                 if is_right { x } else { left },
@@ -385,8 +407,16 @@ fn draw_arrow(
                 );
             }
         }
-        _ => _ = pen.draw_text(head_x, row.y, 1, head, theme.fg(role)),
+        _ => {
+            let (head_x, head) = if is_right { (right - 1, "►") } else { (left, "◄") };
+            pen.draw_text(head_x, row.y, 1, head, theme.fg(role));
+        }
     }
+
+    let label = message_label(message, cells.saturating_sub(5));
+    let label_x = if is_right { left + 1 } else { right.saturating_sub(1 + width(&label)) };
+    let text_role =
+        if matches!(role, ColorRole::Dead | ColorRole::Faint) { role } else { ColorRole::Text };
     pen.draw_text(label_x, row.y, width(&label), &label, theme.fg(text_role));
 }
 
@@ -420,6 +450,7 @@ fn draw_in_flight_message(
     let label = message_label(message, cells.saturating_sub(4));
     let chip = if is_right { format!("{label}►") } else { format!("◄{label}") };
     let available = cells.saturating_sub(width(&chip));
+
     let elapsed = match message.state {
         NetworkMessageState::InFlight(Some(at_us)) => {
             let transit_us = at_us.saturating_sub(message.sent_us).max(1);
@@ -428,6 +459,7 @@ fn draw_in_flight_message(
         }
         _ => available / 2,
     };
+
     let x = if is_right { left + elapsed } else { left + available - elapsed };
     let (behind, ahead) = if is_right { ("─", "·") } else { ("·", "─") };
     pen.draw_repeated_glyph(left, row.y, x - left, behind, theme.fg(role));
@@ -449,12 +481,9 @@ fn draw_time_gap(pen: &mut Pen<'_>, silence_us: u64, hidden: u32, row: Rect) {
 
 /// An event of a broker, on its lifeline.
 fn draw_event(pen: &mut Pen<'_>, lifelines: &SequenceLifelines, event: &TimelineEvent, row: Rect) {
-    let Some(x) = event
-        .broker
-        .and_then(|broker| lifelines.column_of(&CapturedMessageEndpoint::Broker(broker)))
-    else {
-        return;
-    };
+    let Some(broker) = event.broker else { return };
+    let Some(x) = lifelines.column_of(&CapturedMessageEndpoint::Broker(broker)) else { return };
+
     let mark = mark::event_indicator(event.kind);
     let available = (row.right().saturating_sub(x))
         .saturating_mul(2)
@@ -469,6 +498,7 @@ fn draw_event(pen: &mut Pen<'_>, lifelines: &SequenceLifelines, event: &Timeline
         &lifelines.format_time(event.at_ms * 1_000),
         pen.theme.fg(ColorRole::Faint),
     );
+
     let start = x.saturating_sub(width(&text) / 2).max(row.x + TIME_CELLS);
     let start = start.min(row.right().saturating_sub(width(&text)));
     pen.draw_text(start, row.y, width(&text), &text, pen.theme.badge_style(mark.role));
@@ -488,6 +518,7 @@ fn draw_upcoming_messages(
     let start = area.x + area.width.saturating_sub(width(chip) + width(text)) / 2;
     let at = pen.draw_text(start, area.y, width(chip), chip, theme.badge_style(ColorRole::Lag));
     pen.draw_text(at, area.y, area.right().saturating_sub(at), text, theme.fg(ColorRole::Dim));
+
     for (y, message) in (area.y + 1..area.bottom()).zip(&wire.following) {
         draw_lifelines(pen, view, lifelines, y);
         let in_us = message.sent_us.saturating_sub(wire.at_us);

@@ -47,7 +47,9 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         return move_in_focused(model, to);
     }
     let view = Arc::clone(&model.view);
-    if let Some(wire) = view.wire.as_ref().filter(|_| !to.is_horizontal()) {
+    if let Some(wire) = &view.wire
+        && !to.is_horizontal()
+    {
         move_selection(model, wire, to);
     }
     Vec::new()
@@ -171,10 +173,13 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 
 /// The commands on similar messages, and on their link.
 pub(super) fn actions(model: &Model) -> Option<Actions> {
-    let message =
-        selected_message(model, model.view.wire.as_ref().filter(|_| model.view.host.can.faults)?)?;
+    if !model.view.host.can.faults {
+        return None;
+    }
+
+    let message = selected_message(model, model.view.wire.as_ref()?)?;
     let link = format!("{} to {}", endpoint_name(&message.from), endpoint_name(&message.to));
-    let mut items = vec![
+    let items = vec![
         MenuItem::command(
             'd',
             format!("drop the next {}", format_message_kind(message)),
@@ -194,19 +199,14 @@ pub(super) fn actions(model: &Model) -> Option<Actions> {
             "120 ms later, up to 40 more",
             format!("link delay {link} 120ms --jitter 40ms"),
         ),
+        MenuItem::command('c', "cut the link", "the way back works", format!("link cut {link}")),
+        MenuItem::command(
+            'e',
+            "heal the link",
+            "removes all of its faults",
+            format!("link heal {link}"),
+        ),
     ];
-    items.push(MenuItem::command(
-        'c',
-        "cut the link",
-        "the way back works",
-        format!("link cut {link}"),
-    ));
-    items.push(MenuItem::command(
-        'e',
-        "heal the link",
-        "removes all of its faults",
-        format!("link heal {link}"),
-    ));
     Some(Actions { title: format!("{} to {}", message.api, endpoint_name(&message.to)), items })
 }
 

@@ -38,6 +38,8 @@ struct WireScreenLayout {
 }
 
 impl WireScreenLayout {
+    /// Puts the diagram and the fields side by side. A small terminal shows only the one with the
+    /// focus.
     fn new(
         model: &Model,
         view: &ClusterView,
@@ -51,20 +53,23 @@ impl WireScreenLayout {
         let titled = |area: Rect| (area, inside(area));
         let has_flight =
             !matches!(view.clock, ViewTimeMode::Live { .. }) || !wire.breaks.is_empty();
+
         if frame.width < WidthBreakpoint::Medium || frame.height < HeightBreakpoint::Middle {
-            let rows = u16::from(has_flight && !model.wire.is_detail_focused);
-            let (list, flight) = split_bottom_rows(body, rows);
-            return match model.wire.is_detail_focused {
-                true => {
-                    WireScreenLayout { diagram: None, in_flight: None, detail: Some(titled(body)) }
-                }
-                false => WireScreenLayout {
-                    diagram: Some(narrow(list)),
-                    in_flight: flight.map(narrow),
-                    detail: None,
-                },
+            if model.wire.is_detail_focused {
+                return WireScreenLayout {
+                    diagram: None,
+                    in_flight: None,
+                    detail: Some(titled(body)),
+                };
+            }
+            let (list, flight) = split_bottom_rows(body, u16::from(has_flight));
+            return WireScreenLayout {
+                diagram: Some(narrow(list)),
+                in_flight: flight.map(narrow),
+                detail: None,
             };
         }
+
         let right = (body.width / 3).clamp(36, 56);
         let left = Rect { width: body.width - right - 1, ..body };
         let side = Rect { x: left.right() + 1, width: right, ..body };
@@ -86,11 +91,8 @@ fn split_bottom_rows(area: Rect, rows: u16) -> (Rect, Option<Rect>) {
 
 /// The number of rows for messages.
 pub(super) fn visible_row_count(frame: ScreenLayout) -> usize {
-    usize::from(frame.body.height.saturating_sub(if frame.height > HeightBreakpoint::Short {
-        4
-    } else {
-        2
-    }))
+    let other_rows = if frame.height > HeightBreakpoint::Short { 4 } else { 2 };
+    usize::from(frame.body.height.saturating_sub(other_rows))
 }
 
 /// The target of a click.
@@ -117,10 +119,12 @@ pub(super) fn hit_test(
     let panes = WireScreenLayout::new(model, view, wire, frame);
     let is_in =
         |pane: Option<(Rect, Rect)>| pane.filter(|(outside, _)| outside.contains((x, y).into()));
+
     if let Some((_, inside)) = is_in(panes.diagram) {
         return sequence_diagram::message_at(model, view, wire, inside, y)
             .map_or(WireScreenClickTarget::Nothing, WireScreenClickTarget::Message);
     }
+
     if let Some((_, inside)) = is_in(panes.in_flight) {
         let first = inside.y;
         let index = y.checked_sub(first).map(usize::from);
@@ -129,6 +133,7 @@ pub(super) fn hit_test(
             WireScreenClickTarget::Message(message.id)
         });
     }
+
     match is_in(panes.detail) {
         Some((_, inside)) => detail::field_at(model, wire, inside, x, y)
             .map_or(WireScreenClickTarget::Detail, WireScreenClickTarget::Field),
@@ -150,6 +155,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         );
         return;
     };
+
     let panes = WireScreenLayout::new(model, view, wire, frame);
     let on_detail = model.wire.is_detail_focused;
     if let Some((outside, inside)) = panes.diagram {
@@ -161,12 +167,14 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         }
         sequence_diagram::draw(pen, model, view, wire, inside);
     }
+
     if let Some((outside, inside)) = panes.in_flight {
         if outside.height > inside.height {
             Panel::new("In flight").with_note("in the order of arrival").draw(pen, outside);
         }
         draw_in_flight_list(pen, wire, inside);
     }
+
     if let Some((outside, inside)) = panes.detail {
         let (title, size) = detail::panel_titles(wire);
         Panel::new(title).with_note(size).focused(on_detail).draw(pen, outside);
@@ -204,6 +212,7 @@ fn draw_in_flight_list(pen: &mut Pen<'_>, wire: &NetworkMessagesView, area: Rect
             ];
             end = pen.draw_styled_right(area.x, end, y, &stops);
         }
+
         let Some(message) = messages.get(index) else {
             if index == 0 {
                 let text = "No message shown is in flight.";
@@ -217,6 +226,7 @@ fn draw_in_flight_list(pen: &mut Pen<'_>, wire: &NetworkMessagesView, area: Rect
             }
             continue;
         };
+
         let (chip, style) = match index {
             0 => (" next ".to_owned(), theme.badge_style(ColorRole::Focus)),
             _ => (format!("{:>4}  ", index + 1), theme.fg(ColorRole::Dim)),
