@@ -8,7 +8,7 @@
 //! Not here: the commands, and access control (`guard`).
 
 use super::request::{HttpError, read_body};
-use super::routes::HttpApiState;
+use super::state::HttpApiState;
 use axum::extract::Request;
 use axum::http::{StatusCode, header};
 use kafkarium_command::{CommandReplyJson, execute_line};

@@ -26,6 +26,7 @@ mod request;
 mod routes;
 mod schema_registry;
 mod server;
+mod state;
 
 pub use routes::{OPENAPI_JSON, list_endpoints};
 pub use server::HttpServer;

@@ -7,7 +7,7 @@
 
 use super::command::{read_json, run_blocking};
 use super::request::{HttpError, HttpErrorBody};
-use super::routes::{HandlerResult, SharedApiState};
+use super::state::{HandlerResult, SharedApiState};
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;

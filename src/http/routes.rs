@@ -7,78 +7,29 @@
 //! Not here: connections (`server`), access control (`guard`), metrics (`metrics`).
 
 use super::command::{self, CommandRequestBody};
-use super::events::{EventBroadcaster, EventStreamStart};
+use super::events::EventStreamStart;
 use super::guard::HttpAccessGuard;
-use super::lag::WatermarkHistory;
 use super::metrics;
 use super::openapi::{OpenApiAuthModifier, StatusSchema};
 use super::records;
 use super::request::{HttpError, HttpErrorBody, UrlQueryParams};
+use super::state::{HandlerResult, HttpApiState, SharedApiState};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
-use axum::response::{IntoResponse, Response};
+use axum::response::IntoResponse;
 use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router};
 use kafkarium_command::{Command, CommandReplyJson, Reply, ShowPipelineRecordsArgs, StatusOptions};
 use kafkarium_view::cluster_api::{
-    BrokerReport, ClusterApi, ClusterReport, ClusterReportScope, GroupReport, PartitionReport,
-    ReportItemSelection, TopicLedger, TopicReport,
+    BrokerReport, ClusterReportScope, GroupReport, PartitionReport, ReportItemSelection,
+    TopicLedger, TopicReport,
 };
 use kafkarium_view::{LedgerView, PipelineGraph};
 use serde::Serialize;
 use serde_json::Value;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
-use std::time::Duration;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use std::sync::{Arc, LazyLock, PoisonError};
 use utoipa::{OpenApi, ToSchema};
-
-/// The timeout for queries of the cluster's state.
-const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// A request that waits for a cluster report of some scope.
-pub(super) type ReportRequest = (ClusterReportScope, oneshot::Sender<Arc<ClusterReport>>);
-
-/// The state of all handlers.
-pub(super) struct HttpApiState {
-    pub(super) api: Arc<dyn ClusterApi>,
-    pub(super) events: Arc<EventBroadcaster>,
-    pub(super) commands: Arc<Semaphore>,
-    pub(super) report_requests: mpsc::Sender<ReportRequest>,
-    pub(super) watermarks: Mutex<WatermarkHistory>,
-}
-
-pub(super) type HandlerResult<T = Response> = Result<T, HttpError>;
-pub(super) type SharedApiState = State<Arc<HttpApiState>>;
-
-fn unavailable_error<E>(_: E) -> HttpError {
-    HttpError(StatusCode::SERVICE_UNAVAILABLE, "the cluster's state is not available".to_owned())
-}
-
-impl HttpApiState {
-    /// Returns a report that began after this call.
-    async fn report(&self, scope: ClusterReportScope) -> HandlerResult<Arc<ClusterReport>> {
-        let (sender, receiver) = oneshot::channel();
-        self.report_requests.try_send((scope, sender)).map_err(unavailable_error)?;
-        tokio::time::timeout(QUERY_TIMEOUT, receiver)
-            .await
-            .map_err(unavailable_error)?
-            .map_err(unavailable_error)
-    }
-
-    /// Runs something that may wait for brokers.
-    async fn call_api<T: Send + 'static>(
-        &self,
-        call: impl FnOnce(&dyn ClusterApi) -> T + Send + 'static,
-    ) -> HandlerResult<T> {
-        let api = Arc::clone(&self.api);
-        let task = tokio::task::spawn_blocking(move || call(&*api));
-        tokio::time::timeout(QUERY_TIMEOUT, task)
-            .await
-            .map_err(unavailable_error)?
-            .map_err(unavailable_error)
-    }
-}
 
 /// Runs a command of the command language, and answers when it has ended.
 ///

@@ -11,8 +11,9 @@
 use super::command::CONCURRENT_COMMANDS_MAX;
 use super::events::EventBroadcaster;
 use super::guard::HttpAccessGuard;
-use super::routes::{self, HttpApiState, ReportRequest};
+use super::routes;
 use super::schema_registry;
+use super::state::{HttpApiState, ReportRequest};
 use axum::Router;
 use futures_util::future::join_all;
 use hyper::server::conn::http1;

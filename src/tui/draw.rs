@@ -84,7 +84,7 @@ pub(crate) fn downgrade_for_terminal(theme: &Theme, buffer: &mut Buffer) {
 fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let lesson = if model.screen == Screen::Learn { view.lesson.as_ref() } else { None };
     if let Some(lesson) = lesson
-        && learn::presenter::is_presented(model)
+        && learn::is_presented(model)
         && model.overlays.is_empty()
     {
         learn::presenter::draw_presenter_mode(pen, model, view, lesson, frame);

@@ -261,7 +261,7 @@ impl Model {
         let frame = self.layout()?;
         match &self.view.lesson {
             // A slide and a handout give the picture more rows than a page.
-            Some(_) if self.screen == Screen::Learn && learn::presenter::is_presented(self) => {
+            Some(_) if self.screen == Screen::Learn && learn::is_presented(self) => {
                 let width = learn::LessonLayout::page_width(self.area);
                 Some(ScreenLayout::for_lesson_pane(Rect { width, ..self.area }))
             }

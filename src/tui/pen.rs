@@ -10,9 +10,8 @@ use super::glyphs::{ENTER, SELECTED};
 use super::keymap::key_event_for_name;
 use super::regions::{Regions, Target};
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
-use crate::screenshot::SvgLargeText;
 use ratatui::buffer::Buffer;
-use ratatui::layout::Rect;
+use ratatui::layout::{Position, Rect};
 use ratatui::style::Style;
 use std::borrow::Cow;
 use unicode_segmentation::UnicodeSegmentation;
@@ -20,6 +19,15 @@ use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// Text and its style.
 pub type StyledText<'t> = (Cow<'t, str>, Style);
+
+/// Text that an SVG shows in a font of `SVG_TEXT_SCALE` times the usual size.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SvgLargeText {
+    /// Its top left cell.
+    pub at: Position,
+    pub text: String,
+    pub style: Style,
+}
 
 /// Writes to a buffer with a theme.
 pub struct Pen<'a> {

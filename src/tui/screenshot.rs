@@ -5,11 +5,10 @@
 //!
 //! Not here: the path of the file.
 
-use super::pen::width;
+use super::pen::{SvgLargeText, width};
 use super::theme::{Theme, ThemeBackgroundRole};
 use ratatui::buffer::{Buffer, Cell};
-use ratatui::layout::Position;
-use ratatui::style::{Color, Modifier, Style};
+use ratatui::style::{Color, Modifier};
 use std::fmt::Write;
 
 /// The width of a cell in the picture, in pixels.
@@ -19,15 +18,6 @@ const CELL_HEIGHT: u32 = 19;
 const MARGIN: u32 = 8;
 /// The pixels from the top of a cell to the baseline of its text.
 const BASELINE: u32 = 14;
-
-/// Text that an SVG shows in a font of [`SVG_TEXT_SCALE`] times the usual size.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct SvgLargeText {
-    /// Its top left cell.
-    pub at: Position,
-    pub text: String,
-    pub style: Style,
-}
 
 /// The cells that a letter of [`SvgLargeText`] takes in each direction.
 pub(crate) const SVG_TEXT_SCALE: u16 = 2;
@@ -476,6 +466,7 @@ mod tests {
     use super::*;
     use crate::theme::ThemeName;
     use ratatui::layout::Rect;
+    use ratatui::style::Style;
 
     const DARK: Theme = Theme::new(ThemeName::Dark);
 

@@ -3,8 +3,8 @@
 
 use crate::messages::{
     AnswerVotes, KeyButton, LessonListEntry, LessonText, LessonTextSize, TextParagraph, TextSpan,
+    hint_buttons,
 };
-use crate::page_state::hint_buttons;
 use kafkarium_command::parse_line;
 use kafkarium_tui::model::Model;
 use kafkarium_tui::pen::StyledText;

@@ -1,5 +1,7 @@
 //! The requests of the page, and the responses. `web/src/messages.ts` has the same types.
 
+use kafkarium_tui::key_binding::ScreenKeymap;
+use kafkarium_tui::model::Model;
 use kafkarium_tui::screens::learn::LessonScores;
 use serde::{Deserialize, Serialize};
 
@@ -314,6 +316,11 @@ impl KeyButton {
     pub(crate) fn disabled(key: &str, label: &str) -> KeyButton {
         KeyButton { is_disabled: true, ..KeyButton::new(key, label) }
     }
+}
+
+/// The hints that name a single key.
+pub(crate) fn hint_buttons(model: &Model, keymap: ScreenKeymap) -> Vec<KeyButton> {
+    keymap.button_hints(model).into_iter().map(|(key, label)| KeyButton::new(key, label)).collect()
 }
 
 /// Something that only the page can do.

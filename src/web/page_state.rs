@@ -1,10 +1,12 @@
 //! Derives the page's buttons from the console's model. Their labels are the console's key hints.
 
 use crate::lesson_text::{lesson_list, lesson_text};
-use crate::messages::{CommandFieldMode, KeyButton, PagePicture, PageState, StartScreen};
+use crate::messages::{
+    CommandFieldMode, KeyButton, PagePicture, PageState, StartScreen, hint_buttons,
+};
 use kafkarium_tui::headline::cluster_headline;
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
-use kafkarium_tui::key_binding::{ScreenKeymap, pause_key_hint};
+use kafkarium_tui::key_binding::pause_key_hint;
 use kafkarium_tui::keymap::{key_for_command, key_for_name};
 use kafkarium_tui::modal_keys;
 use kafkarium_tui::model::Model;
@@ -95,11 +97,6 @@ pub(crate) fn command_field_mode(model: &Model) -> CommandFieldMode {
         None if model.pending_confirm.is_some() => CommandFieldMode::Keys,
         None => CommandFieldMode::Command,
     }
-}
-
-/// The hints that name a single key.
-pub(crate) fn hint_buttons(model: &Model, keymap: ScreenKeymap) -> Vec<KeyButton> {
-    keymap.button_hints(model).into_iter().map(|(key, label)| KeyButton::new(key, label)).collect()
 }
 
 /// The buttons of a dialog or a text field with these hints. The way out is always the first.

@@ -135,7 +135,7 @@ fn is_catching_up(
     card: &BrokerCard,
 ) -> bool {
     let reaches_leader = partition.leader.is_some_and(|leader| {
-        input.is_responsive(leader) && !super::links::is_cut(input.view, leader, card.id)
+        input.is_responsive(leader) && !super::traffic::is_cut(input.view, leader, card.id)
     });
     reaches_leader
         && card.faults.is_empty()

@@ -2,7 +2,7 @@
 //! last write, which comes from the captured messages.
 
 use super::geometry::ROOMY_WIDTH;
-use super::links::route;
+use super::traffic::{UNNAMED_CLIENT, route};
 use super::{Scene, SceneInput, SceneShape, row_inside, skip_columns};
 use crate::glyphs;
 use crate::numbers::format_count;
@@ -21,8 +21,6 @@ const USUAL_LAG_SECONDS: u64 = 6;
 const CLIENT_LINES_MAX: u16 = 5;
 /// A load always has a request in flight. It waits if that is older than this, in microseconds.
 const WAITING_FROM_US: u64 = 50_000;
-/// The client id of a command that writes or reads a few records, and ends.
-pub(super) const UNNAMED_CLIENT: &str = "kafkarium";
 
 /// A line in the box of clients.
 type ClientLine = (String, ColorRole);

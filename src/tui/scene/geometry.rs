@@ -5,8 +5,8 @@
 //! racks, the boxes of brokers, and brokers without a replica.
 
 use super::SceneOptions;
-use super::clients::UNNAMED_CLIENT;
 use super::script::SceneScript;
+use super::traffic::UNNAMED_CLIENT;
 use kafkarium_view::{
     BrokerCard, BrokerId, ClusterView, PartitionDetailView, SceneLayer, SceneTopicView,
 };

@@ -5,12 +5,13 @@
 //! dot is where its message is.
 
 use super::clients::{add_consumers, add_producers};
-use super::{Scene, SceneInput, SceneShape, SceneSymbol, is_audit_reader};
+use super::traffic::{is_cut, route};
+use super::{Scene, SceneInput, SceneShape, SceneSymbol};
 use crate::theme::ColorRole;
-use kafkarium_faults::{CLIENTS, FaultKind};
+use kafkarium_faults::CLIENTS;
 use kafkarium_view::{
-    BrokerId, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState,
-    PartitionDetailView, RecordTrafficKind, ViewTimeMode,
+    BrokerId, NetworkMessageRow, NetworkMessageState, PartitionDetailView, RecordTrafficKind,
+    ViewTimeMode,
 };
 use ratatui::layout::{Position, Rect};
 
@@ -26,42 +27,6 @@ struct SceneLink<'a> {
     from: BrokerId,
     to: BrokerId,
     cells: Vec<Position>,
-}
-
-/// Whether a fault cuts a link, in any direction.
-pub(super) fn is_cut(view: &ClusterView, one: BrokerId, other: BrokerId) -> bool {
-    let mut cut = view
-        .faults
-        .iter()
-        .filter(|fault| fault.kind == FaultKind::LinkCut)
-        .flat_map(|fault| &fault.links);
-    cut.any(|link| *link == (one, other) || *link == (other, one))
-}
-
-/// The sender and the receiver of a message that concerns a partition, and its kind.
-pub(super) fn route(
-    input: &SceneInput<'_>,
-    partition: &PartitionDetailView,
-    message: &NetworkMessageRow,
-) -> Option<(BrokerId, BrokerId, RecordTrafficKind)> {
-    let traffic = message.traffic.as_ref()?;
-    let name = &partition.name;
-    if matches!(&message.to, CapturedMessageEndpoint::Client(client) if is_audit_reader(client)) {
-        return None;
-    }
-
-    // Newer requests name a topic by its id, older ones by its name.
-    let mut listed = traffic.partitions.iter();
-    let is_listed = listed.any(|(topic, id, number)| {
-        *number == name.partition && (*id == input.topic.id || **topic == *name.topic)
-    });
-
-    let end = |end: &CapturedMessageEndpoint| match end {
-        CapturedMessageEndpoint::Broker(id) => *id,
-        CapturedMessageEndpoint::Client(_) => CLIENTS,
-    };
-    (is_listed || traffic.partitions.is_empty())
-        .then(|| (end(&message.from), end(&message.to), traffic.kind))
 }
 
 /// Adds the clients, then the links, then the dots.

@@ -33,6 +33,7 @@ mod logs;
 mod script;
 mod sentence;
 mod svg;
+mod traffic;
 
 pub(crate) use heading::shown_losses;
 pub use log_cells::scene_log_cells;

@@ -6,7 +6,7 @@
 //! Not here: any judgement. The order and the colours are those of the findings
 //! (`view/assessment`).
 
-use super::links::{is_cut, route};
+use super::traffic::{is_cut, route};
 use super::{Scene, SceneInput, SceneShape, skip_columns};
 use crate::numbers::{format_count, pluralize};
 use crate::pen::wrap;

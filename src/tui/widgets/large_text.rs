@@ -3,8 +3,7 @@
 //!
 //! Not here: how many letters fit, and the text (`screens/learn/page`).
 
-use crate::pen::Pen;
-use crate::screenshot::SvgLargeText;
+use crate::pen::{Pen, SvgLargeText};
 use font8x8::{
     BASIC_FONTS, BLOCK_FONTS, BOX_FONTS, GREEK_FONTS, LATIN_FONTS, MISC_FONTS, UnicodeFonts,
 };

@@ -3,7 +3,6 @@
 //! Invariant: the place and the size of the picture depend on the terminal, and not on the page.
 //! Only a question with its answers can take rows from it.
 
-use super::presenter::is_presented;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use kafkarium_view::LessonView;
@@ -146,4 +145,9 @@ fn activity_rows(frame: ScreenLayout) -> u16 {
         HeightBreakpoint::Middle => 7,
         HeightBreakpoint::Tall => 10,
     }
+}
+
+/// Whether the console shows lessons in the layout for an audience.
+pub(crate) fn is_presented(model: &Model) -> bool {
+    model.is_presenting && !model.is_in_page
 }

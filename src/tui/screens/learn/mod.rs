@@ -21,6 +21,7 @@ pub use picture::{lesson_picture_svg, lesson_scene_options, screen_for_focus};
 pub use state::{LearnScreen, LessonScores};
 pub use view::replay_rows;
 
+pub(crate) use layout::is_presented;
 pub(crate) use update::open_lesson;
 pub(crate) use view::{answer_keys, draw_title};
 

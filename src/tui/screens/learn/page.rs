@@ -10,8 +10,7 @@
 //!
 //! Not here: the rows of a paragraph or a command (`text`).
 
-use super::layout::LessonLayout;
-use super::presenter::is_presented;
+use super::layout::{LessonLayout, is_presented};
 use super::text::{RenderedLesson, repeats_picture};
 use crate::layout::ScreenLayout;
 use crate::model::Model;

@@ -3,7 +3,7 @@
 //! Invariants: the code of those screens draws it. The picture of a topic reports only the losses
 //! of that topic, and any other picture names the topic.
 
-use super::layout::LessonLayout;
+use super::layout::{LessonLayout, is_presented};
 use crate::glyphs;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
@@ -29,7 +29,7 @@ impl Model {
     pub(crate) fn shows_plain_page(&self) -> bool {
         let Some(lesson) = &self.view.lesson else { return false };
         let needs_console = lesson.is_hands_on() || self.past.is_some();
-        self.screen == Screen::Learn && (!needs_console || super::presenter::is_presented(self))
+        self.screen == Screen::Learn && (!needs_console || is_presented(self))
     }
 
     /// Whether the picture of a lesson is shown, and the learner only watches it.

@@ -24,11 +24,6 @@ use ratatui::style::Style;
 /// The lines for the cluster's headline, which stands in for a missing caption.
 const HEADLINE_LINES: u16 = 3;
 
-/// Whether the console shows lessons in the layout for an audience.
-pub(crate) fn is_presented(model: &Model) -> bool {
-    model.is_presenting && !model.is_in_page
-}
-
 /// Draws the lesson in place of the whole console.
 pub(crate) fn draw_presenter_mode(
     pen: &mut Pen<'_>,

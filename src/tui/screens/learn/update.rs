@@ -3,9 +3,8 @@
 //! Invariants: new text is visible before the lesson continues. A lesson has its own cluster, so
 //! selections and marks are not shared with the user's cluster.
 
-use super::layout::LessonLayout;
+use super::layout::{LessonLayout, is_presented};
 use super::page::PageText;
-use super::presenter::is_presented;
 use super::text::RenderedLesson;
 use super::{LearnScreen, list, picture};
 use crate::headline::sentence::HeadlineSeverity;
