@@ -190,6 +190,7 @@ fn replica_set_rows(view: &ClusterView, detail: &PartitionDetailView) -> Vec<Rep
     rows
 }
 
+/// Draws a row for each set of replicas, with its value and a note.
 fn draw_replica_sets(
     pen: &mut Pen<'_>,
     view: &ClusterView,
