@@ -68,9 +68,23 @@ fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicConfig
     })
 }
 
+/// The resource whose ACLs decide whether these settings are returned.
+fn acl_resource(result: &DescribeConfigsResult) -> RequiredAclResource {
+    if result.resource_type == TOPIC_RESOURCE {
+        RequiredAclResource::Topic(result.resource_name.to_string())
+    } else {
+        RequiredAclResource::Cluster
+    }
+}
+
 impl PolledClusterState {
     /// Stores the settings of topics and brokers.
     pub(crate) fn on_describe_configs(&mut self, response: &DescribeConfigsResponse) {
+        let part = AttachedClusterDataKind::Settings;
+        self.clear_denial_if(part, |denied| {
+            response.results.iter().any(|one| one.error_code == 0 && acl_resource(one) == *denied)
+        });
+
         for result in &response.results {
             let is_topic = result.resource_type == TOPIC_RESOURCE;
             let name = result.resource_name.as_str();
@@ -85,15 +99,7 @@ impl PolledClusterState {
             } else {
                 "DescribeConfigs on the cluster shows those of brokers"
             };
-            let right = || {
-                let resource = if is_topic {
-                    RequiredAclResource::Topic(name.to_owned())
-                } else {
-                    RequiredAclResource::Cluster
-                };
-                RequiredAcl::new("DescribeConfigs", resource)
-            };
-            let part = AttachedClusterDataKind::Settings;
+            let right = || RequiredAcl::new("DescribeConfigs", acl_resource(result));
             if !self.check_success_with_acl(part, result.error_code, right, remedy) {
                 continue;
             }

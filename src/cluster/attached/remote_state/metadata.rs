@@ -289,6 +289,13 @@ impl PolledClusterState {
         response: &MetadataResponse,
         is_full: bool,
     ) {
+        self.clear_denial_if(AttachedClusterDataKind::Topics, |denied| {
+            let RequiredAclResource::Topic(denied) = denied else { return false };
+            let granted = response.topics.iter().filter(|topic| topic.error_code == 0);
+            let mut names = granted.filter_map(|topic| topic.name.as_ref());
+            names.any(|name| name.0.as_str() == denied.as_str())
+        });
+
         let mut changed: Vec<TopicImage> = Vec::new();
         let mut removed: BTreeSet<String> = match is_full {
             true => self.image.topic_ids.keys().cloned().collect(),

@@ -206,6 +206,18 @@ impl PolledClusterState {
         self.missing_rights.remove(&part);
     }
 
+    /// Marks a part as known if a response has data of the resource whose ACL was missing. It has
+    /// to run before the errors of that response are recorded, which may deny another resource.
+    fn clear_denial_if(
+        &mut self,
+        part: AttachedClusterDataKind,
+        is_granted: impl FnOnce(&RequiredAclResource) -> bool,
+    ) {
+        if self.missing_rights.get(&part).is_some_and(|right| is_granted(&right.resource)) {
+            self.mark_data_available(part);
+        }
+    }
+
     /// Like [`Self::check_success`], and records the missing ACL after an authorization error.
     fn check_success_with_acl(
         &mut self,
@@ -249,6 +261,11 @@ impl PolledClusterState {
         response: &m::ListOffsetsResponse,
     ) {
         self.updated_brokers.insert(broker);
+        self.clear_denial_if(AttachedClusterDataKind::Offsets, |denied| {
+            let RequiredAclResource::Topic(name) = denied else { return false };
+            let topic = response.topics.iter().find(|topic| topic.name.0.as_str() == name.as_str());
+            topic.is_some_and(|topic| topic.partitions.iter().any(|one| one.error_code == 0))
+        });
 
         let mut refused = None;
         let mut follower_responded = false;
@@ -787,5 +804,53 @@ impl PolledClusterState {
         self.outdated_log_ends.retain(|(id, broker)| is_hosted(*broker, *id));
         self.high_watermarks.retain(|id, _| image.partition(*id).is_some());
         self.settings.retain(|name, _| image.topic_ids.contains_key(name));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::requests::TOPIC_RESOURCE;
+    use kafka_protocol::messages::describe_configs_response::DescribeConfigsResult;
+    use kafka_protocol::messages::list_offsets_response::{
+        ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+    };
+    use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+    use kafka_protocol::protocol::StrBytes;
+
+    /// Answers the requests for the metadata, the settings and the offsets of one topic.
+    fn respond(state: &mut PolledClusterState, name: &'static str, error: ErrorCode) {
+        let name = StrBytes::from_static_str(name);
+        let topic = MetadataResponseTopic::default()
+            .with_name(Some(m::TopicName(name.clone())))
+            .with_error_code(error.code());
+        state.on_metadata(0, None, &m::MetadataResponse::default().with_topics(vec![topic]), false);
+
+        let result = DescribeConfigsResult::default()
+            .with_resource_type(TOPIC_RESOURCE)
+            .with_resource_name(name.clone())
+            .with_error_code(error.code());
+        state
+            .on_describe_configs(&m::DescribeConfigsResponse::default().with_results(vec![result]));
+
+        let partition = ListOffsetsPartitionResponse::default().with_error_code(error.code());
+        let topic = ListOffsetsTopicResponse::default()
+            .with_name(m::TopicName(name))
+            .with_partitions(vec![partition]);
+        let offsets = m::ListOffsetsResponse::default().with_topics(vec![topic]);
+        state.on_list_offsets(0, BrokerId(1), (DEBUGGING_REPLICA_ID, EARLIEST), &offsets);
+    }
+
+    #[test]
+    fn a_denial_ends_only_when_the_denied_topic_is_returned() {
+        let mut state = PolledClusterState::default();
+        respond(&mut state, "orders", ErrorCode::None);
+        respond(&mut state, "orders", ErrorCode::TopicAuthorizationFailed);
+        respond(&mut state, "payments", ErrorCode::None);
+        assert_eq!(state.unavailable.len(), 3, "{:?}", state.unavailable);
+
+        respond(&mut state, "orders", ErrorCode::None);
+        assert!(state.unavailable.is_empty(), "{:?}", state.unavailable);
+        assert!(state.missing_rights.is_empty());
     }
 }
