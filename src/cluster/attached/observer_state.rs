@@ -836,7 +836,7 @@ fn unresponsive_brokers(
 ) -> Vec<(String, ClientRequestError)> {
     let of_broker = |(id, node): (&BrokerId, &PolledBroker)| {
         let silence = poller.unresponsive.get(id)?;
-        Some((format!("{}:{}", node.host, node.port), silence.error.clone()))
+        Some((format_host_port(&node.host, node.port), silence.error.clone()))
     };
     let mut all: Vec<_> = poller.remote.nodes.iter().filter_map(of_broker).collect();
 
@@ -846,4 +846,28 @@ fn unresponsive_brokers(
         all.push((servers.to_owned(), reason.clone()));
     }
     all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::poller::BrokerPollFailure;
+    use kafka_protocol::messages as m;
+    use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
+    use kafka_protocol::protocol::StrBytes;
+
+    #[test]
+    fn the_ipv6_address_of_an_unresponsive_broker_has_brackets() {
+        let broker = MetadataResponseBroker::default()
+            .with_node_id(m::BrokerId(1))
+            .with_host(StrBytes::from_static_str("::1"))
+            .with_port(9092);
+        let mut poller = ClusterPoller::new(20);
+        poller.remote.learn_addresses(&m::MetadataResponse::default().with_brokers(vec![broker]));
+
+        let error = ClientRequestError::connection_failed("connection refused");
+        let failure = BrokerPollFailure { error, since_ms: 0, last_response_ms: None };
+        poller.unresponsive.insert(BrokerId(1), failure);
+        assert_eq!(unresponsive_brokers(&poller, "")[0].0, "[::1]:9092");
+    }
 }
