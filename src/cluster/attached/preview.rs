@@ -5,9 +5,10 @@
 
 use super::handle::AttachedCluster;
 use super::observer_state::AttachedObserverState;
+use kafkarium_admin::permissions::shell_quote;
 use kafkarium_command::positions::NumericTime;
 use kafkarium_command::time::TimeArg;
-use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
+use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg, ResetPosition};
 use kafkarium_command::{
     AclCommand, BrokerSelector, Command, ConfigResourceArg, ElectCommand, GroupCommand,
     PartitionArg, PartitionTarget, QuotaCommand, ScramUserCommand, TopicCommand,
@@ -53,6 +54,11 @@ pub(super) fn format_controller_route(observer: &Observer) -> String {
     format!("any broker, which passes it on to the controller{controller}")
 }
 
+/// A setting as `kafka-configs.sh` takes it, which splits its argument at commas outside brackets.
+fn format_setting(KeyValueArg { key, value }: &KeyValueArg) -> String {
+    if value.contains(',') { format!("{key}=[{value}]") } else { format!("{key}={value}") }
+}
+
 /// The preview of a command that changes settings; `None` for any other command.
 pub(super) fn preview_config_change(
     command: &Command,
@@ -77,13 +83,11 @@ pub(super) fn preview_config_change(
         }
     };
 
-    let values = set
-        .iter()
-        .map(|setting| format!("{}={}", setting.key, setting.value))
-        .collect::<Vec<_>>()
-        .join(",");
+    let values = set.iter().map(format_setting).collect::<Vec<_>>().join(",");
     let deleted = delete.join(",");
-    let options = [("--add-config", &values), ("--delete-config", &deleted)]
+    // A shell would take brackets for a pattern of file names.
+    let added = if values.contains('[') { shell_quote(&values) } else { values.clone() };
+    let options = [("--add-config", &added), ("--delete-config", &deleted)]
         .into_iter()
         .filter(|(_, list)| !list.is_empty());
     let options =
@@ -503,6 +507,8 @@ mod tests {
             tool("quota remove a --user '*' --client x")
                 .contains("--entity-type users --entity-default --entity-type clients")
         );
+        let list = tool("topic alter orders --config cleanup.policy=compact,delete");
+        assert!(list.ends_with("--add-config 'cleanup.policy=[compact,delete]'"), "{list}");
         let many =
             r#"with {"partitions":[{"topic":"a","partition":0},{"topic":"b","partition":1}]}"#;
         assert!(tool("elect unclean a-0 b-1").ends_with(many));
