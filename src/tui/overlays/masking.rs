@@ -10,9 +10,9 @@ use kafkarium_command::redact_line;
 /// The line with a dot for each character of a secret.
 pub(super) fn mask_secrets(line: &str) -> String {
     let Some(first) = line.find('=') else { return line.to_owned() };
-    let before = line[..first].rfind(char::is_whitespace).map_or(0, |blank| blank + 1);
+    let before = line[..first].trim_end_matches(|letter: char| !letter.is_whitespace());
     // Whether these are settings of brokers: any unknown one may be a secret.
-    if redact_line(&format!("{}x=x", &line[..before])).contains(HIDDEN_VALUE) {
+    if redact_line(&format!("{before}x=x")).contains(HIDDEN_VALUE) {
         return mask_secret_settings(line);
     }
 
@@ -96,6 +96,14 @@ mod tests {
             ("", ""),
         ] {
             assert_eq!(mask_secrets(line), masked);
+        }
+    }
+
+    #[test]
+    fn a_blank_before_a_setting_may_have_several_bytes() {
+        for blank in ['\u{a0}', '\u{3000}'] {
+            let line = format!("config alter broker 1 --set{blank}ssl.key.password=hunter2");
+            assert_eq!(mask_secrets(&line), line.replace("hunter2", "•••••••"));
         }
     }
 
