@@ -429,14 +429,15 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 })
             }
 
-            "screenshot" if !rest.is_empty() => self.save_screenshot(Path::new(rest)),
+            "screenshot" if rest.is_empty() => self.report_failure("screenshot needs a file."),
+            "screenshot" => self.save_screenshot(Path::new(rest)),
             "record" => self.run_record_command(rest),
             "keep" if !rest.is_empty() => {
                 let result = self
                     .backend
                     .export_recording()
                     .and_then(|file| write_recording_file(Path::new(rest), &file));
-                self.out.print_line(result.unwrap_or_else(|reason| format!("Failed: {reason}")))
+                self.report_result(result)
             }
             "save" => self.save_lesson(line),
             "sql" if !rest.is_empty() => self.run_sql(rest),
@@ -449,6 +450,20 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             }
             _ => self.run_command(line),
         }
+    }
+
+    /// Prints the result of a command that plain mode runs itself.
+    fn report_result(&mut self, result: Result<String, String>) -> io::Result<()> {
+        match result {
+            Ok(message) => self.out.print_line(message),
+            Err(reason) => self.report_failure(&reason),
+        }
+    }
+
+    /// Prints why a command has failed, and records the failure for the exit code.
+    fn report_failure(&mut self, reason: &str) -> io::Result<()> {
+        self.has_failed = true;
+        self.out.print_line(format!("Failed: {reason}"))
     }
 
     fn print_view(
@@ -487,10 +502,12 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         self.backend.set_sql_query(None);
 
         match result {
-            Some(result) => self.out.print_lines(&sentences::format_sql_result(&result)),
+            Some(result) => {
+                self.has_failed |= !result.problem.is_empty();
+                self.out.print_lines(&sentences::format_sql_result(&result))
+            }
             None => self
-                .out
-                .print_line("SQL does not work on this cluster: no client can connect to it."),
+                .report_failure("SQL does not work on this cluster: no client can connect to it."),
         }
     }
 
@@ -628,7 +645,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             kafkarium_text::replace_file(path, render_screenshot(&model, &name)).map(drop)
         }) {
             Ok(()) => self.out.print_line(format!("Wrote {name}.")),
-            Err(error) => self.out.print_line(format!("Failed: {name}: {error}")),
+            Err(error) => self.report_failure(&format!("{name}: {error}")),
         }
     }
 
@@ -640,12 +657,12 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             Some(Err(reason)) => Err(reason),
             _ => Err("save needs a name: save lost-leader".to_owned()),
         };
-        self.out.print_line(result.unwrap_or_else(|reason| format!("Failed: {reason}")))
+        self.report_result(result)
     }
 
     fn run_record_command(&mut self, rest: &str) -> io::Result<()> {
         match rest {
-            "" => self.out.print_line("record needs a file, or off."),
+            "" => self.report_failure("record needs a file, or off."),
             "off" if self.out.recorder.is_none() => self.out.print_line("Nothing is recorded."),
             "off" => {
                 self.out.finish_recording();
@@ -653,7 +670,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             }
             _ => match self.start_recording(Path::new(rest)) {
                 Ok(()) => self.out.print_line(format!("Records to {rest}.")),
-                Err(error) => self.out.print_line(format!("Failed: {error}")),
+                Err(error) => self.report_failure(&error.to_string()),
             },
         }
     }

@@ -134,6 +134,30 @@ fn without_a_terminal_the_console_is_plain_and_ends_with_its_input() {
 }
 
 #[test]
+fn a_script_fails_if_a_file_is_not_written_or_a_query_does_not_run() {
+    let simulated = ["up", "--sim", "--seed", "7", "--empty", "--plain"];
+    let live = ["up", "--port", "0", "--ephemeral", "--empty", "--plain"];
+
+    for (args, script, code) in [
+        (simulated, "keep missing/run", 1),
+        (simulated, "screenshot missing/screen.svg", 1),
+        (simulated, "screenshot", 1),
+        (simulated, "record missing/session.cast", 1),
+        (simulated, "record", 1),
+        (simulated, "save", 1),
+        (simulated, "sql select 1", 1),
+        (live, "sql select * from missing", 1),
+        (simulated, "record session.cast\nscreenshot screen.svg\nrecord off", 0),
+        (live, "sql select 1\nkeep run", 0),
+    ] {
+        let output = run_binary(&args, &format!("{script}\n"));
+        let out = text(&output.stdout);
+        assert_eq!(output.status.code(), Some(code), "{script}:\n{out}");
+        assert_eq!(out.contains("Failed: "), code == 1, "{script}:\n{out}");
+    }
+}
+
+#[test]
 fn a_session_can_be_recorded() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("session.cast");
@@ -162,7 +186,7 @@ fn a_session_is_saved_as_a_lesson_that_passes_its_check() {
     let Output { status, stdout, stderr } = run_binary_in(folder.path(), &args, script);
     let out = text(&stdout);
     let err = text(&stderr);
-    assert_eq!((status.code(), &err[..]), (Some(0), ""), "{out}");
+    assert_eq!((status.code(), &err[..]), (Some(1), ""), "three saves have failed:\n{out}");
     for part in [
         "Failed: nothing was broken yet",
         "Failed: a lesson's name is one word",
