@@ -266,11 +266,14 @@ fn parse_fault_line(moment: &str, line: &str) -> Result<(Instant, String, SimFau
 /// `1.250000`, to the microsecond.
 fn parse_time(text: &str) -> Option<Instant> {
     let (seconds, micros) = text.split_once('.')?;
-    let is_digits = micros.len() == 6 && micros.bytes().all(|byte| byte.is_ascii_digit());
+    if micros.len() != 6 || !micros.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+
     let seconds: u64 = seconds.parse().ok()?;
     let micros: u64 = micros.parse().ok()?;
     let nanos = seconds.checked_mul(1_000_000_000)?.checked_add(micros * 1_000)?;
-    is_digits.then_some(Instant(nanos))
+    Some(Instant(nanos))
 }
 
 fn brokers_in_fault(fault: SimFault) -> Vec<BrokerId> {
@@ -456,6 +459,16 @@ mod tests {
         };
         let file = FaultPlanFile { options, ..usual };
         assert_eq!(FaultPlanFile::parse(&file.to_text()), Ok(file));
+    }
+
+    #[test]
+    fn a_time_with_too_many_digits_is_refused() {
+        for time in ["1.99999999999999999", "99999999999999999.000000"] {
+            assert_eq!(
+                FaultPlanFile::parse(&format!("seed 1\nbrokers 3\n{time} kill 2\n")),
+                Err(format!("line 3: `{time}` is not a time: write 1.250000"))
+            );
+        }
     }
 
     #[test]
