@@ -282,11 +282,12 @@ fn find_fetch_denial(response: &Response, rights: &Authorizer) -> Option<AclDeni
         };
 
     let name = rights.topic_name(name, id)?.to_owned();
+    let has_deny_acl = rights.has_deny_acl(Operation::Read, ResourceType::Topic, &name);
     Some(AclDenial {
         operation: Operation::Read,
         resource: ResourceType::Topic,
         name,
-        has_deny_acl: false,
+        has_deny_acl,
     })
 }
 

@@ -95,6 +95,14 @@ impl<'a> Authorizer<'a> {
         decision.is_allowed()
     }
 
+    /// Whether a Deny ACL refuses an operation. False if the client only lacks an Allow ACL.
+    pub(super) fn has_deny_acl(&self, operation: Operation, on: ResourceType, name: &str) -> bool {
+        let acls = &self.image.access.acls;
+        let client = self.client.as_acl_client();
+        let decision = acls.authorize(&self.config.access, client, operation, (on, name));
+        matches!(decision, AclDecision::Denied(_))
+    }
+
     fn record_denial(
         &self,
         operation: Operation,

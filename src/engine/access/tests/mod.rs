@@ -19,6 +19,7 @@ mod tokens;
 use crate::access::{ListenerAuth, SaslMechanism, SecuredConnectionInfo};
 use crate::group::tests::Cluster;
 use crate::io::Input;
+use crate::observe::EventKind;
 use bytes::Bytes;
 use core::net::{IpAddr, Ipv4Addr};
 use kafka_protocol::messages as m;
@@ -381,6 +382,23 @@ fn a_fetch_session_reads_only_while_its_client_is_authorized() {
         results(&reply),
         [("orders".to_owned(), refused, 0), ("secrets".to_owned(), refused, 0)]
     );
+}
+
+#[test]
+fn a_refused_fetch_reports_whether_an_acl_denies_it() {
+    let mut cluster = secured_cluster(|_| {});
+    cluster.connect_as(7, "app");
+    cluster.request(12, fetch(0, 0, &["orders"]));
+
+    let read = allow(Operation::Read, ResourceType::Topic, "orders");
+    cluster.grant(&Acl { permission: Permission::Deny, ..read });
+    cluster.request(12, fetch(0, 0, &["orders"]));
+
+    let reported = cluster.events(1).filter_map(|event| match event {
+        EventKind::AuthorizationFailed { is_denied, .. } => Some(*is_denied),
+        _ => None,
+    });
+    assert_eq!(reported.collect::<Vec<_>>(), [false, true]);
 }
 
 #[test]
