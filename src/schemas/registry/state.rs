@@ -99,6 +99,13 @@ pub struct RegistryState {
     modes: BTreeMap<String, RegistryMode>,
 }
 
+/// The version or schema id after `last`. Fails if an import has taken the highest one.
+fn next_number(last: i32, what: &str) -> Result<i32, RegistryError> {
+    last.checked_add(1).ok_or_else(|| {
+        registry_error(42205, format!("no {what} is left: {last} is the highest possible one"))
+    })
+}
+
 fn invalid_format_error(kind: SchemaType, reason: &str) -> RegistryError {
     invalid_schema_error(format!("this is not a valid {} schema: {reason}", kind.name()))
 }
@@ -577,19 +584,23 @@ impl RegistryState {
 
         let last = self.index.versions(subject).next_back().map_or(0, |(last, _)| *last);
         let number = match version {
-            Some(version) if mode != RegistryMode::Import && version != last + 1 => {
-                return Err(registry_error(
-                    42201,
-                    format!("the next version of {subject} is {}, not {version}", last + 1),
-                ));
-            }
-            given => given.unwrap_or(last + 1),
+            Some(version) if mode == RegistryMode::Import => version,
+            _ => next_number(last, "version")?,
         };
+        if let Some(version) = version
+            && version != number
+        {
+            return Err(registry_error(
+                42201,
+                format!("the next version of {subject} is {number}, not {version}"),
+            ));
+        }
 
         let fingerprint = source.fingerprint();
-        let id = id
-            .or_else(|| self.index.id_by_fingerprint(&fingerprint))
-            .unwrap_or(self.max_schema_id() + 1);
+        let id = match id.or_else(|| self.index.id_by_fingerprint(&fingerprint)) {
+            Some(id) => id,
+            None => next_number(self.max_schema_id(), "schema id")?,
+        };
         let source = match self.index.schema_by_id(id) {
             Some(_) if self.index.fingerprint(id) != Some(&fingerprint) => {
                 return Err(registry_error(

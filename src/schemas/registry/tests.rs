@@ -400,3 +400,20 @@ fn a_schema_has_the_guid_of_its_text_and_a_subject_may_name_the_default_context(
         ["a", "a", ":.other:a"]
     );
 }
+
+#[test]
+fn no_version_or_id_follows_the_highest_one() {
+    let state = &mut RegistryState::default();
+    let highest = i32::MAX.to_string();
+    let first = with_field(&with_field(&order(&[ID]), "id", &highest), "version", &highest);
+    let second = with_field(&order(&[ID, NOTE_OR_NONE]), "id", "7");
+
+    set_mode(state, "IMPORT").expect("it has no versions");
+    assert_eq!(register(state, "a", &first), Ok((i32::MAX, i32::MAX)));
+    assert_eq!(register(state, "a", &second), Err(42205), "no version is left");
+    assert_eq!(register(state, "a", &with_field(&second, "version", "3")), Ok((3, 7)));
+
+    set_mode(state, "READWRITE").expect("a mode");
+    assert_eq!(register(state, "b", &order(&[NOTE])), Err(42205), "no id is left");
+    assert_eq!(register(state, "b", &order(&[ID])), Ok((1, i32::MAX)));
+}
