@@ -1,7 +1,7 @@
 //! Checks with SQLite's query plan whether a statement can process single records continuously.
 
 use super::super::QueryError;
-use super::super::statement::{QueryPlanStep, query_plan, tokenize};
+use super::super::statement::{QueryPlanStep, query_plan, tokenize, unquote};
 use rusqlite::Connection;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use std::collections::BTreeSet;
@@ -92,6 +92,37 @@ fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
     Ok(tables)
 }
 
+/// The first of these tables that a statement names outside its select lists. A table that only a
+/// subquery in a select list reads comes last, and one that only a view reads comes first.
+pub(crate) fn first_source_table<'a>(tables: &'a [String], sql: &str) -> Option<&'a str> {
+    let mut sources = Vec::new();
+    let mut selected = Vec::new();
+    let mut depth = 0_u32;
+    // The depth of brackets at which the outermost open select list began.
+    let mut list_depth = None;
+    let mut previous = "";
+    for token in tokenize(sql) {
+        // `is distinct from` is an operator.
+        let is_from =
+            token.eq_ignore_ascii_case("from") && !previous.eq_ignore_ascii_case("distinct");
+        if list_depth == Some(depth) && (is_from || token == ")") {
+            list_depth = None;
+        }
+        match token {
+            "(" => depth += 1,
+            ")" => depth = depth.saturating_sub(1),
+            _ if list_depth.is_some() => selected.push(token),
+            _ if token.eq_ignore_ascii_case("select") => list_depth = Some(depth),
+            _ => sources.push(token),
+        }
+        previous = token;
+    }
+
+    tables.iter().map(String::as_str).min_by_key(|table| {
+        sources.iter().chain(&selected).position(|token| unquote(token).eq_ignore_ascii_case(table))
+    })
+}
+
 /// Whether a statement has a word outside of brackets, quotes and comments.
 fn has_top_level_keyword(sql: &str, word: &str) -> bool {
     let mut depth = 0_u32;
@@ -165,6 +196,21 @@ mod tests {
             "key, (select value from c where c.key = o.key limit 1) from o",
         ] {
             assert!(insert(rest).is_ok(), "{rest}: {:?}", insert(rest));
+        }
+    }
+
+    #[test]
+    fn the_first_source_is_the_table_after_from() {
+        let tables = ["customers", "orders"].map(str::to_owned);
+        for rest in [
+            "1 from orders join customers",
+            "customers.value /* customers */ from [orders], customers",
+            "(select value from customers) from orders",
+            "1 is distinct from customers.key from orders join customers",
+            "1 from (select 1), (select 'customers' from orders) join customers",
+        ] {
+            let sql = format!("insert into customers_out (value) select {rest}");
+            assert_eq!(first_source_table(&tables, &sql), Some("orders"), "{rest}");
         }
     }
 

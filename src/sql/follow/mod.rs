@@ -222,8 +222,8 @@ impl SqlSession {
 
         match streams[..] {
             [stream] => Ok(stream),
-            // If all topics are compacted, the first that is named is the stream.
-            [] => match topics.iter().min_by_key(|name| sql.find(name.as_str())) {
+            // If all topics are compacted, the first one after `from` is the stream.
+            [] => match checks::first_source_table(topics, sql) {
                 Some(stream) => Ok(stream),
                 None => Err(QueryError::Query("--follow needs a topic to read".to_owned())),
             },
