@@ -40,17 +40,14 @@ impl ConfigDef {
             ConfigType::Short => self.validate_integer::<i16>(value, "16-bit"),
             ConfigType::Int => self.validate_integer::<i32>(value, "32-bit"),
             ConfigType::Long => self.validate_integer::<i64>(value, "64-bit"),
-            ConfigType::Double => {
-                let is_valid = if self.validator == Ratio {
-                    parse_millionths(value).is_some_and(|ratio| ratio <= 1_000_000)
-                } else {
-                    value.trim().parse::<f64>().is_ok()
-                };
-                if !is_valid {
-                    return Err(self.invalid_value(value, "Value must be a number from 0 to 1"));
-                }
-                Ok(())
-            }
+            ConfigType::Double if self.validator == Ratio => match parse_millionths(value) {
+                Some(0..=1_000_000) => Ok(()),
+                _ => Err(self.invalid_value(value, "Value must be a number from 0 to 1")),
+            },
+            ConfigType::Double => match value.trim().parse::<f64>() {
+                Ok(_) => Ok(()),
+                Err(_) => Err(self.invalid_value(value, "Not a number of type DOUBLE")),
+            },
             ConfigType::String | ConfigType::List | ConfigType::Class | ConfigType::Password => {
                 self.validate_text(value)
             }
@@ -152,6 +149,18 @@ fn is_throttled_replica_list(value: &str) -> bool {
 mod tests {
     use crate::config_def::ConfigScope;
     use crate::config_table::find_config_def;
+
+    #[test]
+    fn only_the_error_for_a_ratio_names_a_range() {
+        for (name, reason) in [
+            ("log.cleaner.min.cleanable.ratio", "from 0 to 1"),
+            ("log.cleaner.io.max.bytes.per.second", "Not a number of type DOUBLE"),
+        ] {
+            let def = find_config_def(ConfigScope::Broker, name).expect(name);
+            let error = def.validate("much").expect_err(name);
+            assert!(error.ends_with(reason), "{error}");
+        }
+    }
 
     #[test]
     fn values_are_checked_by_type_and_range() {
