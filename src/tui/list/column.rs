@@ -274,6 +274,7 @@ pub(super) fn column_widths(demands: &[ColumnDemand], cells: u16) -> Vec<u16> {
             spare = rest;
             widths[*index] = demands[*index].least;
         }
+
         let is_last = same_priority.last() == order.last();
         if !is_last && !widen(&mut widths, &mut spare, same_priority, |index| demands[index].usual)
         {

@@ -129,7 +129,9 @@ pub(crate) fn on_filter_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
     match key.code {
         KeyCode::Enter => model.filter_input = None,
         KeyCode::Esc => {
-            (list.cursor)(model).into_iter().for_each(|cursor| _ = cursor.clear_filter());
+            if let Some(cursor) = (list.cursor)(model) {
+                cursor.clear_filter();
+            }
             model.filter_input = None;
         }
         _ if apply_key(input, key) => apply_filter_input(model),

@@ -297,16 +297,18 @@ impl<K: Ord> ListState<K> {
         item_at: impl FnOnce(usize) -> Option<K>,
     ) -> bool {
         let is_known = !self.is_item_pending && self.selected.is_some();
-        if let Some(new_index) = new_index.filter(|_| is_known) {
+        if is_known && let Some(new_index) = new_index {
             self.index = new_index;
             return std::mem::take(&mut self.is_index_pending);
         }
+
         if total == 0 {
             if is_known {
                 self.selected = None;
             }
             return false;
         }
+
         self.is_index_pending &= !is_known;
         let index = self.index.min(total - 1);
         self.select_index(index, item_at(index));
@@ -323,7 +325,7 @@ mod tests {
         rows: &'a str,
         window: std::ops::Range<usize>,
     ) -> impl Fn(usize) -> Option<char> + 'a {
-        move |index| rows.chars().nth(index).filter(|_| window.contains(&index))
+        move |index| if window.contains(&index) { rows.chars().nth(index) } else { None }
     }
 
     fn list_at(rows: &str, item: char) -> ListState<char> {

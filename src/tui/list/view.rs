@@ -115,9 +115,15 @@ struct MeasuredRows<'a> {
     from: usize,
     /// For each column, its cell in each of these rows.
     cells: Vec<Vec<Cell<'a>>>,
-    /// For each column, its widest symbol and its widest text.
-    contents: Vec<(u16, u16)>,
+    contents: Vec<ContentWidths>,
     widths: Vec<u16>,
+}
+
+/// The widest symbol and the widest text of a column, in cells.
+#[derive(Clone, Copy)]
+struct ContentWidths {
+    glyph: u16,
+    text: u16,
 }
 
 impl<'a, T> List<'a, T> {
@@ -329,6 +335,7 @@ impl<'a, T> List<'a, T> {
         }
     }
 
+    /// Builds the cells of the rows that can be visible, and shares the width among the columns.
     fn measure(&self, area: Rect) -> MeasuredRows<'a> {
         // Three pages around the selection have every row that can be visible.
         let page = usize::from(area.height.max(1));
@@ -364,7 +371,7 @@ impl<'a, T> List<'a, T> {
                 priority,
             ));
             measured.cells.push(cells);
-            measured.contents.push((glyph, texts.widest));
+            measured.contents.push(ContentWidths { glyph, text: texts.widest });
         }
 
         measured.widths = column_widths(&demands, area.width);
@@ -374,7 +381,7 @@ impl<'a, T> List<'a, T> {
     /// The index of the column that identifies the items, if it is too narrow for some of them.
     fn shortened_name_column(&self, measured: &MeasuredRows<'_>) -> Option<usize> {
         let index = self.columns.iter().position(|column| column.kind == ColumnKind::Name)?;
-        let (glyph, text) = measured.contents[index];
+        let ContentWidths { glyph, text } = measured.contents[index];
         (glyph.saturating_add(text) > measured.widths[index]).then_some(index)
     }
 
@@ -398,12 +405,13 @@ impl<'a, T> List<'a, T> {
 
         // The whole name has as many rows as the longest one needs, so that the list does not move
         // with the selection.
-        let name_column = self.shortened_name_column(&measured);
-        let name_column = name_column
-            .filter(|_| self.focus != ListFocus::Unfocused && !self.is_name_shown_elsewhere);
-        let name_rows =
-            name_column.map_or(0, |index| measured.contents[index].1.div_ceil(rows.width.max(1)));
+        let shows_whole_name = self.focus != ListFocus::Unfocused && !self.is_name_shown_elsewhere;
+        let name_column =
+            if shows_whole_name { self.shortened_name_column(&measured) } else { None };
+        let name_rows = name_column
+            .map_or(0, |index| measured.contents[index].text.div_ceil(rows.width.max(1)));
         rows.height -= name_rows.min(NAME_ROWS_MAX).min(rows.height.saturating_sub(1));
+
         // Without a title or a heading, the count of the rows needs a row too.
         let has_count_row =
             panel.is_none() && !has_heading && rows.height > 1 && self.total > rows.height.into();
@@ -411,25 +419,9 @@ impl<'a, T> List<'a, T> {
         let visible = visible_rows(self.first, self.selected, rows.height.into(), self.total);
 
         let status = self.status(&visible);
-        let hidden_columns = measured.widths.iter().filter(|cells| **cells == 0).count();
         self.record(pen, area, rows, &visible);
         if let Some(panel) = panel {
-            let filter = self.cursor.map_or("", |cursor| cursor.filter.trim());
-            let filter = if filter.is_empty() {
-                String::new()
-            } else {
-                format!("/{}   ", truncate_end(filter, 24))
-            };
-            let columns = if hidden_columns > 0 && self.total > 0 {
-                format!("+{}   ", pluralize(hidden_columns as u64, "column"))
-            } else {
-                String::new()
-            };
-            let status = vec![
-                styled(filter, pen.theme.fg(ColorRole::Focus)),
-                styled(format!("{columns}{status}"), pen.theme.fg(ColorRole::Dim)),
-            ];
-            panel.with_status(status).focused(self.focus == ListFocus::Focused).draw(pen, area);
+            self.draw_title(pen, panel, &measured, &status, area);
         }
         if self.total == 0 {
             self.draw_empty_text(pen, rows);
@@ -444,10 +436,13 @@ impl<'a, T> List<'a, T> {
                 Rect { x, y: rows.y.saturating_sub(1), width: *cells, height: has_heading.into() };
             x += cells + GAP;
         }
+
         self.draw_rows(pen, &measured, &headings, rows, &visible);
         if self.cursor.is_some() {
             draw_scrollbar(pen, Rect { x: rows.right(), width: 1, ..rows }, &visible, self.total);
         }
+
+        // A list without a title shows its status beside the headings, or in a row of its own.
         if rows.y - u16::from(has_heading) == area.y && visible.len() < self.total {
             let y = if has_count_row { area.bottom() - 1 } else { area.y };
             pen.draw_text_right(
@@ -467,6 +462,34 @@ impl<'a, T> List<'a, T> {
             pen.draw_text(rows.x, y, rows.width, line, pen.theme.bold(ColorRole::Text));
         }
         headings
+    }
+
+    /// Draws the title row with the filter, the number of columns that are left out, and a status.
+    fn draw_title(
+        &self,
+        pen: &mut Pen<'_>,
+        panel: Panel<'a>,
+        measured: &MeasuredRows<'_>,
+        status: &str,
+        area: Rect,
+    ) {
+        let filter = match self.cursor.map_or("", |cursor| cursor.filter.trim()) {
+            "" => String::new(),
+            filter => format!("/{}   ", truncate_end(filter, 24)),
+        };
+
+        let hidden_columns = measured.widths.iter().filter(|cells| **cells == 0).count();
+        let columns = if hidden_columns > 0 && self.total > 0 {
+            format!("+{}   ", pluralize(hidden_columns as u64, "column"))
+        } else {
+            String::new()
+        };
+
+        let status = vec![
+            styled(filter, pen.theme.fg(ColorRole::Focus)),
+            styled(format!("{columns}{status}"), pen.theme.fg(ColorRole::Dim)),
+        ];
+        panel.with_status(status).focused(self.focus == ListFocus::Focused).draw(pen, area);
     }
 
     /// The position of the selection, or else the number of rows that are left out.
@@ -492,7 +515,11 @@ impl<'a, T> List<'a, T> {
 
     /// Records the list and its rows for keys and the mouse.
     fn record(&self, pen: &mut Pen<'_>, area: Rect, rows: Rect, visible: &Range<usize>) {
-        let Some(spec) = self.spec.filter(|_| pen.is_recording()) else { return };
+        let Some(spec) = self.spec else { return };
+        if !pen.is_recording() {
+            return;
+        }
+
         let drawn = DrawnList {
             spec,
             is_focused: self.focus == ListFocus::Focused,
@@ -537,6 +564,7 @@ impl<'a, T> List<'a, T> {
         let is_selected = |index: usize| {
             index == self.selected && self.has_highlight && self.focus != ListFocus::Unfocused
         };
+
         if visible.contains(&self.selected) && is_selected(self.selected) {
             let is_focused = self.focus == ListFocus::Focused;
             let background = if is_focused {
@@ -561,8 +589,9 @@ impl<'a, T> List<'a, T> {
         let mut lines: Vec<Vec<Line<'_>>> = vec![Vec::new(); known.len()];
         for (index, column) in shown() {
             let cells = &measured.cells[index];
-            let (glyph_width, widest) = measured.contents[index];
-            let text_width = headings[index].width.saturating_sub(glyph_width);
+            let ContentWidths { glyph, text: widest } = measured.contents[index];
+            let text_width = headings[index].width.saturating_sub(glyph);
+
             let mut heading = self.heading(column);
             let texts = if column.kind == ColumnKind::Name {
                 let names: Vec<&str> = cells.iter().map(|cell| &*cell.text).collect();
@@ -584,6 +613,7 @@ impl<'a, T> List<'a, T> {
                     })
                     .collect()
             };
+
             draw_heading(pen, column, &heading, headings[index], self.order_of(column).is_some());
 
             for (at, (line, text)) in lines.iter_mut().zip(texts).enumerate() {
@@ -608,6 +638,7 @@ impl<'a, T> List<'a, T> {
         let table_area = below(area, row_y(known.start) - area.y).intersection(pen.buffer.area);
         Widget::render(table, table_area, pen.buffer);
 
+        // Pictures are drawn over their empty cells of the table.
         for (index, draw) in
             shown().filter_map(|(index, column)| Some((index, column.draw.as_ref()?)))
         {
@@ -666,6 +697,8 @@ fn draw_heading<T>(
     }
 }
 
+/// The styled line of a cell whose text is shortened to `text`. The matches of a search are marked
+/// only in a whole text, because their indexes refer to that.
 fn cell_line<'t>(
     theme: &Theme,
     cell: &Cell<'_>,
@@ -676,6 +709,7 @@ fn cell_line<'t>(
     let glyph =
         cell.glyph.iter().map(|(glyph, role)| Span::styled(format!("{glyph} "), theme.bold(*role)));
     let style = if cell.is_bold || is_strong { theme.bold(cell.role) } else { theme.fg(cell.role) };
+
     let mut line = Line::from_iter(glyph);
     if cell.highlights.is_empty() || text != cell.text {
         line.push_span(Span::styled(text, style));
@@ -689,6 +723,7 @@ fn cell_line<'t>(
                 .map(|(index, character)| Span::styled(character.to_string(), style_at(index))),
         );
     }
+
     if kind == ColumnKind::Number { line.right_aligned() } else { line }
 }
 

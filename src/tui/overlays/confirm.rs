@@ -199,6 +199,7 @@ impl ConfirmDialog {
         }
         lines.extend(wrap(&self.text, cells).into_iter().map(|row| vec![styled(row, text)]));
         lines.push(Vec::new());
+
         for (mut label, detail) in details.into_iter().filter(|(_, detail)| !detail.is_empty()) {
             let style = theme.fg(if label == "Used" { ColorRole::Dead } else { ColorRole::Dim });
             for row in wrap(detail, cells.saturating_sub(LABEL_CELLS as u16)) {
@@ -211,6 +212,7 @@ impl ConfirmDialog {
         lines
     }
 
+    /// Draws the effects as far as they fit, the field for the name if it has one, and the buttons.
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = pen.theme;
         let cells = CELLS_MAX.min(area.width.saturating_sub(2));
@@ -225,6 +227,7 @@ impl ConfirmDialog {
         for (line, y) in lines.iter().zip(inside.y..answer_y) {
             pen.draw_styled(inside.x, y, inside.width, line);
         }
+
         if let Some(typed_name) = &self.typed_name {
             let x = pen.draw_text(
                 inside.x,
@@ -251,6 +254,7 @@ impl ConfirmDialog {
             row,
             &[Button { key: self.confirming_key(), label: &verb, role }, Button::safe(&safe_verb)],
         );
+
         if let hidden @ 1.. = lines.len().saturating_sub((inside.y..answer_y).len()) {
             pen.draw_text(
                 row.x,

@@ -166,24 +166,16 @@ fn visible_topic(model: &Model) -> Arc<str> {
         (Screen::Groups, _) => groups::selected_topic(model),
         _ => None,
     };
-    let of_cluster = || {
-        let rows = model
-            .view
-            .rows
-            .rows
-            .iter()
-            .map(|row| &row.name)
-            .filter(|name| !name.is_internal() && &*name.topic != SCHEMAS_TOPIC);
-        model
-            .cluster
-            .list
-            .current()
-            .into_iter()
-            .chain(rows)
-            .next()
-            .map(|name| Arc::clone(&name.topic))
-    };
-    of_screen.or_else(of_cluster).unwrap_or_default()
+    if let Some(topic) = of_screen {
+        return topic;
+    }
+    if let Some(selected) = model.cluster.list.current() {
+        return Arc::clone(&selected.topic);
+    }
+
+    let mut names = model.view.rows.rows.iter().map(|row| &row.name);
+    let first = names.find(|name| !name.is_internal() && &*name.topic != SCHEMAS_TOPIC);
+    first.map(|name| Arc::clone(&name.topic)).unwrap_or_default()
 }
 
 /// Copies the bootstrap servers, if there are any.

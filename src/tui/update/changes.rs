@@ -441,6 +441,7 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
     if super::actions::reject_if_read_only(model) {
         return Vec::new();
     }
+
     let line = command.to_string();
     let server = model.view.host.kafka_tool_options();
     let throttle =
@@ -452,6 +453,7 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
             format_kafka_reassign_flags(throttle)
         ),
     };
+
     let text = "The headline shows its progress, and `reassign cancel` cancels it.".into();
     let question =
         ConfirmDialog::new(format!("{line}?"), text, ("M", "move them"), Cmd::Submit(line.clone()));
@@ -529,12 +531,14 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     if let Some(reason) = invalid_setting_reason(command, model.view.host.attached.is_some()) {
         return show_refusal(model, &reason);
     }
+
     let line = &command.to_string();
     // The forecast shows whether a new retention deletes records. If not, the question is left out.
     let adds_partitions =
         matches!(command, Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }));
     model.pending_change = (command.may_expire_records() && !adds_partitions)
         .then(|| PendingChange { line: line.clone(), key: "D", runs_unless_severe: false });
+
     let has_name = model.view.host.attached.is_some()
         && (command.is_destructive() || command.may_expire_records());
     let server = model.view.host.kafka_tool_options();
@@ -603,6 +607,7 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
             cmd: Cmd::Press(name),
         });
     }
+
     open_menu(
         model,
         Actions { title: if title.is_empty() { spec.name.to_owned() } else { title }, items },
@@ -621,88 +626,47 @@ pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
     }
 
     let id = card.id;
-    let clients = MenuItem::command(
-        'c',
-        "its clients",
-        "no answer, until healed",
-        format!("link cut {id} clients"),
-    );
-    let items = model
-        .view
-        .nodes()
-        .filter(|other| other.id != id)
-        .zip('l'..)
-        .map(|(other, letter)| {
-            // Only the ids of brokers 1 to 9 are sure to have different last digits.
-            let key = u32::try_from(other.id.0)
-                .ok()
-                .and_then(|id| char::from_digit(id, 10))
-                .unwrap_or(letter);
-            MenuItem::command(
-                key,
-                model.view.node_name(other.id).to_string(),
-                "silence both ways, until healed",
-                format!("link cut {id} {}", other.id),
-            )
-        })
-        .chain(attached.is_none().then_some(clients))
-        .collect();
+    let mut items = Vec::new();
+    for (other, letter) in model.view.nodes().filter(|other| other.id != id).zip('l'..) {
+        // Only the ids of brokers 1 to 9 are sure to have different last digits.
+        let digit = u32::try_from(other.id.0).ok().and_then(|id| char::from_digit(id, 10));
+        items.push(MenuItem::command(
+            digit.unwrap_or(letter),
+            model.view.node_name(other.id).to_string(),
+            "silence both ways, until healed",
+            format!("link cut {id} {}", other.id),
+        ));
+    }
+
+    if attached.is_none() {
+        let line = format!("link cut {id} clients");
+        items.push(MenuItem::command('c', "its clients", "no answer, until healed", line));
+    }
     open_menu(model, Actions { title: format!("Cut the link of broker {id} to"), items })
 }
 
 /// The actions on a broker, on every screen. Their keys have no other meaning on the Faults screen.
 pub(crate) fn broker_menu_items(view: &ClusterView, card: &BrokerCard) -> Vec<MenuItem> {
-    let id = card.id;
-    let mut items = Vec::new();
-    if card.state.is_dead() {
-        items.push(MenuItem::command('R', "start", "same id, port and log", format!("start {id}")));
+    let item = |key, text: &str, note: &str, verb: &str| {
+        MenuItem::command(key, text, note, format!("{verb} {}", card.id))
+    };
+
+    let mut items = if card.state.is_dead() {
+        vec![item('R', "start", "same id, port and log", "start")]
     } else {
-        items.push(MenuItem::command(
-            'K',
-            "kill −9",
-            "process ends, the cache stays",
-            format!("kill {id}"),
-        ));
-        items.push(MenuItem::command(
-            'O',
-            "power loss",
-            "unsynced records go too",
-            format!("powerloss {id}"),
-        ));
-        if card.state == BrokerState::Suspended {
-            items.push(MenuItem::command(
-                'S',
-                "resume",
-                "continues where it stopped",
-                format!("resume {id}"),
-            ));
-        } else {
-            items.push(MenuItem::command(
-                'S',
-                "suspend",
-                "frozen, sockets stay open",
-                format!("suspend {id}"),
-            ));
-        }
-        items.push(MenuItem::command(
-            'R',
-            "restart",
-            "clean stop, then start",
-            format!("restart {id}"),
-        ));
-        items.push(MenuItem::command(
-            'Q',
-            "stop",
-            "leaders move first, log flushed",
-            format!("stop {id}"),
-        ));
-    }
-    items.push(MenuItem::command(
-        'N',
-        "wipe",
-        "its disk is replaced by an empty one",
-        format!("wipe {id}"),
-    ));
+        vec![
+            item('K', "kill −9", "process ends, the cache stays", "kill"),
+            item('O', "power loss", "unsynced records go too", "powerloss"),
+            if card.state == BrokerState::Suspended {
+                item('S', "resume", "continues where it stopped", "resume")
+            } else {
+                item('S', "suspend", "frozen, sockets stay open", "suspend")
+            },
+            item('R', "restart", "clean stop, then start", "restart"),
+            item('Q', "stop", "leaders move first, log flushed", "stop"),
+        ]
+    };
+    items.push(item('N', "wipe", "its disk is replaced by an empty one", "wipe"));
 
     // A node command has no verb for a loss of power or of a disk.
     items.retain(|item| view.host.attached.is_none() || !matches!(item.key, Some('O' | 'N')));
@@ -748,6 +712,7 @@ fn reassignment_menu_items(model: &Model, card: Option<&BrokerCard>) -> Vec<Menu
             "reassign cancel".into(),
         ));
     }
+
     if model.view.brokers.len() < 2 || model.view.totals.partitions == 0 {
         return items;
     }
@@ -791,12 +756,15 @@ pub(crate) fn broker_and_partition_actions(model: &Model) -> Actions {
     let mut items = Vec::new();
     let can = model.view.host.can;
     let card = selected_broker(model);
-    if let Some(card) = card.as_ref().filter(|_| can.faults) {
+    if can.faults
+        && let Some(card) = &card
+    {
         items.extend(broker_menu_items(&model.view, card));
     }
     items.extend(reassignment_menu_items(model, card.as_ref()));
     items.extend(add_broker_menu_item(&model.view));
-    let card = card.filter(|_| can.faults || !items.is_empty());
+    let names_broker = can.faults || !items.is_empty();
+
     let partition = cluster::selected_partition(model);
     if let Some(name) = &partition {
         items.push(MenuItem::command(
@@ -820,11 +788,12 @@ pub(crate) fn broker_and_partition_actions(model: &Model) -> Actions {
             delete_topic_command(&name.topic),
         ));
     }
+
     let title = match (&card, &partition) {
-        (Some(card), Some(name)) => format!("Broker {} and {name}", card.id),
-        (Some(card), None) => format!("Broker {}", card.id),
-        (None, Some(name)) => name.to_string(),
-        (None, None) => String::new(),
+        (Some(card), Some(name)) if names_broker => format!("Broker {} and {name}", card.id),
+        (Some(card), None) if names_broker => format!("Broker {}", card.id),
+        (_, Some(name)) => name.to_string(),
+        (_, None) => String::new(),
     };
     Actions { title, items }
 }

@@ -24,13 +24,16 @@ pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
     model.view = Arc::clone(&view);
     toast_new_events(model, &view);
     super::changes::open_fault_prompt(model);
+
     // The wait ends if the user has selected another topic, or types a filter.
     let is_filtering = model.filter_input.is_some();
     let created = model.topics.created.take().filter(|(topic, until_ms)| {
         model.now_ms < *until_ms && !is_filtering && is_topic_selected(model, topic)
     });
+
     let cmds =
         Screen::ALL.iter().copied().flat_map(|screen| (screen.spec().on_view)(model)).collect();
+
     // A screen replaces a selection that its view lacks.
     if let Some((topic, until_ms)) = created
         && !is_topic_selected(model, &topic)
@@ -74,11 +77,13 @@ fn toast_new_events(model: &mut Model, view: &ClusterView) {
             view.timeline.events.iter().map(|event| event.id).max().or(model.last_event);
         return;
     }
+
     let newest = view.timeline.events.iter().map(|event| event.id).max();
     let Some(last_id) = model.last_event else {
         model.last_event = newest.or((view.at_ms > 0).then_some(0));
         return;
     };
+
     let is_over =
         |id| view.timeline.events.iter().any(|event| event.id == id && event.until_ms.is_some());
     model.toasts.retain(|toast| !toast.event.is_some_and(is_over));
@@ -102,6 +107,7 @@ fn event_toast(view: &ClusterView, event: &TimelineEvent, now_ms: u64) -> Option
         event: Some(event.id),
         shown_at_ms: now_ms,
     };
+
     match event.kind {
         // The number may still grow, so only the ledger's row has it. That row stays, and the
         // message can go.
@@ -137,7 +143,7 @@ fn is_clock_command(line: &str) -> bool {
     )
 }
 
-/// The reply to a command.
+/// Shows the reply to a command: its output in a dialog, and otherwise a short message.
 pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) -> Vec<Cmd> {
     match reply.outcome {
         ConsoleCommandOutcome::Done { summary, .. }
@@ -146,11 +152,7 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
             // A link is longer than a row.
             let lines =
                 textwrap::wrap(&summary, LINK_COLUMNS).into_iter().map(String::from).collect();
-            model.overlays.push(Dialog::Output(CommandOutputDialog {
-                line: reply.line,
-                lines,
-                scroll: 0,
-            }));
+            show_output(model, reply.line, lines);
             return vec![Cmd::Copy(summary)];
         }
         ConsoleCommandOutcome::Done { summary, output } => {
@@ -158,6 +160,7 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
             if model.view.host.world.is_some() && is_clock_command(&reply.line) {
                 return Vec::new();
             }
+
             // The Partition screen shows the selected partition, and must not change to another
             // one. A menu or a confirmation belongs to the present selection.
             if let Ok(Command::Topic(TopicCommand::Create { name, .. })) = reply.line.parse()
@@ -166,15 +169,12 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
             {
                 select_new_topic(model, name.into(), model.now_ms + NEW_TOPIC_WAIT_MS);
             }
+
             if output.is_empty() {
                 let title = if summary.is_empty() { reply.line } else { summary };
                 show_toast(model, HeadlineSeverity::Good, title, String::new());
             } else {
-                model.overlays.push(Dialog::Output(CommandOutputDialog {
-                    line: reply.line,
-                    lines: output,
-                    scroll: 0,
-                }));
+                show_output(model, reply.line, output);
             }
         }
         ConsoleCommandOutcome::Incomplete { reason, output } => {
@@ -182,11 +182,7 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
             // The reason comes first, because the output may be longer than the dialog.
             let lines =
                 [format!("Failed: {reason}"), String::new()].into_iter().chain(output).collect();
-            model.overlays.push(Dialog::Output(CommandOutputDialog {
-                line: reply.line,
-                lines,
-                scroll: 0,
-            }));
+            show_output(model, reply.line, lines);
         }
         ConsoleCommandOutcome::Failed { reason, hint } => {
             model.toasts.retain(|old| old.title != reply.line);
@@ -194,4 +190,8 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
         }
     }
     Vec::new()
+}
+
+fn show_output(model: &mut Model, line: String, lines: Vec<String>) {
+    model.overlays.push(Dialog::Output(CommandOutputDialog { line, lines, scroll: 0 }));
 }

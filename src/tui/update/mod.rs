@@ -39,8 +39,10 @@ use kafkarium_command::{Command, Reply, redact_line};
 
 /// How long an audience sees a key, in real time.
 const KEY_ECHO_MS: u64 = 3_000;
+/// How many of the lines that were run are remembered.
+const HISTORY_LINES_MAX: usize = 200;
 
-/// Applies a message.
+/// Applies a message to the model, and returns what the loop has to do because of it.
 pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     let is_tick = matches!(msg, Msg::Tick(_));
     let is_input = matches!(msg, Msg::Key(_) | Msg::Mouse(_) | Msg::Line(_) | Msg::Paste(_));
@@ -122,6 +124,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             Vec::new()
         }
     };
+
     let mut cmds = dispatch_command_lines(model, cmds);
     cmds.extend(records::after_update(model));
     if !is_tick {
@@ -220,6 +223,7 @@ fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
         }
         None => text,
     };
+
     if let Some(top) = model.overlays.last_mut() {
         return top.on_paste(text).cmds;
     }
@@ -230,6 +234,8 @@ fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
     Vec::new()
 }
 
+/// Passes a key to the first that takes it: the top dialog, a filter that is typed, a field of the
+/// screen, and the tables of keys.
 fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
     if key.modifiers.contains(KeyModifiers::CONTROL) {
         match key.code {
@@ -238,6 +244,7 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
             _ => {}
         }
     }
+
     let name = keymap::key_name(key);
     let Some(frame) = model.layout() else {
         // Nothing is visible, so other keys cannot be intended.
@@ -261,6 +268,7 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
         );
         return apply_dialog_response(model, response);
     }
+
     if is_control_c {
         return quit(model);
     }
@@ -270,13 +278,12 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
     if let Some(cmds) = (model.screen_spec().on_key)(model, key) {
         return cmds;
     }
+
     let Some(name) = name else { return Vec::new() };
-    let meaning = keymap::key_help(model.screen_spec(), &name).filter(|_| model.is_presenting);
-    model.pressed_key = meaning.map(|(keys, open_help)| PressedKeyLabel {
-        keys,
-        help: open_help,
-        since_ms: model.now_ms,
-    });
+    let meaning =
+        if model.is_presenting { keymap::key_help(model.screen_spec(), &name) } else { None };
+    model.pressed_key =
+        meaning.map(|(keys, help)| PressedKeyLabel { keys, help, since_ms: model.now_ms });
     press_key(model, &name)
 }
 
@@ -294,6 +301,7 @@ pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
     if name != "K" {
         model.kill_preview.pressed_at_ms = None;
     }
+
     let cmds = match (keymap::list_move_for_key(name), keymap::find_binding(spec, name)) {
         (Some(to), _) => (spec.on_move)(model, to),
         (None, Some(row)) => run_binding(model, row),
@@ -307,6 +315,7 @@ pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
     cmds
 }
 
+/// Runs the action of a key, or explains why this cluster or a past moment does not allow it.
 fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
     if row.action.is_some() && !row.requirement.is_available(&model.view.host) {
         if let Some((title, reason)) = attached::action_unavailable_reason(
@@ -317,10 +326,12 @@ fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
         } else {
             incident::explain_unavailable_key(model, row);
         }
+
         let wants_sql =
             row.requirement == KeyBindingRequirement::Sql && model.view.host.world.is_some();
         return Vec::from_iter(wants_sql.then_some(Cmd::ExplainRealBrokers));
     }
+
     let Some(action) = row.action else { return Vec::new() };
     if row.is_present_only && model.past.is_some() {
         time::reject_change_in_past(model);
@@ -350,10 +361,13 @@ fn dispatch_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
             other => out.push(other),
         }
     }
+
     time::drop_cmds_in_past(model, &mut out);
     out
 }
 
+/// Runs a line of the console or of the cluster, and adds it to the history. An invalid command of
+/// the console stays in the palette, with its error.
 fn run_command_line(model: &mut Model, line: &str) -> Vec<Cmd> {
     let line = &*redact_line(line);
     let command = match commands::parse_console_command(line) {
@@ -367,20 +381,24 @@ fn run_command_line(model: &mut Model, line: &str) -> Vec<Cmd> {
         Some(Ok(command)) => Some(command),
         None => None,
     };
+
     if matches!(model.overlays.last(), Some(Dialog::Palette(_))) {
         model.overlays.pop();
     }
+
     model.history.retain(|old| old != line);
     model.history.push(line.to_string());
-    if model.history.len() > 200 {
+    if model.history.len() > HISTORY_LINES_MAX {
         model.history.remove(0);
     }
+
     match command {
         Some(command) => run_console_command(model, command),
         None => changes::submit_or_confirm(model, line),
     }
 }
 
+/// Runs a command that concerns only the console, and never reaches the cluster.
 fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cmd> {
     match command {
         ConsoleOnlyCommand::Theme(name) => change_theme(

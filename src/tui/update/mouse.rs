@@ -46,7 +46,11 @@ fn on_wheel(model: &mut Model, wheel: MouseWheel) -> Vec<Cmd> {
     let key = KeyEvent::from(if wheel.is_up { KeyCode::Up } else { KeyCode::Down });
     match model.overlays.last() {
         Some(Dialog::Help(_) | Dialog::Explain(..) | Dialog::Output(_)) => {
-            return (0..WHEEL_LINES).flat_map(|_| on_key(model, &key)).collect();
+            let mut cmds = Vec::new();
+            for _ in 0..WHEEL_LINES {
+                cmds.extend(on_key(model, &key));
+            }
+            return cmds;
         }
         Some(Dialog::Palette(_) | Dialog::Menu(_)) => {
             return list_input::move_in_focused(model, wheel.to_selection_move());
@@ -63,7 +67,9 @@ fn on_wheel(model: &mut Model, wheel: MouseWheel) -> Vec<Cmd> {
 }
 
 fn on_drag(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
-    if let Some(axis) = model.drag_axis.filter(|_| model.overlays.is_empty()) {
+    if model.overlays.is_empty()
+        && let Some(axis) = model.drag_axis
+    {
         return go_to_nearest_event(model, &axis, at.0);
     }
 
@@ -108,8 +114,10 @@ fn register_click(model: &mut Model, at: (u16, u16)) -> MouseClick {
     MouseClick { at, is_double }
 }
 
+/// Handles a click of the left button by the topmost region at its place.
 fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd> {
     let target = regions.target_at(click.at.into());
+
     // The second click of a double click must not confirm a kill, or act on a dialog that the first
     // has opened.
     let is_repeatable = match target {
@@ -122,6 +130,7 @@ fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd>
     if click.is_double && !is_repeatable {
         return Vec::new();
     }
+
     if !matches!(target, Some(Target::Key(_))) {
         model.filter_input = None;
     }

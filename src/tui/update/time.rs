@@ -169,6 +169,7 @@ fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     if !is_past {
         model.rewound_from.clear();
     }
+
     if is_forward {
         model.rewound_from.retain(|at_ms| *at_ms > now_ms);
         return match model.rewound_from.pop() {
@@ -177,6 +178,7 @@ fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
             None => Vec::new(),
         };
     }
+
     // Just after the event: events have whole milliseconds.
     let before = model.view.timeline.events.iter().rev().find(|event| event.at_ms + 1 < now_ms);
     let Some((event, at_ms)) = before.map(|event| (event.id, event.at_ms + 1)) else {
@@ -189,6 +191,7 @@ fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
         );
         return Vec::new();
     };
+
     model.rewound_from.push(now_ms);
     model.cluster.event = Some(event);
     rewind(at_ms)
@@ -323,6 +326,7 @@ pub(super) fn seek_to_column(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<
             _ => Vec::new(),
         };
     }
+
     match axis.time_at(x) {
         Some(at_ms) => {
             let in_cell = model
@@ -372,6 +376,7 @@ pub(crate) fn go_to_toast_or_bookmark(model: &mut Model) -> Vec<Cmd> {
         return go_to_previous_bookmark(model);
     };
     let toast = model.toasts.remove(index);
+
     model.screen = Screen::Cluster;
     model.cluster.focus_partitions();
     if let Some(broker) = toast.broker {

@@ -126,14 +126,14 @@ fn build_acl_row(acl: AclJson) -> AccessTableRow {
     }
 }
 
-fn build_user_row(one: ScramCredentialJson) -> AccessTableRow {
+fn build_user_row(credential: ScramCredentialJson) -> AccessTableRow {
     let remove_command = Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove {
-        name: one.user.clone(),
+        name: credential.user.clone(),
     }))
     .to_string();
-    let times = u64::try_from(one.iterations).unwrap_or(0);
+    let times = u64::try_from(credential.iterations).unwrap_or(0);
     AccessTableRow {
-        cells: vec![one.user, one.mechanism, format_count(times)],
+        cells: vec![credential.user, credential.mechanism, format_count(times)],
         remove_command,
         denies: false,
         acl: None,
@@ -141,17 +141,17 @@ fn build_user_row(one: ScramCredentialJson) -> AccessTableRow {
     }
 }
 
-fn build_quota_row(one: QuotaJson) -> AccessTableRow {
-    let entity = QuotaTarget { user: one.user, client: one.client_id, ip: one.ip };
-    let value = match one.key.strip_suffix("_byte_rate") {
+fn build_quota_row(quota: QuotaJson) -> AccessTableRow {
+    let entity = QuotaTarget { user: quota.user, client: quota.client_id, ip: quota.ip };
+    let value = match quota.key.strip_suffix("_byte_rate") {
         // A quota in bytes is a whole number, although its type is a float.
-        Some(_) => format!("{}/s", format_bytes(one.value as u64)),
-        None if one.key == "request_percentage" => format!("{} %", one.value),
-        None => format!("{}/s", one.value),
+        Some(_) => format!("{}/s", format_bytes(quota.value as u64)),
+        None if quota.key == "request_percentage" => format!("{} %", quota.value),
+        None => format!("{}/s", quota.value),
     };
-    let cells = vec![entity.to_string(), one.key.clone(), value];
+    let cells = vec![entity.to_string(), quota.key.clone(), value];
     let remove_command =
-        Command::Quota(QuotaCommand::Remove { whose: entity, keys: vec![one.key] }).to_string();
-    let thousandths = Some((one.value * 1e3) as i128);
+        Command::Quota(QuotaCommand::Remove { whose: entity, keys: vec![quota.key] }).to_string();
+    let thousandths = Some((quota.value * 1e3) as i128);
     AccessTableRow { cells, thousandths, remove_command, denies: false, acl: None }
 }

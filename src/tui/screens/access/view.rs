@@ -40,6 +40,7 @@ pub(super) fn access_list<'a>(model: &'a Model, pane: AccessPane) -> List<'a, &'
         })
         .sortable()
     };
+
     let (title, columns) = match pane {
         AccessPane::Acls => {
             let permission = word("PERMISSION", 1).sortable();

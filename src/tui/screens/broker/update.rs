@@ -87,7 +87,11 @@ fn describe_line(id: BrokerId) -> String {
 
 /// Requests the description of the selected broker, if the page lacks a recent one.
 pub(crate) fn request_if_due(model: &mut Model) -> Option<Cmd> {
-    let page = model.cluster.broker_page.as_mut().filter(|_| model.screen == Screen::Cluster)?;
+    if model.screen != Screen::Cluster {
+        return None;
+    }
+    let page = model.cluster.broker_page.as_mut()?;
+
     let card = model.view.brokers.iter().find(|card| Some(card.id) == model.cluster.broker);
     let is_present = model.past.is_none() && !model.view.host.is_replay();
     let Some(card) = card.filter(|card| card.state == BrokerState::Running && is_present) else {
@@ -99,13 +103,14 @@ pub(crate) fn request_if_due(model: &mut Model) -> Option<Cmd> {
     match page.requested {
         Some((id, leaders, at_ms)) if id == card.id => {
             let is_settled = leaders == card.leaders && !matches!(page.description, Some(Err(_)));
-            if model.now_ms < at_ms + if is_settled { REFRESH_INTERVAL_MS } else { AFTER_CHANGE_MS }
-            {
+            let interval_ms = if is_settled { REFRESH_INTERVAL_MS } else { AFTER_CHANGE_MS };
+            if model.now_ms < at_ms + interval_ms {
                 return None;
             }
         }
         _ => page.description = None,
     }
+
     page.requested = Some((card.id, card.leaders, model.now_ms));
     Some(Cmd::Query(describe_line(card.id)))
 }

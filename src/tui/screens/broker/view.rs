@@ -80,8 +80,10 @@ pub(super) fn setting_list(page: &BrokerPage) -> List<'_, &BrokerSetting> {
 
 fn log_dir_list(description: &BrokerDescription) -> List<'_, &LogDir> {
     let size = |dir: &LogDir, bytes: Option<u64>| {
-        Cell::number(bytes.filter(|_| dir.error.is_none()), format_size, ColorRole::Text)
+        let known_bytes = if dir.error.is_none() { bytes } else { None };
+        Cell::number(known_bytes, format_size, ColorRole::Text)
     };
+
     let columns = vec![
         Column::name("LOG DIRECTORY", |dir: &&LogDir| Cell::new(dir.path.clone(), ColorRole::Text)),
         Column::number("REPLICAS", |dir: &&LogDir| match &dir.error {
@@ -97,6 +99,8 @@ fn log_dir_list(description: &BrokerDescription) -> List<'_, &LogDir> {
     List::new(columns, &description.log_dirs).if_empty(empty_text, ColorRole::Dim)
 }
 
+/// Draws the facts about the selected broker, and below them its log directories, the partitions
+/// that it leads and its settings, or the reason why these are unknown.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let card = model.cluster.broker.and_then(|id| view.node(id));
     let (Some(page), Some(card)) = (&model.cluster.broker_page, card) else { return };
@@ -148,11 +152,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let steps =
         [(0, dir_rows), (1, lead_rows.min(FEW_ROWS)), (2, FEW_ROWS), (1, lead_rows), (2, u16::MAX)];
     let [dirs_area, leads_area, settings_area] = stack(rest, steps);
+
     log_dirs.draw(pen, dirs_area);
     leads.draw(pen, leads_area);
     settings.draw(pen, settings_area);
 }
 
+/// Draws a broker's state, address, rack, role and number of leaders.
 fn draw_facts(
     pen: &mut Pen<'_>,
     view: &ClusterView,
@@ -178,6 +184,7 @@ fn draw_facts(
         (false, QuorumRoleView::Voter | QuorumRoleView::Candidate) => "broker and voter",
         (false, QuorumRoleView::Observer) => "broker",
     };
+
     let leads = format!(
         "{} of its {} replicas",
         format_count(card.leaders.into()),

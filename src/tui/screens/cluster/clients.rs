@@ -73,6 +73,7 @@ pub(super) fn selectable_rows(layout: &ClusterLayout, model: &Model) -> Vec<Clie
     selectable
 }
 
+/// Draws the three lists below the partitions: the console's clients, the groups, and the errors.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, layout: &ClusterLayout) {
     let (selected_group, selected_error) = match model.cluster.focused_client_row() {
         Some(ClientRow::Group(name)) => {
@@ -99,6 +100,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, layout:
     let is_denied = missing.any(|missing| missing.kind == AttachedClusterDataKind::Groups);
     let empty_text =
         if is_denied { "The consumer groups are not visible." } else { "No consumer group yet." };
+
     let total = view.group_summaries.as_ref().map_or(0, |groups| groups.total);
     let shown = groups(view)
         .iter()
@@ -146,6 +148,7 @@ pub(super) fn host_order(order: &ListOrder) -> GroupSummaryOrder {
     GroupSummaryOrder { sort, is_descending: order.is_descending }
 }
 
+/// The columns of the groups. [`host_order`] refers to their headings.
 fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
     let strong = |group: &GroupSummary, text: String| {
         Cell::new(text, problem_role(group).unwrap_or(ColorRole::Text))
@@ -194,7 +197,8 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
         .sortable(),
         Column::text("", 15, |group: &&GroupSummary| {
             let (trend, role) = describe_trend(group);
-            match group.cause.filter(|_| group.row.state != GroupState::NoCoordinator) {
+            match group.cause {
+                _ if group.row.state == GroupState::NoCoordinator => Cell::new(trend, role),
                 None => Cell::new(trend, role),
                 // Nothing is written to a partition without a leader.
                 Some(cause @ DiagnosisCause::NoLeader) => Cell::new(cause.label(), role),

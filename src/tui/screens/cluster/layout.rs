@@ -159,6 +159,7 @@ impl ColumnWidths {
                 Column::Rate => (&mut widths.rate, target),
                 Column::Offsets => (&mut widths.offsets, target),
             };
+
             while *width < target {
                 let cost = match column {
                     Column::Brokers if *width < LAG_CELLS => count - lag_count as u16,
@@ -222,10 +223,14 @@ fn reserved_group_rows(frame: ScreenLayout) -> u16 {
 }
 
 impl ClusterLayout {
+    /// Divides the body of a frame from top to bottom. The lists below the table reserve a few rows
+    /// first, the table gets the others, and what it leaves goes to those lists, the scene and the
+    /// legend.
     pub(super) fn new(model: &Model, view: &ClusterView, frame: ScreenLayout) -> ClusterLayout {
         let body = frame.body;
         let is_dense = model.cluster.dense;
         let to_rows = |count: usize| u16::try_from(count).unwrap_or(u16::MAX - 1);
+
         let names = model.cluster.list.name_widths;
         let widest_name = names.widest;
         let with_lag = |index: &usize| {
@@ -256,16 +261,19 @@ impl ClusterLayout {
         } else {
             1 + group_count.min(reserved_group_rows(frame))
         };
+
         let own_count =
             if frame.is_lesson_view || is_dense { 0 } else { to_rows(view.own_clients.len()) };
         let own_reserved = own_count.min((reserved_group_rows(frame) / 2).max(1));
         let own_rows = if own_count == 0 { 0 } else { 1 + own_reserved + gap };
+
         // A lesson is about its partitions, so the other parts get only the rows that these leave.
         let reserved = if is_dense || frame.is_lesson_view {
             0
         } else {
             gap + own_rows + group_rows + if has_cards { 3 } else { 1 }
         };
+
         let available = body.bottom().saturating_sub(table_y + reserved);
         let name_rows = u16::from(widest_name > widths.name && available > 1);
         let table_capacity = available - name_rows;
@@ -283,6 +291,7 @@ impl ClusterLayout {
         let more_groups = group_count
             .saturating_sub(reserved_group_rows(frame))
             .min((unused_rows - more_own).saturating_sub(ERROR_ROWS));
+
         let own_clients = part(footer.bottom() + gap, own_rows.saturating_sub(gap) + more_own);
         let groups = part(own_clients.y + own_rows + more_own, group_rows + more_groups);
         let groups =
@@ -305,12 +314,14 @@ impl ClusterLayout {
         let has_scene = is_tall
             && !frame.is_lesson_view
             && free_rows >= title_and_brokers + legend_rows_max.min(1);
+
         let spare_rows = if has_scene { free_rows - title_and_brokers } else { free_rows };
         let legend_rows = legend_rows_max.min(spare_rows);
         let legend = part(body.bottom() - legend_rows, legend_rows);
         let scene_y = used_until + u16::from(spare_rows > legend_rows);
         let scene = part(scene_y, if has_scene { legend.y - scene_y } else { 0 });
 
+        // The most important brokers get the columns, in the order of the view.
         shown.truncate(widths.broker_count.into());
         shown.sort_unstable();
         let mut columns = Vec::new();

@@ -55,12 +55,12 @@ impl Legend {
             layout.columns.iter().map(|column| &view.brokers[column.index]).chain(&view.controllers)
         {
             self.add_indicator(mark::broker_indicator(card));
-            card.faults
-                .iter()
-                .for_each(|badge| self.add_indicator(mark::fault_indicator(badge.kind)));
-            mark::quorum_role_indicator(card.quorum)
-                .into_iter()
-                .for_each(|role| self.add_indicator(role));
+            for badge in &card.faults {
+                self.add_indicator(mark::fault_indicator(badge.kind));
+            }
+            if let Some(role) = mark::quorum_role_indicator(card.quorum) {
+                self.add_indicator(role);
+            }
         }
 
         let is_visible = |broker| layout.columns.iter().any(|column| column.broker == broker);
@@ -72,12 +72,11 @@ impl Legend {
             for replica in row.replicas.iter().filter(|replica| is_visible(replica.broker)) {
                 self.add_indicator(mark::replica_indicator(replica.role));
             }
-            for counts in row
-                .summary
-                .iter()
-                .filter(|_| !is_expanded)
-                .flat_map(|summary| summary.brokers.values())
-            {
+            if is_expanded {
+                continue;
+            }
+
+            for counts in row.summary.iter().flat_map(|summary| summary.brokers.values()) {
                 let status = match (counts.out_of_sync, counts.leaders) {
                     (0, 0) => ReplicaSyncStatus::InSync,
                     (0, _) => ReplicaSyncStatus::Leader,

@@ -32,8 +32,11 @@ pub(crate) enum ClientAction {
 
 /// The selected client, while its row has the keys.
 pub(crate) fn selected(model: &Model) -> Option<&OwnClient> {
-    let is_visible = model.screen == Screen::Cluster && model.cluster.broker_page.is_none();
-    let row = model.cluster.focused_client_row().filter(|_| is_visible)?;
+    if model.screen != Screen::Cluster || model.cluster.broker_page.is_some() {
+        return None;
+    }
+
+    let row = model.cluster.focused_client_row()?;
     model.view.own_clients.iter().find(|client| ClientRow::of_own_client(client) == *row)
 }
 

@@ -115,6 +115,7 @@ impl<'a> PartitionTable<'a> {
         Some(significant_lag(self.view, row, replica))
     }
 
+    /// Draws the headings, the visible rows or the reason why there are none, and the footer.
     pub(super) fn draw(&self, pen: &mut Pen<'_>) {
         let theme = pen.theme;
         let area = self.layout.table;
@@ -133,10 +134,8 @@ impl<'a> PartitionTable<'a> {
         self.draw_headings(pen, &fitted);
 
         if self.view.rows.total == 0 {
-            let text = match (
-                list.filter.as_str(),
-                self.view.brokers.iter().any(|card| card.state.is_responsive()),
-            ) {
+            let has_responsive = self.view.brokers.iter().any(|card| card.state.is_responsive());
+            let text = match (list.filter.as_str(), has_responsive) {
                 ("", true) => "No partitions.".into(),
                 ("", false) => {
                     "No broker answers. The partitions appear as soon as one does.".into()
@@ -168,6 +167,7 @@ impl<'a> PartitionTable<'a> {
                     Some(names[index - self.view.rows.first]).filter(|whole| whole != name);
             }
         }
+
         DrawnList::draw_scrollbar_for(
             pen,
             &PARTITIONS,
@@ -254,6 +254,7 @@ impl<'a> PartitionTable<'a> {
         }
     }
 
+    /// Draws the row of a partition or topic: its name, its numbers, and a cell for each broker.
     fn draw_row(
         &self,
         pen: &mut Pen<'_>,
@@ -268,6 +269,7 @@ impl<'a> PartitionTable<'a> {
         if is_selected && !matches!(self.model.cluster.pane, ClusterPane::Clients) {
             pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Selection);
         }
+
         if row.summary.is_none() && row.name.is_all_of_topic() {
             let text = format!(
                 "{} {}  {}",
@@ -288,6 +290,7 @@ impl<'a> PartitionTable<'a> {
         self.draw_name(pen, row, name, is_selected, y);
         self.draw_numbers(pen, row, y);
         self.draw_separators(pen, y);
+
         for column in &layout.columns {
             let collapsed = row.summary.as_ref().filter(|summary| !summary.is_expanded);
             if let Some(counts) = collapsed.and_then(|summary| summary.brokers.get(&column.broker))
@@ -364,6 +367,7 @@ impl<'a> PartitionTable<'a> {
         }
     }
 
+    /// Draws the state of a replica, or its lag if it has a significant one.
     fn draw_replica(
         &self,
         pen: &mut Pen<'_>,
@@ -400,6 +404,7 @@ impl<'a> PartitionTable<'a> {
         }
     }
 
+    /// Draws the cell of a leader, which shows a stall or a recent election. A new leader flashes.
     fn draw_leader(
         &self,
         pen: &mut Pen<'_>,
@@ -412,6 +417,7 @@ impl<'a> PartitionTable<'a> {
             .leader_changed_ms
             .map(|at_ms| now_ms.saturating_sub(at_ms))
             .filter(|ms| *ms < NEW_LEADER_MS);
+
         match (row.stalled_since_ms, elected_ms) {
             (Some(since_ms), _) => {
                 let long =
@@ -456,6 +462,7 @@ impl<'a> PartitionTable<'a> {
             0 => mark::replica_indicator(ReplicaSyncStatus::InSync),
             _ => mark::replica_indicator(ReplicaSyncStatus::OutOfSync),
         };
+
         match (counts.lag_max, state.role, counts.leaders) {
             (1.., ..) => self.draw_lag(pen, cell, state, counts.lag_max, true),
             (0, ColorRole::Sync, 0) => {

@@ -32,6 +32,7 @@ impl Model {
                 reduced_motion,
             });
         }
+
         if self.screen == Screen::Cluster
             && self.cluster.shows_scene
             && self.cluster.broker_page.is_none()
@@ -72,8 +73,10 @@ impl Model {
 /// Requests the data of the scene, or the groups and the data of the scene below them.
 pub(super) fn add_to_request(model: &Model, request: &mut ViewRequest) {
     if let Some(options) = model.scene_options() {
-        return options.add_to_request(request);
+        options.add_to_request(request);
+        return;
     }
+
     let Some(frame) = model.displayed_layout() else { return };
     request.group_summaries = Some(frame.body.height.into());
     if let Some(order) = &model.cluster.groups.order {
@@ -81,7 +84,7 @@ pub(super) fn add_to_request(model: &Model, request: &mut ViewRequest) {
     }
 
     let has_room = !ClusterLayout::new(model, &model.view, frame).scene.is_empty();
-    if let Some(options) = model.scene_of_selection().filter(|_| has_room) {
+    if has_room && let Some(options) = model.scene_of_selection() {
         options.add_logs_to_request(request);
     }
 }

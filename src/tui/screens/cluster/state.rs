@@ -123,7 +123,7 @@ impl Default for ClusterScreen {
 impl ClusterScreen {
     /// The selected group or error, while its pane gets the keys.
     pub(crate) fn focused_client_row(&self) -> Option<&ClientRow> {
-        self.client_row.as_ref().filter(|_| self.pane == ClusterPane::Clients)
+        if self.pane == ClusterPane::Clients { self.client_row.as_ref() } else { None }
     }
 
     /// Gives the keys back to the partitions. Until then `w` explains the selected event.

@@ -147,8 +147,10 @@ fn is_expanded_topic(row: &PartitionRow) -> bool {
 
 /// The visible groups and errors.
 fn client_rows(model: &Model) -> Vec<ClientRow> {
-    let table = current_layout(model).filter(|_| !model.cluster.shows_scene);
-    table.iter().flat_map(|layout| selectable_rows(layout, model)).collect()
+    match current_layout(model) {
+        Some(layout) if !model.cluster.shows_scene => selectable_rows(&layout, model),
+        _ => Vec::new(),
+    }
 }
 
 /// Selects a group or an error. Without one, the partitions get the keys.
@@ -192,6 +194,7 @@ pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd
         }
         return changes::select_adjacent_broker(model, to == SelectionMove::Right);
     }
+
     let view = Arc::clone(&model.view);
     if move_in_client_rows(model, to) || view.rows.total == 0 {
         return Vec::new();
@@ -231,14 +234,15 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
         }
         None => {}
     }
-    let view = Arc::clone(&model.view);
 
+    let view = Arc::clone(&model.view);
     let Some(row) = highlighted_index(model)
         .and_then(|index| row_at_index(&view, index))
         .filter(|row| row.name.is_all_of_topic())
     else {
         return partition::open(model);
     };
+
     let topic = Arc::clone(&row.name.topic);
     if !is_expanded_topic(row) {
         model.cluster.list.select_item(PartitionName::new(&topic, 0));
@@ -343,9 +347,10 @@ pub(super) fn on_click(
     let (x, y) = click.at;
     let layout = ClusterLayout::new(model, &view, frame);
     let is_below_table = layout.scene.contains(click.at.into());
-    let scene = model
-        .scene(&view, frame)
-        .or_else(|| scene::below_table(model, &view, layout.scene).filter(|_| is_below_table));
+    let scene = match model.scene(&view, frame) {
+        None if is_below_table => scene::below_table(model, &view, layout.scene),
+        scene => scene,
+    };
 
     if scene.is_some() || layout.brokers.union(layout.controllers).contains(click.at.into()) {
         let broker = match scene {
@@ -355,6 +360,7 @@ pub(super) fn on_click(
             }
             None => layout.broker_at(x),
         };
+
         model.cluster.broker = Some(broker?);
         model.cluster.focus_partitions();
         return Some(if click.is_double {
@@ -367,12 +373,9 @@ pub(super) fn on_click(
     if !layout.table.contains(click.at.into()) {
         return None;
     }
-    select_row(
-        model,
-        layout
-            .visible_rows(model.cluster.list.first, view.rows.total)
-            .nth((y - layout.table.y).into())?,
-    );
+    let mut visible = layout.visible_rows(model.cluster.list.first, view.rows.total);
+    select_row(model, visible.nth((y - layout.table.y).into())?);
+
     if let Some(broker) = layout.broker_at(x).filter(|broker| model.cluster.broker != Some(*broker))
     {
         model.cluster.broker = Some(broker);
@@ -413,7 +416,7 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     if is_gone && model.screen == Screen::Partition {
         // The Partition screen reports itself that the partition does not exist, and must not show
         // another one.
-    } else if let Some(topic_row) = selected_folded_topic(model).filter(|_| is_gone) {
+    } else if is_gone && let Some(topic_row) = selected_folded_topic(model) {
         // Its topic has a single row again.
         model.cluster.list.select_item(topic_row);
     } else {
@@ -438,7 +441,9 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     keep_selected_topic_open(model);
     select_first_sorted_group(model);
 
-    if let Some(layout) = current_layout(model).filter(|_| view.group_summaries.is_some()) {
+    if view.group_summaries.is_some()
+        && let Some(layout) = current_layout(model)
+    {
         // Topics were collapsed or deleted.
         model.cluster.list.first =
             model.cluster.list.first.min(rows.total.saturating_sub(layout.table.height.into()));
@@ -509,9 +514,11 @@ fn keep_selected_topic_open(model: &mut Model) {
     if model.screen != Screen::Cluster || !cluster.list.filter.is_empty() {
         return;
     }
+
     cluster
         .visited_topics
         .retain(|topic| model.view.rows.rows.iter().any(|row| row.name.topic == *topic));
+
     if let Some(name) =
         cluster.list.selected.clone().filter(|name| !name.is_all_of_topic() && !name.is_internal())
     {

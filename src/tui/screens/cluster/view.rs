@@ -17,15 +17,13 @@ use ratatui::layout::Rect;
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     if model.shows_welcome_page() {
         welcome::draw(pen, view, frame.body);
-        return controller_row::draw(
-            pen,
-            Rect { y: frame.body.bottom() - 1, height: 1, ..frame.body },
-            view,
-            model.cluster.broker,
-        );
+        let last_row = Rect { y: frame.body.bottom() - 1, height: 1, ..frame.body };
+        controller_row::draw(pen, last_row, view, model.cluster.broker);
+        return;
     }
     if let Some(scene) = model.scene(view, frame) {
-        return scene.draw(pen);
+        scene.draw(pen);
+        return;
     }
 
     let layout = ClusterLayout::new(model, view, frame);
@@ -75,6 +73,7 @@ fn draw_corner(
         };
         lines.push((text, theme.fg(mark.role)));
     }
+
     if let Some((bytes_in, bytes_out)) = totals.bytes_in_per_s.zip(totals.bytes_out_per_s) {
         lines.push((format!("in  {}/s", format_bytes(bytes_in)), dim));
         lines.push((format!("out {}/s", format_bytes(bytes_out)), dim));
@@ -91,6 +90,7 @@ fn draw_corner(
         let text = format!("+{} ›", pluralize(hidden as u64, "broker"));
         at = pen.draw_text(at, last_y, cells, &text, theme.bold(ColorRole::Focus)) + 2;
     }
+
     let list = &model.cluster.list;
     if !list.filter.is_empty() {
         at = pen.draw_text(
@@ -101,6 +101,7 @@ fn draw_corner(
             theme.fg(ColorRole::Focus),
         ) + 2;
     }
+
     if view.rows.total > layout.table.height.into() && !frame.is_lesson_view {
         pen.draw_styled_right(
             at,
@@ -111,6 +112,7 @@ fn draw_corner(
     }
 }
 
+/// Draws the top of each broker's column: a card or two rows, and the heading of its lag.
 fn draw_brokers(
     pen: &mut Pen<'_>,
     layout: &ClusterLayout,
@@ -121,9 +123,11 @@ fn draw_brokers(
     let first_separator =
         if layout.has_broker_cards() { layout.headings } else { layout.brokers.y };
     (first_separator..=layout.headings).for_each(|y| table.draw_separators(pen, y));
+
     for column in &layout.columns {
         let card = &view.brokers[column.index];
         let is_selected = model.marked_broker() == Some(card.id);
+
         // On a low terminal the headings are in the row of the brokers' status, where a fault
         // matters more.
         let is_row_shared = layout.headings < layout.brokers.bottom();

@@ -24,10 +24,12 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     let text_cells = choices.iter().map(|(_, _, text)| width(text)).max().unwrap_or(0);
     let cells = (5 + name_cells + 2 + text_cells).min(body.width);
     let x = body.x + (body.width - cells) / 2;
+
     for (key, name, text) in &choices {
         if y >= bottom {
             return;
         }
+
         let at = pen.draw_text(x, y, 3, &format!(" {key} "), theme.badge_style(ColorRole::Focus));
         pen.draw_text(at + 2, y, name_cells, name, theme.bold(ColorRole::Text));
         let from = x + 5 + name_cells;
@@ -55,11 +57,13 @@ fn getting_started_steps(view: &ClusterView) -> Vec<(&'static str, &'static str,
         let text = "A stream of orders with keys, and its consumers.".to_string();
         choices.push((DEMO.keys, "Demo data", text));
     }
+
     choices.push((
         NEW_TOPIC.keys,
         "New topic",
         "Then p sends a record and c reads it back.".into(),
     ));
+
     let servers = &view.host.bootstrap_servers;
     let first = servers.split(',').next().unwrap_or_default();
     let text = format!("bootstrap.servers={first}  (y copies all of them)");
@@ -94,6 +98,7 @@ fn draw_brokers(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, y: u16) {
                 theme.fg(ColorRole::Line),
             );
         }
+
         if view.host.world.is_none() {
             pen.draw_text(
                 x + 2,

@@ -30,26 +30,38 @@ pub(super) struct FaultsLayout {
 }
 
 impl FaultsLayout {
+    /// Places the panes in one column on a narrow terminal, and otherwise in two.
     pub(super) fn new(frame: ScreenLayout, view: &ClusterView) -> FaultsLayout {
-        let body = frame.body;
+        // The clients are an end of links too.
         let ends = u16::try_from(view.nodes().count()).unwrap_or(u16::MAX).saturating_add(1);
         if frame.width < WidthBreakpoint::Medium {
-            let links =
-                Rect { height: (ends + 1).min(body.height.saturating_sub(9).max(3)), ..body };
-            let link = Rect {
-                y: links.bottom(),
-                height: 2.min(body.bottom().saturating_sub(links.bottom())),
-                ..body
-            };
-            let rest = body.bottom().saturating_sub(link.bottom());
-            let broker =
-                Rect { y: link.bottom(), height: rest.min((rest / 2).clamp(3, 5)), ..body };
-            let active = Rect { y: broker.bottom(), height: rest - broker.height, ..body };
-            return FaultsLayout { links, link, broker, active, is_wide: false };
+            FaultsLayout::one_column(frame.body, ends)
+        } else {
+            FaultsLayout::two_columns(frame.body, ends)
         }
+    }
+
+    /// From top to bottom: a matrix of `ends` rows, the link, the broker and the active faults.
+    fn one_column(body: Rect, ends: u16) -> FaultsLayout {
+        let links = Rect { height: (ends + 1).min(body.height.saturating_sub(9).max(3)), ..body };
+        let link = Rect {
+            y: links.bottom(),
+            height: 2.min(body.bottom().saturating_sub(links.bottom())),
+            ..body
+        };
+
+        let rest = body.bottom().saturating_sub(link.bottom());
+        let broker = Rect { y: link.bottom(), height: rest.min((rest / 2).clamp(3, 5)), ..body };
+        let active = Rect { y: broker.bottom(), height: rest - broker.height, ..body };
+        FaultsLayout { links, link, broker, active, is_wide: false }
+    }
+
+    /// The matrix and the link at the left, the broker and the active faults at the right.
+    fn two_columns(body: Rect, ends: u16) -> FaultsLayout {
         let right = (body.width / 3).clamp(40, 54);
         let left = Rect { width: body.width - right - 1, ..body };
         let side = Rect { x: left.right() + 1, width: right, ..body };
+
         // Rows of height three, two or one: the highest that leave room for the link.
         let tall = |rows: u16, room: u16| {
             (ends * rows + 3 + room <= body.height).then_some(ends * rows + 3)
@@ -63,6 +75,7 @@ impl FaultsLayout {
             ..left
         };
         let link = Rect { y: links.bottom(), height: body.height - links.height, ..left };
+
         let upper = (BROKER_ROWS + u16::from(body.height > BROKER_ROWS + 10))
             .min((body.height * 2 / 3).max(body.height.saturating_sub(8)));
         let broker = Rect { height: upper, ..side };

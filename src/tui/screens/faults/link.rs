@@ -62,42 +62,54 @@ fn draw_placeholder(pen: &mut Pen<'_>, is_itself: bool, area: Rect) {
     );
 }
 
-/// The faults, each with its value and its position on the scale, in thousandths. Reordering is
-/// rare: it has a row only if it is set.
-fn fault_sliders(faults: LinkFaults) -> Vec<(&'static str, String, u64, bool)> {
-    let ms =
-        |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    let share = f64::from(faults.loss_per_million) / 10_000.0;
-    let rate = faults
-        .bytes_per_s
-        .map_or("no limit".to_owned(), |rate| ByteRate(ByteSize(rate)).to_string());
-    let narrow = faults.bytes_per_s.map_or(1_000, |rate| log_scale_position(rate, FASTEST_BYTES));
+/// A fault of a link that has a quantity.
+struct FaultSlider {
+    label: &'static str,
+    value: String,
+    /// The position of the value on its scale, in thousandths.
+    position: u64,
+    is_set: bool,
+}
+
+/// The sliders of a link. Reordering is rare, so it has one only if it is set.
+fn fault_sliders(faults: LinkFaults) -> Vec<FaultSlider> {
+    let time = |label, sign: &str, duration: std::time::Duration| FaultSlider {
+        label,
+        value: format!("{sign}{}", format_duration_arg(duration)),
+        position: log_scale_position(
+            u64::try_from(duration.as_millis()).unwrap_or(u64::MAX),
+            SLOWEST_MS,
+        ),
+        is_set: !duration.is_zero(),
+    };
+    let share = |label, per_million: u32| FaultSlider {
+        label,
+        value: format!("{} %", f64::from(per_million) / 10_000.0),
+        position: log_scale_position(per_million.into(), 1_000_000),
+        is_set: per_million > 0,
+    };
+
     let mut sliders = vec![
-        (
-            "Latency",
-            format!("+{}", format_duration_arg(faults.delay)),
-            log_scale_position(ms(faults.delay), SLOWEST_MS),
-            { !faults.delay.is_zero() },
-        ),
-        (
-            "Jitter",
-            format!("±{}", format_duration_arg(faults.jitter)),
-            log_scale_position(ms(faults.jitter), SLOWEST_MS),
-            { !faults.jitter.is_zero() },
-        ),
-        (
-            "Loss",
-            format!("{share} %"),
-            log_scale_position(faults.loss_per_million.into(), 1_000_000),
-            { faults.loss_per_million > 0 },
-        ),
-        ("Rate", rate, narrow, faults.bytes_per_s.is_some()),
+        time("Latency", "+", faults.delay),
+        time("Jitter", "±", faults.jitter),
+        share("Loss", faults.loss_per_million),
     ];
     if faults.reordered_per_million > 0 {
-        let share = f64::from(faults.reordered_per_million) / 10_000.0;
-        let position = log_scale_position(faults.reordered_per_million.into(), 1_000_000);
-        sliders.insert(3, ("Reorder", format!("{share} %"), position, true));
+        sliders.push(share("Reorder", faults.reordered_per_million));
     }
+
+    let (value, position) = match faults.bytes_per_s {
+        Some(rate) => {
+            (ByteRate(ByteSize(rate)).to_string(), log_scale_position(rate, FASTEST_BYTES))
+        }
+        None => ("no limit".to_owned(), 1_000),
+    };
+    sliders.push(FaultSlider {
+        label: "Rate",
+        value,
+        position,
+        is_set: faults.bytes_per_s.is_some(),
+    });
     sliders
 }
 
@@ -121,6 +133,7 @@ fn traffic_state_badges(
             styled(format!(" {text} "), theme.fg(ColorRole::Dim))
         }
     };
+
     let holds =
         if faults.is_held { format!("{} holds {held}", glyphs::HALTED) } else { "hold".to_owned() };
     let cut = if faults.is_cut { format!("{} cut", glyphs::DEAD) } else { "cut".to_owned() };
@@ -135,7 +148,7 @@ fn traffic_state_badges(
 fn draw_summary(pen: &mut Pen<'_>, link: &NetworkLinkView, area: Rect) {
     let theme = pen.theme;
     let mut pieces = traffic_state_badges(pen, link.faults, link.held);
-    for (label, value, _, is_set) in fault_sliders(link.faults) {
+    for FaultSlider { label, value, is_set, .. } in fault_sliders(link.faults) {
         if is_set {
             pieces.push(styled(
                 format!("  {} {value}", label.to_lowercase()),
@@ -147,11 +160,14 @@ fn draw_summary(pen: &mut Pen<'_>, link: &NetworkLinkView, area: Rect) {
     pen.draw_styled(area.x, area.y, area.width, &pieces);
 }
 
+/// Draws the state of a link, a slider for each fault, and a sentence about its traffic. A wide
+/// area also shows both directions beside the sliders.
 fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
     let theme = *pen.theme;
     let is_spacious = area.height >= 9;
     let mut y = area.y;
     let x = area.x + LABEL_CELLS;
+
     pen.draw_text(area.x, y, LABEL_CELLS, "Traffic", theme.fg(ColorRole::Dim));
     let mut pieces = traffic_state_badges(pen, link.faults, link.held);
     if link.faults.is_blocked() {
@@ -164,6 +180,7 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
     }
     pen.draw_styled(x, y, area.right().saturating_sub(x), &pieces);
     y += 1 + u16::from(is_spacious);
+
     let has_directions = area.width >= LABEL_CELLS + VALUE_CELLS + DIRECTIONS_CELLS + 14;
     let available = area.width.saturating_sub(
         LABEL_CELLS + VALUE_CELLS + 2 + if has_directions { DIRECTIONS_CELLS } else { 0 },
@@ -178,11 +195,13 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
             Rect { x: at, y, width: area.right().saturating_sub(at).min(44), height: 4 },
         );
     }
-    for (label, value, position, is_set) in fault_sliders(link.faults) {
+
+    for FaultSlider { label, value, position, is_set } in fault_sliders(link.faults) {
         if y >= area.bottom() {
             return;
         }
         pen.draw_text(area.x, y, LABEL_CELLS, label, theme.fg(ColorRole::Dim));
+
         let style = theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Line });
         pen.draw_repeated_glyph(x, y, bar, "─", style);
         let knob = u16::try_from(u64::from(bar - 1) * position / 1_000).unwrap_or(0);
@@ -193,10 +212,12 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
             glyphs::ALIVE,
             theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Text }),
         );
+
         let style = theme.bold(if is_set { ColorRole::Lag } else { ColorRole::Text });
         pen.draw_text(x + bar + 2, y, VALUE_CELLS, &value, style);
         y += 1;
     }
+
     y += u16::from(is_spacious);
     pen.draw_paragraph(area, y, &describe_traffic(view, link), theme.fg(ColorRole::Text));
 }
@@ -211,24 +232,23 @@ fn draw_traffic_directions(
     let (from, to) = link.ends;
     let back = view.faults.iter().find(|fault| fault.links.contains(&(to, from)));
     let is_back_cut = back.is_some_and(|fault| fault.kind == FaultKind::LinkCut);
-    let forward = match () {
-        () if from == CLIENTS => "requests",
-        () if to == CLIENTS => "answers",
-        () if link.carries_records => "records",
-        () if link.from_controller => "metadata",
-        () if link.carries_fetches => "fetches",
-        () if link.to_controller => "heartbeats",
-        () => "nothing yet",
+
+    let (forward, backward) = if from == CLIENTS {
+        ("requests", "answers")
+    } else if to == CLIENTS {
+        ("answers", "requests")
+    } else if link.carries_records {
+        ("records", "fetches")
+    } else if link.from_controller {
+        ("metadata", "heartbeats")
+    } else if link.carries_fetches {
+        ("fetches", "records")
+    } else if link.to_controller {
+        ("heartbeats", "metadata")
+    } else {
+        ("nothing yet", "nothing yet")
     };
-    let backward = match () {
-        () if from == CLIENTS => "answers",
-        () if to == CLIENTS => "requests",
-        () if link.carries_records => "fetches",
-        () if link.from_controller => "heartbeats",
-        () if link.carries_fetches => "records",
-        () if link.to_controller => "metadata",
-        () => "nothing yet",
-    };
+
     let is_dead = |end: BrokerId| is_down(view, end);
     let name = endpoint_name(from, false);
     let other = endpoint_name(to, false);
@@ -243,6 +263,7 @@ fn draw_traffic_directions(
         let text = format!("{glyph} {text}");
         pen.draw_text(x, area.y, cells, &text, pen.theme.bold(role));
     }
+
     let line =
         Rect { x: area.x + cells + 1, width: area.width.saturating_sub(2 * cells + 2), ..area };
     let is_any_down = is_dead(from) || is_dead(to);

@@ -12,7 +12,8 @@ use kafkarium_view::{ActiveFault, BrokerId, BrokerState, ClusterView, FaultGlyph
 use ratatui::layout::Rect;
 
 /// The narrowest and the widest column of the matrix.
-const CELLS: (u16, u16) = (8, 14);
+const COLUMN_CELLS_MIN: u16 = 8;
+const COLUMN_CELLS_MAX: u16 = 14;
 /// How wide the names of the senders are.
 const NAME_CELLS: u16 = 11;
 
@@ -22,34 +23,51 @@ pub(super) struct LinkMatrixLayout {
     area: Rect,
     from: Vec<BrokerId>,
     to: Vec<BrokerId>,
+    /// The width and the height of a link's cell, with its gap.
     step: u16,
     rows: u16,
-    /// Whether more columns are left and right, and more rows above and below.
-    more: [bool; 4],
+    more: HiddenEnds,
+}
+
+/// The sides of the matrix on which further ends do not fit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct HiddenEnds {
+    left: bool,
+    right: bool,
+    above: bool,
+    below: bool,
 }
 
 impl LinkMatrixLayout {
+    /// Fits as many senders and receivers as possible into an area, including the selected ones.
     pub(super) fn new(model: &Model, view: &ClusterView, area: Rect) -> LinkMatrixLayout {
         let ends = link_endpoints(view);
         let chosen = selected_endpoints(model);
         let count = ends.len();
         let index = |end: BrokerId| ends.iter().position(|other| *other == end).unwrap_or(0);
+
         let available = area.width.saturating_sub(NAME_CELLS);
-        let fit = usize::from((available / CELLS.0).max(1)).min(count.max(1));
-        let step = (available / u16::try_from(fit).unwrap_or(1).max(1)).clamp(2, CELLS.1);
-        // If not all ends fit, the selected ones stay visible.
+        let fit = usize::from((available / COLUMN_CELLS_MIN).max(1)).min(count.max(1));
+        let step = (available / u16::try_from(fit).unwrap_or(1).max(1)).clamp(2, COLUMN_CELLS_MAX);
         let left = chosen.map_or(0, |(_, to)| (index(to) + 1).saturating_sub(fit));
+
         let height = area.height.saturating_sub(1);
         let rows = (height / u16::try_from(count).unwrap_or(u16::MAX).max(1)).clamp(1, 3);
         let shown = usize::from(height / rows);
         let above = chosen.map_or(0, |(from, _)| (index(from) + 1).saturating_sub(shown));
+
         LinkMatrixLayout {
             area,
             from: ends.iter().skip(above).take(shown).copied().collect(),
             to: ends.iter().skip(left).take(fit).copied().collect(),
             step,
             rows,
-            more: [left > 0, left + fit < count, above > 0, above + shown < count],
+            more: HiddenEnds {
+                left: left > 0,
+                right: left + fit < count,
+                above: above > 0,
+                below: above + shown < count,
+            },
         }
     }
 
@@ -74,20 +92,27 @@ impl LinkMatrixLayout {
     }
 }
 
+/// Draws a row for each sender and a column for each receiver, and marks where more are hidden.
 pub(super) fn draw_link_matrix(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
     if area.height < 2 {
         return;
     }
+
     let theme = pen.theme;
     let grid = LinkMatrixLayout::new(model, view, area);
     let chosen = selected_endpoints(model);
-    let [left, right, above, below] = grid.more;
+    let HiddenEnds { left, right, above, below } = grid.more;
     let corner = if left { "FROM  ‹ TO" } else { "FROM  TO ▸" };
     pen.draw_text(area.x, area.y, NAME_CELLS, corner, theme.fg(ColorRole::Faint));
-    let style = |end: BrokerId| match () {
-        () if is_down(view, end) => theme.fg(ColorRole::Dead),
-        () if is_suspended(view, end) => theme.fg(ColorRole::Lag),
-        () => theme.bold(ColorRole::Text),
+
+    let style = |end: BrokerId| {
+        if is_down(view, end) {
+            theme.fg(ColorRole::Dead)
+        } else if is_suspended(view, end) {
+            theme.fg(ColorRole::Lag)
+        } else {
+            theme.bold(ColorRole::Text)
+        }
     };
     for (column, to) in grid.to.iter().enumerate() {
         let cell = grid.cell_area(0, column);
@@ -96,6 +121,7 @@ pub(super) fn draw_link_matrix(pen: &mut Pen<'_>, model: &Model, view: &ClusterV
     if right {
         pen.draw_text(area.right().saturating_sub(1), area.y, 1, "›", theme.fg(ColorRole::Faint));
     }
+
     for (row, from) in grid.from.iter().enumerate() {
         let y = grid.cell_area(row, 0).y;
         pen.draw_text(area.x, y, NAME_CELLS, &endpoint_name(*from, true), style(*from));
@@ -103,6 +129,7 @@ pub(super) fn draw_link_matrix(pen: &mut Pen<'_>, model: &Model, view: &ClusterV
         if is_edge {
             pen.draw_text(area.x + NAME_CELLS - 2, y, 1, "…", theme.fg(ColorRole::Faint));
         }
+
         for (column, to) in grid.to.iter().enumerate() {
             let cell = grid.cell_area(row, column);
             if chosen == Some((*from, *to)) {
@@ -127,6 +154,7 @@ fn draw_link_cell(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, Broker
         pen.draw_text(cell.x, cell.y, cell.width, "╲", theme.fg(ColorRole::Faint));
         return;
     }
+
     let mut faults = view.faults.iter().filter(|fault| fault.links.contains(&link));
     let Some(first) = faults.next() else {
         let is_dead = is_down(view, link.0) || is_down(view, link.1);
@@ -138,6 +166,7 @@ fn draw_link_cell(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, Broker
         pen.draw_text(cell.x, cell.y, cell.width, text, theme.fg(role));
         return;
     };
+
     let (text, role) = fault_label(first);
     // A narrow cell has no room for the space.
     let text = if width(&text) > cell.width { text.replacen(' ', "", 1) } else { text };
@@ -148,6 +177,7 @@ fn draw_link_cell(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, Broker
         &truncate_middle(&text, cell.width),
         theme.bold(role),
     );
+
     if cell.height > 1 {
         let ago = format_duration(view.at_ms.saturating_sub(first.since_ms));
         let second = faults.next().map(|fault| fault_label(fault).0).unwrap_or(ago);
@@ -178,8 +208,8 @@ pub(super) fn link_endpoints(view: &ClusterView) -> Vec<BrokerId> {
 pub(super) fn selected_endpoints(model: &Model) -> Option<(BrokerId, BrokerId)> {
     let ends = link_endpoints(&model.view);
     let has = |end: Option<BrokerId>| end.filter(|end| ends.contains(end));
-    let first = *ends.first().filter(|_| ends.len() > 1)?;
-    Some((has(model.faults.from).unwrap_or(first), has(model.faults.to).unwrap_or(ends[1])))
+    let [first, second, ..] = ends[..] else { return None };
+    Some((has(model.faults.from).unwrap_or(first), has(model.faults.to).unwrap_or(second)))
 }
 
 /// `3`, `clients`: an end of a link as the matrix names it.

@@ -9,7 +9,7 @@ use crate::numbers::format_duration;
 use crate::pen::{Pen, styled};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
-use kafkarium_view::{ActiveFault, BrokerId, BrokerState, ClusterView, FaultKind};
+use kafkarium_view::{ActiveFault, BrokerCard, BrokerId, BrokerState, ClusterView, FaultKind};
 use ratatui::layout::Rect;
 
 /// Cells for a key and for its word.
@@ -25,7 +25,49 @@ pub(super) fn broker_fault(
     view.faults.iter().find(|fault| fault.kind == kind && fault.acts_on(broker))
 }
 
-/// The keys for a broker, each with its specific effect.
+/// A key that acts on the selected broker.
+struct BrokerKeyRow {
+    key: &'static str,
+    label: &'static str,
+    /// Its effect in the broker's present state.
+    note: String,
+}
+
+/// The keys for a broker's process, and then those for its disk and its clock.
+fn broker_key_rows(view: &ClusterView, card: &BrokerCard, is_wide: bool) -> [BrokerKeyRow; 8] {
+    let row = |key, label, note: &str| BrokerKeyRow { key, label, note: note.to_owned() };
+    let fitting = |long, short| if is_wide { long } else { short };
+
+    let suspend = if card.state == BrokerState::Suspended {
+        row("S", "resume", fitting("continues where it stopped", "resumes"))
+    } else {
+        row("S", "suspend", fitting("frozen, sockets stay open", "sockets stay open"))
+    };
+    let restart = if card.state.is_dead() {
+        row("R", "start", fitting("same id, port and log", "with its log"))
+    } else {
+        row("R", "restart", fitting("clean stop, then start", "stop, then start"))
+    };
+
+    let slow_note = match broker_fault(view, card.id, FaultKind::DiskSlow) {
+        Some(fault) => format!("each write {} now", fault.label),
+        None => "each write +200 ms".to_owned(),
+    };
+    let is_full = broker_fault(view, card.id, FaultKind::DiskFull).is_some();
+
+    [
+        row("K", "kill −9", fitting("process ends, cache stays", "the cache stays")),
+        row("O", "power loss", fitting("unsynced records go too", "loses unsynced data")),
+        suspend,
+        restart,
+        row("W", "slow disk", &slow_note),
+        row("F", "disk full", if is_full { "full now: F heals it" } else { "appends fail" }),
+        row("C", "corrupt tail", fitting("flip a byte at the end", "flip a byte")),
+        row("T", "clock skew", "+5 s, or behind"),
+    ]
+}
+
+/// Draws the keys for the selected broker. Those that need a running process are dim without one.
 pub(super) fn draw_broker_actions(
     pen: &mut Pen<'_>,
     model: &Model,
@@ -43,47 +85,17 @@ pub(super) fn draw_broker_actions(
         );
         return;
     };
-    let is_frozen = card.state == BrokerState::Suspended;
-    let short =
-        |long: &str, short: &str| if area.width >= 44 { long.to_owned() } else { short.to_owned() };
-    let (suspend, note) = if is_frozen {
-        ("resume", short("continues where it stopped", "resumes"))
-    } else {
-        ("suspend", short("frozen, sockets stay open", "sockets stay open"))
-    };
-    let (restart, again) = if card.state.is_dead() {
-        ("start", short("same id, port and log", "with its log"))
-    } else {
-        ("restart", short("clean stop, then start", "stop, then start"))
-    };
-    let slow = broker_fault(view, card.id, FaultKind::DiskSlow);
-    let full = broker_fault(view, card.id, FaultKind::DiskFull)
-        .map_or("appends fail", |_| "full now: F heals it");
-    let rows: [(&str, &str, String, bool); 8] = [
-        ("K", "kill −9", short("process ends, cache stays", "the cache stays"), true),
-        ("O", "power loss", short("unsynced records go too", "loses unsynced data"), true),
-        ("S", suspend, note, true),
-        ("R", restart, again, true),
-        (
-            "W",
-            "slow disk",
-            slow.map_or("each write +200 ms".into(), |fault| {
-                format!("each write {} now", fault.label)
-            }),
-            false,
-        ),
-        ("F", "disk full", full.into(), false),
-        ("C", "corrupt tail", short("flip a byte at the end", "flip a byte"), false),
-        ("T", "clock skew", "+5 s, or behind".into(), false),
-    ];
+
+    let is_wide = area.width >= 44;
+    let is_spacious = area.height >= 9 && is_wide;
     let mut y = area.y;
-    let is_spacious = area.height >= 9 && area.width >= 44;
-    for (at, (key, word, note, ends)) in rows.into_iter().enumerate() {
+    for BrokerKeyRow { key, label, note } in broker_key_rows(view, card, is_wide) {
         if y >= area.bottom() {
             return;
         }
+
         let is_disabled = card.state.is_dead() && matches!(key, "K" | "O" | "S" | "F" | "W");
-        let role = if ends && key != "R" { ColorRole::Dead } else { ColorRole::Focus };
+        let role = if matches!(key, "K" | "O" | "S") { ColorRole::Dead } else { ColorRole::Focus };
         pen.draw_text(
             area.x,
             y,
@@ -91,15 +103,18 @@ pub(super) fn draw_broker_actions(
             key,
             if is_disabled { theme.fg(ColorRole::Dim) } else { theme.bold(role) },
         );
+
         let style =
             if is_disabled { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Text) };
-        pen.draw_text(area.x + KEY_CELLS, y, LABEL_CELLS, word, style);
+        pen.draw_text(area.x + KEY_CELLS, y, LABEL_CELLS, label, style);
         let x = area.x + KEY_CELLS + LABEL_CELLS;
         pen.draw_text(x, y, area.right().saturating_sub(x), &note, theme.fg(ColorRole::Dim));
         if !is_disabled {
             pen.record_key(Rect { y, height: 1, ..area }, key);
         }
-        y += 1 + u16::from(is_spacious && at == 3);
+
+        // A blank row follows the keys of the process.
+        y += if is_spacious && key == "R" { 2 } else { 1 };
     }
 }
 
@@ -121,11 +136,11 @@ pub(super) fn fault_list<'a>(model: &'a Model, view: &'a ClusterView) -> List<'a
     List::new(columns, &view.faults).arranged(&model.faults.active, |fault| fault.ids.clone())
 }
 
+/// Draws the list of active faults, and below it how to save and replay them.
 pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
-    let keys = [("u", "undo"), ("H", "heal all")]
-        .into_iter()
-        .filter(|_| view.host.can.faults && !view.faults.is_empty());
+    let can_undo = view.host.can.faults && !view.faults.is_empty();
+    let keys = if can_undo { vec![("u", "undo"), ("H", "heal all")] } else { Vec::new() };
     let list = fault_list(model, view)
         .interactive(
             &ACTIVE,

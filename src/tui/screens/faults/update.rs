@@ -74,7 +74,7 @@ pub(super) fn actions(model: &Model) -> Actions {
 
 /// The broker for the keys of brokers.
 fn selected_broker(model: &Model) -> Option<BrokerCard> {
-    changes::selected_broker(model).filter(|_| model.view.host.can.faults)
+    if model.view.host.can.faults { changes::selected_broker(model) } else { None }
 }
 
 /// The selected link, if its ends differ.
@@ -156,6 +156,7 @@ fn link_actions(model: &Model) -> Option<Actions> {
     let to = format_link_end(to);
     let way = format!("{from} to {to}");
     let both = format!("{from} {to}");
+
     let items = vec![
         MenuItem::command('c', "cut one way", "the way back works", format!("link cut {way}")),
         MenuItem::command('X', "cut both ways", "silence until healed", format!("link cut {both}")),
@@ -174,10 +175,13 @@ fn link_actions(model: &Model) -> Option<Actions> {
     Some(Actions { title: format!("Link {from} → {to}"), items })
 }
 
+/// The commands on the selected broker's process, disk and clock; `None` if faults are not
+/// possible.
 fn broker_actions(model: &Model) -> Option<Actions> {
     let card = selected_broker(model)?;
     let id = card.id;
     let mut items = changes::broker_menu_items(&model.view, &card);
+
     if !card.state.is_dead() {
         items.extend([
             MenuItem::command(
@@ -195,6 +199,7 @@ fn broker_actions(model: &Model) -> Option<Actions> {
             ),
         ]);
     }
+
     items.extend([
         MenuItem::command(
             'C',
@@ -209,8 +214,11 @@ fn broker_actions(model: &Model) -> Option<Actions> {
 }
 
 fn fault_actions(model: &Model) -> Option<Actions> {
-    let fault =
-        *fault_list(model, &model.view).selected_row().filter(|_| model.view.host.can.faults)?;
+    if !model.view.host.can.faults {
+        return None;
+    }
+    let fault = *fault_list(model, &model.view).selected_row()?;
+
     let item = |key, text: &str, note: &str, line: &str| {
         MenuItem::command(key, text, note, line.to_owned())
     };
@@ -248,6 +256,7 @@ fn move_link_selection(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
             1,
         )]
     };
+
     let (from, receiver) = match to {
         SelectionMove::Left | SelectionMove::Right => (from, beside(receiver)),
         _ => (beside(from), receiver),
@@ -304,9 +313,11 @@ pub(super) fn on_click(
 
     let link =
         LinkMatrixLayout::new(model, &model.view, panels.matrix()).link_at(click.at.0, click.at.1);
-    let Some((from, to)) = link.filter(|_| link != selected_endpoints(model)) else {
+    let Some((from, to)) = link else { return Some(Vec::new()) };
+    if link == selected_endpoints(model) {
         return Some(Vec::new());
-    };
+    }
+
     model.faults.from = Some(from);
     model.faults.to = Some(to);
     Some(select_link_broker(model))

@@ -133,7 +133,7 @@ impl<'a> Assigned<'a> {
     fn draw_headings(&self, pen: &mut Pen<'_>, area: Rect, has_topic_row: bool) {
         let faint = pen.theme.fg(ColorRole::Faint);
         let grid = self.grid(area.width);
-        if let (Assigned::Partitions(group), true) = (self, has_topic_row) {
+        if has_topic_row && let Assigned::Partitions(group) = self {
             draw_topic_names(pen, group, grid, Rect { y: area.y - 1, ..area });
         }
 
@@ -143,6 +143,7 @@ impl<'a> Assigned<'a> {
             }
             return;
         }
+
         let all = pluralize(
             self.count() as u64,
             if matches!(self, Assigned::Tasks(_)) { "task" } else { "partition" },
@@ -204,6 +205,7 @@ pub(super) fn member_list<'a>(
             .priority((!has_paused).into()),
         );
     }
+
     columns.push(
         Column::picture("", (MARKS_CELLS_MIN, most), move |pen, member: &&GroupMember, area| {
             if is_evicted(group, member) {

@@ -55,6 +55,7 @@ fn rebalance_pause_text(group: &GroupDetail) -> &'static str {
     if group.reads_during_rebalance { "Partitions that stay are read" } else { "Reading is paused" }
 }
 
+/// The headline of a group that waits for its members to join again, in three lengths.
 fn preparing_rebalance_headline(view: &ClusterView, group: &GroupDetail) -> StatusHeadline {
     let name = &group.name;
     let all = group.members.len();
@@ -69,6 +70,7 @@ fn preparing_rebalance_headline(view: &ClusterView, group: &GroupDetail) -> Stat
     let left = group.state_ends_ms.map(|ends| format_duration(ends.saturating_sub(view.at_ms)));
     let at_most = left.map_or_else(String::new, |left| format!(", for {left} at most"));
     let cause = rebalance_cause(group);
+
     new_headline(
         "REBALANCING",
         [
@@ -109,11 +111,13 @@ fn completing_rebalance_headline(group: &GroupDetail) -> StatusHeadline {
     )
 }
 
+/// The headline of a group whose members wait for partitions, in three lengths.
 fn reconciling_headline(group: &GroupDetail) -> StatusHeadline {
     let name = &group.name;
     let awaited: usize = group.members.iter().map(|member| member.pending_assignment.len()).sum();
     let partitions = pluralize(awaited as u64, "partition");
     let are = if awaited == 1 { "is" } else { "are" };
+
     new_headline(
         "REBALANCING",
         [

@@ -20,6 +20,7 @@ use ratatui::layout::Rect;
 /// How wide the names of fields are.
 const LABEL_CELLS: u16 = 13;
 
+/// Draws the properties of a member, and its partitions in the rows that are left.
 pub(super) fn draw_member_details(
     pen: &mut Pen<'_>,
     view: &ClusterView,
@@ -29,16 +30,19 @@ pub(super) fn draw_member_details(
 ) {
     let area = Panel::new(member.label()).with_keys([("Esc", "close")]).draw(pen, panel);
     let fields = member_properties(view, group, member);
+
     // Two columns only where one would be too long, since they are narrower.
     let columns = if area.width >= 140 || fields.len() >= usize::from(area.height) { 2 } else { 1 };
     let rows = u16::try_from(fields.len()).unwrap_or(u16::MAX).div_ceil(columns);
     let cells = area.width / columns;
+
     for (at, (word, text, role)) in (0..).zip(&fields) {
         let x = area.x + at / rows * cells;
         let y = area.y + at % rows;
         if y >= area.bottom() {
             continue;
         }
+
         pen.draw_text(x, y, LABEL_CELLS, word, pen.theme.fg(ColorRole::Faint));
         let available = cells.saturating_sub(LABEL_CELLS + 2);
         pen.draw_text(
@@ -49,6 +53,7 @@ pub(super) fn draw_member_details(
             pen.theme.fg(*role),
         );
     }
+
     let y = area.y + rows;
     draw_partitions(
         pen,
@@ -73,6 +78,7 @@ fn member_properties(
             ("client", member.client.to_string(), ColorRole::Client),
         ];
     }
+
     let assignor = group.assignor.as_deref().unwrap_or(UNKNOWN);
     let protocol = match (group.is_share_group(), group.is_streams, group.is_consumer_protocol) {
         (true, ..) => "share (KIP-932)",
@@ -121,6 +127,7 @@ fn member_properties(
     } else if group.generation >= 0 {
         fields.push(("generation", group.generation.to_string(), ColorRole::Text));
     }
+
     if group.is_streams {
         let tasks =
             if member.tasks.is_empty() { "none".to_owned() } else { member.tasks.join(", ") };
@@ -130,6 +137,7 @@ fn member_properties(
         let timeout = format_duration(member.rebalance_timeout_ms);
         fields.push(("rebalance", format!("may take {timeout}"), ColorRole::Text));
     }
+
     if member.throttle_ms > 0 {
         let is_concealed = view.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause());
         let reason = if is_concealed { "" } else { ": it has used up a quota" };
@@ -203,6 +211,7 @@ pub(super) fn member_activity(
     let Some(seen_ms) = member.last_request_ms else {
         return (glyphs::ALIVE, ColorRole::Sync, "joined, waits".to_owned());
     };
+
     let ago_ms = view.at_ms.saturating_sub(seen_ms);
     let ago = format_duration(ago_ms);
     if group.state == GroupState::NoCoordinator {
@@ -219,6 +228,7 @@ pub(super) fn member_activity(
             format!("throttled {}", format_duration(member.throttle_ms)),
         );
     }
+
     match group.state {
         GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "has not joined".to_owned()),
         GroupState::Completing => (glyphs::ALIVE, ColorRole::Sync, "joined".to_owned()),

@@ -36,7 +36,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     request: |model, want| {
         let GroupsScreen { list, ranks, pane, .. } = &model.groups;
         let total = model.view.groups.as_ref().map_or(0, |groups| groups.total);
-        let ranks = ranks.clone().filter(|_| list.is_order_frozen);
+        let ranks = if list.is_order_frozen { ranks.clone() } else { None };
         want.groups = Some(GroupsViewParameters {
             filter: list.filter.clone(),
             wants_ranks: ranks.is_none(),

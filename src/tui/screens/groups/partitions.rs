@@ -80,6 +80,7 @@ pub(super) fn offset_columns<'a>() -> Vec<PartitionColumn<'a>> {
     ]
 }
 
+/// The columns of a consumer group's partitions: offsets, lag, and the member that reads each.
 fn lag_columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
     let mut columns = offset_columns();
     columns.push(Column::picture("LAST 60 S", (20, 20), draw_lag_history).priority(5));

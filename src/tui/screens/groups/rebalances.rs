@@ -49,6 +49,7 @@ pub(super) fn rebalance_list<'a>(view: &'a ClusterView, group: &'a GroupDetail) 
         Column::word("EFFECT", move |at: &usize| Cell::new(outcome(*at).1, ColorRole::Dim))
             .priority(2),
     ];
+
     List::new(columns, 0..group.rebalances.len())
         .titled(Panel::new("Rebalances").with_note("newest first"))
         .if_empty("none since this coordinator took over", ColorRole::Dim)
@@ -98,6 +99,7 @@ fn describe_rebalance(
                 }
                 _ => count(group.members.len()),
             };
+
             let how =
                 if group.reads_during_rebalance { "in progress for" } else { "reading paused for" };
             (

@@ -122,9 +122,9 @@ pub(super) fn columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
             "RECORDS",
             (STRIP_MIN, STRIP_MAX),
             |pen, partition: &&GroupPartitionView, area| {
-                share_of(group, &partition.name)
-                    .into_iter()
-                    .for_each(|share| draw_strip(pen, share, area));
+                if let Some(share) = share_of(group, &partition.name) {
+                    draw_strip(pen, share, area);
+                }
             },
         )
         .preferring(STRIP_MIN)
@@ -171,6 +171,7 @@ pub(super) fn delivered_list<'a>(
 ) -> Option<List<'a, &'a ShareRecordRange>> {
     let share =
         share_of(group, partition).filter(|share| in_flight_ranges(share).next().is_some())?;
+
     let columns = vec![
         Column::word("OFFSETS", |range: &&ShareRecordRange| {
             let last = if range.first == range.last {
@@ -215,28 +216,30 @@ pub(super) fn delivered_list<'a>(
 fn state_strip_cells(share: &SharePartitionView, width: u16) -> Vec<(ShareRecordState, i16)> {
     let length = u64::try_from(share.end - share.start).unwrap_or(0);
     let cells = length.min(u64::from(width));
-    let bound = |cell: u64| {
+    let first_offset_of = |cell: u64| {
         share.start
             + i64::try_from(u128::from(cell) * u128::from(length) / u128::from(cells.max(1)))
                 .unwrap_or(0)
     };
-    let most = |cell: u64| {
-        let from = bound(cell);
-        let to = bound(cell + 1);
+
+    let summarize = |cell: u64| {
+        let from = first_offset_of(cell);
+        let to = first_offset_of(cell + 1);
         let overlap =
             |range: &ShareRecordRange| (to.min(range.last + 1) - from.max(range.first)).max(0);
         let of_state = |state| {
             share.ranges.iter().filter(move |range| range.state == state && overlap(range) > 0)
         };
         let within = |state: ShareRecordState| of_state(state).map(overlap).sum::<i64>();
-        // Of equally common states the later one.
+
+        // Among equally common states, the later one is chosen.
         let state = STATES
             .into_iter()
             .max_by_key(|state| within(*state))
             .unwrap_or(ShareRecordState::Available);
         (state, of_state(state).map(|range| range.deliveries).max().unwrap_or(0))
     };
-    (0..cells).map(most).collect()
+    (0..cells).map(summarize).collect()
 }
 
 #[cfg(test)]

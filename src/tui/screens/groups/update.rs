@@ -200,6 +200,7 @@ pub(super) fn open_group_topics(model: &mut Model) -> Vec<Cmd> {
     let Some(first) = topics.first() else {
         return show_refusal(model, &format!("{name} has read no topic yet."));
     };
+
     if topics.len() > 1 {
         show_toast(
             model,
@@ -365,16 +366,13 @@ pub(super) fn pause_target(model: &Model) -> Option<(&str, bool)> {
 pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
     let Some((name, is_paused)) = pause_target(model) else { return Vec::new() };
     let name = name.to_owned();
-    if model
-        .view
-        .lesson
-        .as_ref()
-        .and_then(|lesson| lesson.incident)
-        .is_some_and(|phase| phase.conceals_cause())
-    {
+
+    let incident = model.view.lesson.as_ref().and_then(|lesson| lesson.incident);
+    if incident.is_some_and(|phase| phase.conceals_cause()) {
         // The view of an incident has no faults, so the user has to choose.
         return changes::open_menu(model, changes::consumer_actions(&name));
     }
+
     if is_paused {
         return vec![Cmd::Submit(Command::Consume(ConsumeCommand::Resume { name }).to_string())];
     }

@@ -88,6 +88,7 @@ fn state_sequence(group: &GroupDetail) -> &'static [(GroupState, &'static str, &
     }
 }
 
+/// The columns of the groups. [`host_order`] refers to their headings.
 fn group_columns<'a>() -> Vec<Column<'a, &'a GroupRow>> {
     vec![
         Column::name("GROUP", |row: &&'a GroupRow| {
@@ -148,6 +149,7 @@ fn row_state(row: &GroupRow) -> (&'static str, ColorRole, &'static str) {
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(groups) = &view.groups else { return };
     let screen = &model.groups;
+
     let focus = ListFocus::focused_or(screen.pane == GroupsPane::List, ListFocus::Parent);
     let mut list = List::new(group_columns(), &groups.rows)
         .window(groups.first_row, groups.total)
@@ -161,6 +163,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
                     crate::attached::format_unmeasured_groups(view).unwrap_or_default(),
                 ));
     }
+
     let focus =
         ListFocus::focused_or(screen.pane == GroupsPane::Transactions, ListFocus::Unfocused);
     let transactions = transaction_list(model, groups)
@@ -171,6 +174,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     heights[LIST] = list.full_height();
     heights[TRANSACTION_LIST] =
         if groups.transactional_ids > 0 { transactions.full_height() } else { 0 };
+
     let areas = match update::selected_group(model) {
         Some(group) => {
             list = list.name_shown_elsewhere(width(&group.name) + 2 <= frame.body.width);
@@ -207,7 +211,7 @@ fn draw_group(
         .interactive(&MEMBERS, focus(GroupsPane::Members));
     let mut partitions =
         partition_list(model, group).interactive(&PARTITIONS, focus(GroupsPane::Partitions));
-    let opened = update::selected_member(model).filter(|_| screen.is_member_open);
+    let opened = if screen.is_member_open { update::selected_member(model) } else { None };
     let delivered = partitions
         .selected_row()
         .and_then(|partition| share_group::delivered_list(view, group, &partition.name));
@@ -276,6 +280,7 @@ fn steps_for_focus(
         GroupsPane::Members | GroupsPane::Partitions => DETAILS,
         GroupsPane::Transactions => TRANSACTION_LIST,
     };
+
     let least = [
         (LIST, 3),
         (STATE, 2),
@@ -350,6 +355,8 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
     pen.draw_centered_lines(area, lines);
 }
 
+/// The text beside a group's name: its assignor, generation and coordinator. The long form adds the
+/// protocol and the previous coordinator.
 fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let protocol = match &group.other_kind {
@@ -360,6 +367,7 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
     };
     let count_word =
         if group.is_consumer_protocol || group.is_share_group() { "epoch" } else { "generation" };
+
     let mut pieces = Vec::new();
     if is_long {
         pieces.push(styled(format!("{protocol}   "), theme.fg(ColorRole::Dim)));
@@ -374,6 +382,7 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
             theme.fg(ColorRole::Dim),
         ));
     }
+
     if group.state == GroupState::NoCoordinator {
         pieces
             .push(styled(format!("{} no coordinator", glyphs::DEAD), theme.bold(ColorRole::Dead)));
@@ -385,7 +394,7 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
         format!("{} broker {}", glyphs::LEADER, group.coordinator),
         theme.bold(ColorRole::Lead),
     ));
-    if let Some(before) = group.coordinator_before.filter(|_| is_long) {
+    if is_long && let Some(before) = group.coordinator_before {
         pieces.push(styled(format!(" (was {before})"), theme.fg(ColorRole::Dim)));
     }
     pieces
@@ -394,7 +403,9 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
 /// The states in a row: the present one is highlighted, and the last stable one has its time.
 fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rect) {
     let theme = pen.theme;
-    if let Some(kind) = group.other_kind.as_ref().filter(|_| !group.knows_more_than_state()) {
+    if let Some(kind) = &group.other_kind
+        && !group.knows_more_than_state()
+    {
         let (_, role, state) = state_glyph(group.state);
         let x = pen.draw_text(
             area.x,
@@ -407,58 +418,45 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         pen.draw_text(x, area.y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
         return;
     }
+
     let states = state_sequence(group);
     let step = (area.width / states.len() as u16).clamp(8, 32);
     let has_notes = area.height >= 2;
     let stuck_since_ms =
         group.stuck_summary(view.at_ms).map(|stuck| view.at_ms.saturating_sub(stuck.stalled_ms));
     let is_stuck = stuck_since_ms.is_some();
+
     for (at, (state, word, note)) in (0..).zip(states) {
         let x = area.x + at * step;
         let is_now = *state == group.state;
         let cells = step.saturating_sub(3);
         let role = if is_now && is_stuck { STUCK.1 } else { state_glyph(*state).1 };
         let note = if is_now && is_stuck { &"a member is stuck" } else { note };
+
         let name =
             if width(word) + 2 > cells { truncate_middle(word, cells) } else { (*word).into() };
-        let after = if is_now {
-            pen.draw_text(x, area.y, cells, &format!(" {name} "), theme.badge_style(role))
-        } else {
-            pen.draw_text(x, area.y, cells, &format!(" {name} "), theme.fg(ColorRole::Dim))
-        };
+        let style = if is_now { theme.badge_style(role) } else { theme.fg(ColorRole::Dim) };
+        let after = pen.draw_text(x, area.y, cells, &format!(" {name} "), style);
         if at + 1 < states.len() as u16 && after + 2 <= x + step {
             pen.draw_text(after + 1, area.y, 1, "→", theme.fg(ColorRole::Faint));
         }
+
         if !has_notes {
             continue;
         }
-        let ago = |since: u64| format_duration(view.at_ms.saturating_sub(since));
-        let (text, style) = match (is_now, *state, group.stable_until_ms, group.joined_members()) {
-            (true, GroupState::Preparing, _, Some(joined)) => {
-                let left = group
-                    .state_ends_ms
-                    .map(|ends| format_duration(ends.saturating_sub(view.at_ms)));
-                let left = left.map_or_else(String::new, |left| format!(", {left} left"));
-                let long = format!(" {joined} of {} joined{left}", group.members.len());
-                let short = format!(" {joined} of {} joined", group.members.len());
-                (if width(&long) < step { long } else { short }, theme.fg(role))
-            }
-            (true, ..) => {
-                let long = format!(" {note}, {}", ago(stuck_since_ms.unwrap_or(group.since_ms)));
-                let text = if width(&long) < step {
-                    long
-                } else {
-                    format!(" for {}", ago(group.since_ms))
-                };
-                (text, theme.fg(role))
-            }
-            (false, GroupState::Stable, Some(until), _) => {
-                (format!(" until {} ago", ago(until)), theme.fg(ColorRole::Lag))
-            }
-            _ => (format!(" {note}"), theme.fg(ColorRole::Faint)),
+        let (text, role) = if is_now {
+            (present_state_note(view, group, note, stuck_since_ms, step), role)
+        } else if *state == GroupState::Stable
+            && let Some(until_ms) = group.stable_until_ms
+        {
+            let ago = format_duration(view.at_ms.saturating_sub(until_ms));
+            (format!(" until {ago} ago"), ColorRole::Lag)
+        } else {
+            (format!(" {note}"), ColorRole::Faint)
         };
-        pen.draw_text(x, area.y + 1, step.saturating_sub(1), &text, style);
+        pen.draw_text(x, area.y + 1, step.saturating_sub(1), &text, theme.fg(role));
     }
+
     if group.state == GroupState::Empty && area.height >= 3 {
         let text = match group.is_share_group() {
             true => "no members: accepted records stay accepted, and new ones wait",
@@ -466,4 +464,31 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         };
         pen.draw_text(area.x + 1, area.y + 2, area.width, text, theme.fg(ColorRole::Dim));
     }
+}
+
+/// The text below a group's present state: how many members have joined, or else `note` with a
+/// duration. It has a short form if the long one needs `cells` or more.
+fn present_state_note(
+    view: &ClusterView,
+    group: &GroupDetail,
+    note: &str,
+    stuck_since_ms: Option<u64>,
+    cells: u16,
+) -> String {
+    let fitting = |long: String, short| if width(&long) < cells { long } else { short };
+
+    if group.state == GroupState::Preparing
+        && let Some(joined) = group.joined_members()
+    {
+        let progress = format!(" {joined} of {} joined", group.members.len());
+        let Some(ends_ms) = group.state_ends_ms else { return progress };
+        let left = format_duration(ends_ms.saturating_sub(view.at_ms));
+        return fitting(format!("{progress}, {left} left"), progress);
+    }
+
+    let ago = |since_ms: u64| format_duration(view.at_ms.saturating_sub(since_ms));
+    fitting(
+        format!(" {note}, {}", ago(stuck_since_ms.unwrap_or(group.since_ms))),
+        format!(" for {}", ago(group.since_ms)),
+    )
 }

@@ -16,9 +16,11 @@ use ratatui::layout::{Position, Rect};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The least and greatest width of a box.
-const BOX: (u16, u16) = (16, 24);
+const BOX_CELLS_MIN: u16 = 16;
+const BOX_CELLS_MAX: u16 = 24;
 /// The least and greatest width of the gap between two boxes.
-const GAP: (u16, u16) = (9, 14);
+const GAP_CELLS_MIN: u16 = 9;
+const GAP_CELLS_MAX: u16 = 14;
 
 /// The directions in which a line leaves a cell.
 const NORTH: u8 = 1;
@@ -44,16 +46,21 @@ pub(super) struct PipelineNodeGrid {
 }
 
 impl PipelineNodeGrid {
+    /// Sizes the boxes for an area. If not all fit, the selected one is as central as possible.
     pub(super) fn new(
         plan: &PipelineGraphLayout,
         area: Rect,
         selected: Option<&SelectablePipelineNode>,
     ) -> PipelineNodeGrid {
-        let most = usize::from((area.width + GAP.0) / (BOX.0 + GAP.0)).max(1);
+        let most =
+            usize::from((area.width + GAP_CELLS_MIN) / (BOX_CELLS_MIN + GAP_CELLS_MIN)).max(1);
         let columns = plan.columns.clamp(1, most);
-        let each = area.width / u16::try_from(columns).unwrap_or(1);
-        let gap = (each / 3).clamp(GAP.0, GAP.1);
-        let box_width = each.saturating_sub(gap).clamp(BOX.0.min(area.width), BOX.1);
+        let column_cells = area.width / u16::try_from(columns).unwrap_or(1);
+        let gap = (column_cells / 3).clamp(GAP_CELLS_MIN, GAP_CELLS_MAX);
+        let box_width =
+            column_cells.saturating_sub(gap).clamp(BOX_CELLS_MIN.min(area.width), BOX_CELLS_MAX);
+
+        // A low area first loses the row between two boxes, and then a row of each box.
         let fits = |height: u16, between: u16| {
             plan.rows <= usize::from((area.height + between) / (height + between))
         };
@@ -63,6 +70,7 @@ impl PipelineNodeGrid {
             .unwrap_or((4, 0));
         let step = box_height + between;
         let rows = usize::from((area.height + between) / step).max(1);
+
         let slot = selected.and_then(|node| plan.slot_of(node));
         let first = |at: usize, room: usize, all: usize| {
             at.saturating_sub(room / 2).min(all.saturating_sub(room))
@@ -128,6 +136,7 @@ impl GraphEdgeCanvas {
         if y1 == y2 {
             return;
         }
+
         let (out, back) = if y2 > y1 { (SOUTH, NORTH) } else { (NORTH, SOUTH) };
         self.mark_cell((turn, y1), WEST | out, is_heavy);
         for y in y1.min(y2) + 1..y1.max(y2) {
@@ -164,8 +173,10 @@ fn line_glyph(directions: u8, is_heavy: bool) -> &'static str {
         (ALONG | SOUTH, "┬"),
         (ALONG | NORTH, "┴"),
     ];
-    let found =
-        HEAVY.iter().filter(|_| is_heavy).chain(&LIGHT).find(|(known, _)| *known == directions);
+
+    // Junctions have no heavy form here.
+    let preferred: &[_] = if is_heavy { &HEAVY } else { &[] };
+    let found = preferred.iter().chain(&LIGHT).find(|(known, _)| *known == directions);
     found.map_or("┼", |(_, glyph)| glyph)
 }
 
@@ -176,11 +187,16 @@ fn edge_of_segment<'a>(
     segment: &GraphEdgeSegment,
 ) -> Option<(&'a PipelineEdge, bool)> {
     let line = plan.lines.get(segment.line)?;
-    let one = pipelines.applications.get(line.application)?;
-    let edge = if line.reads { one.reads.get(line.edge) } else { one.writes.get(line.edge) }?;
+    let application = pipelines.applications.get(line.application)?;
+    let edge = if line.reads {
+        application.reads.get(line.edge)
+    } else {
+        application.writes.get(line.edge)
+    }?;
     let slow = pipelines.bottleneck.as_ref();
     let waits = line.reads
-        && slow.is_some_and(|slow| slow.application == one.name && slow.topic == edge.topic);
+        && slow
+            .is_some_and(|slow| slow.application == application.name && slow.topic == edge.topic);
     Some((edge, waits))
 }
 
@@ -201,30 +217,40 @@ pub(super) fn draw_edges(
 ) {
     let drawn = visible_segments(plan, grid);
     let mut wires = GraphEdgeCanvas::default();
-    for one in &drawn {
-        let waits = edge_of_segment(pipelines, plan, one.segment).is_some_and(|(_, waits)| waits);
-        wires.add_edge(one.from, one.to, one.turn, waits);
+    for visible in &drawn {
+        let waits =
+            edge_of_segment(pipelines, plan, visible.segment).is_some_and(|(_, waits)| waits);
+        wires.add_edge(visible.from, visible.to, visible.turn, waits);
+
         // A line passes through its own place between two boxes.
-        let slot = &plan.slots[one.segment.to];
-        if let Some(cells) = grid.box_area(slot).filter(|_| slot.node.is_none()) {
-            (cells.x..cells.right())
-                .for_each(|x| wires.mark_cell((x, one.to.1), EAST | WEST, waits));
+        let slot = &plan.slots[visible.segment.to];
+        if slot.node.is_none()
+            && let Some(cells) = grid.box_area(slot)
+        {
+            for x in cells.x..cells.right() {
+                wires.mark_cell((x, visible.to.1), EAST | WEST, waits);
+            }
         }
     }
+
     let theme = pen.theme;
     for ((x, y), (directions, is_heavy)) in &wires.cells {
         let style =
             if *is_heavy { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::SyncLow) };
         pen.draw_text(*x, *y, 1, line_glyph(*directions, *is_heavy), style);
     }
-    for one in drawn.iter().filter(|one| plan.slots[one.segment.to].node.is_some()) {
-        let waits = edge_of_segment(pipelines, plan, one.segment).is_some_and(|(_, waits)| waits);
+
+    for visible in drawn.iter().filter(|visible| plan.slots[visible.segment.to].node.is_some()) {
+        let waits =
+            edge_of_segment(pipelines, plan, visible.segment).is_some_and(|(_, waits)| waits);
         let style = if waits { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::SyncLow) };
-        pen.draw_text(one.to.0, one.to.1, 1, "►", style);
+        pen.draw_text(visible.to.0, visible.to.1, 1, "►", style);
     }
+
     draw_traffic_labels(pen, pipelines, plan, &drawn, &wires);
 }
 
+/// The segments of lines whose two ends are visible, with their cells on the screen.
 fn visible_segments<'a>(
     plan: &'a PipelineGraphLayout,
     grid: &PipelineNodeGrid,
@@ -237,12 +263,14 @@ fn visible_segments<'a>(
             turns.entry(plan.slots[segment.from].column).or_default().insert(segment.from);
         }
     }
+
     for segment in &plan.segments {
         let from = &plan.slots[segment.from];
         let to = &plan.slots[segment.to];
         let (Some(left), Some(right)) = (grid.box_area(from), grid.box_area(to)) else { continue };
         let x1 = left.right();
         let x2 = right.x.saturating_sub(1);
+
         let turning = turns.get(&from.column);
         let at =
             turning.and_then(|all| all.iter().position(|slot| *slot == segment.from)).unwrap_or(0);
@@ -268,31 +296,38 @@ fn draw_traffic_labels(
 ) {
     let theme = pen.theme;
     let mut taken: Vec<Rect> = Vec::new();
-    for one in drawn {
-        let Some((edge, waits)) = edge_of_segment(pipelines, plan, one.segment) else { continue };
-        let line = &plan.lines[one.segment.line];
+    for visible in drawn {
+        let Some((edge, waits)) = edge_of_segment(pipelines, plan, visible.segment) else {
+            continue;
+        };
+        let line = &plan.lines[visible.segment.line];
+
         // Beside the application, where no other line has the same traffic.
-        let is_last = plan.slots[one.segment.to].node.is_some();
-        let is_first = plan.slots[one.segment.from].node.is_some();
+        let is_last = plan.slots[visible.segment.to].node.is_some();
+        let is_first = plan.slots[visible.segment.from].node.is_some();
         if (line.reads && !is_last) || (!line.reads && !is_first) {
             continue;
         }
+
         let text = match (waits, edge.waits.lower_bound(), edge.records_per_s) {
             (true, Some(_), _) => format!("{} wait", edge.waits.format(format_count)),
             (_, _, Some(rate)) => format!("{}/s", rate.format(format_lag)),
             _ => continue,
         };
         let cells = width(&text);
-        let near = one.to.0.saturating_sub(cells);
-        let far = one.from.0 + 1;
-        let room = one.to.0.saturating_sub(one.from.0);
+        let near = visible.to.0.saturating_sub(cells);
+        let far = visible.from.0 + 1;
+        let room = visible.to.0.saturating_sub(visible.from.0);
         if cells > room {
             continue;
         }
-        let at_end = [(near, one.to.1 - 1), (near, one.to.1 + 1)];
-        let at_begin = [(far, one.from.1 - 1), (far, one.from.1 + 1)];
+
+        // The label takes the first free place above or below either end of the line.
+        let at_end = [(near, visible.to.1 - 1), (near, visible.to.1 + 1)];
+        let at_begin = [(far, visible.from.1 - 1), (far, visible.from.1 + 1)];
         let places =
             if line.reads { [at_end, at_begin].concat() } else { [at_begin, at_end].concat() };
+
         let is_free = |(x, y): &(u16, u16)| {
             let own = Rect { x: *x, y: *y, width: cells, height: 1 };
             wires.is_free(*x, *y, cells) && !taken.iter().any(|other| other.intersects(own))

@@ -29,9 +29,12 @@ pub(super) fn node_glyph(
     match node {
         SelectablePipelineNode::Topic(_) => (glyphs::TOPIC, ColorRole::Sync),
         SelectablePipelineNode::Application(name) => {
-            let one = pipelines.application(name);
-            match one.map(|one| {
-                (one.reads.iter().any(|edge| !edge.own), one.writes.iter().any(|edge| !edge.own))
+            let application = pipelines.application(name);
+            match application.map(|application| {
+                (
+                    application.reads.iter().any(|edge| !edge.own),
+                    application.writes.iter().any(|edge| !edge.own),
+                )
             }) {
                 Some((false, _)) => (glyphs::SOURCE, ColorRole::Client),
                 Some((true, false)) => (glyphs::SINK, ColorRole::Client),
@@ -44,7 +47,7 @@ pub(super) fn node_glyph(
 /// The kind of an item.
 pub(super) fn node_kind(pipelines: &PipelineGraph, node: &SelectablePipelineNode) -> &'static str {
     let SelectablePipelineNode::Application(name) = node else { return "topic" };
-    let kind = pipelines.application(name).map_or("", |one| one.kind.label());
+    let kind = pipelines.application(name).map_or("", |application| application.kind.label());
     match node_glyph(pipelines, node).0 {
         _ if !kind.is_empty() => kind,
         glyphs::SOURCE => "source",
@@ -57,26 +60,26 @@ pub(super) fn node_kind(pipelines: &PipelineGraph, node: &SelectablePipelineNode
 pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineNode) -> String {
     match node {
         SelectablePipelineNode::Topic(name) => {
-            find_topic(pipelines, name).map_or_else(String::new, |topic| {
-                let parts = pluralize(topic.partitions as u64, "partition");
-                match topic.severity {
-                    PartitionSeverity::Healthy => parts,
-                    PartitionSeverity::NoLeader => format!("{parts}, no leader"),
-                    PartitionSeverity::Stalled => format!("{parts}, stalled"),
-                    PartitionSeverity::MissingCopy => format!("{parts}, under-replicated"),
-                }
-            })
+            let Some(topic) = find_topic(pipelines, name) else { return String::new() };
+            let partitions = pluralize(topic.partitions as u64, "partition");
+            match topic.severity {
+                PartitionSeverity::Healthy => partitions,
+                PartitionSeverity::NoLeader => format!("{partitions}, no leader"),
+                PartitionSeverity::Stalled => format!("{partitions}, stalled"),
+                PartitionSeverity::MissingCopy => format!("{partitions}, under-replicated"),
+            }
         }
         SelectablePipelineNode::Application(name) => {
-            let Some(one) = pipelines.application(name) else { return String::new() };
+            let Some(application) = pipelines.application(name) else { return String::new() };
             let bottleneck = pipelines
                 .bottleneck
                 .as_ref()
-                .filter(|bottleneck| bottleneck.application == one.name);
-            if one.throttle_ms > 0 {
-                return format!("throttled {}", format_duration(one.throttle_ms));
+                .filter(|bottleneck| bottleneck.application == application.name);
+            if application.throttle_ms > 0 {
+                return format!("throttled {}", format_duration(application.throttle_ms));
             }
-            match (bottleneck, one.members) {
+
+            match (bottleneck, application.members) {
                 (Some(bottleneck), _) => {
                     format!(
                         "{}/s of {}",
@@ -84,7 +87,7 @@ pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineN
                         bottleneck.offered_per_s.format(format_lag)
                     )
                 }
-                (None, 0) => one
+                (None, 0) => application
                     .processes
                     .first()
                     .map_or_else(String::new, |process| process.name.to_string()),
@@ -94,6 +97,7 @@ pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineN
     }
 }
 
+/// Draws the properties of an application or topic, each wrapped beside its label.
 pub(super) fn draw_node_details(
     pen: &mut Pen<'_>,
     view: &ClusterView,
@@ -103,12 +107,13 @@ pub(super) fn draw_node_details(
 ) {
     let lines = match node {
         SelectablePipelineNode::Application(name) => {
-            pipelines.application(name).map(|one| application_lines(pipelines, one))
+            pipelines.application(name).map(|application| application_lines(pipelines, application))
         }
         SelectablePipelineNode::Topic(name) => {
             find_topic(pipelines, name).map(|topic| topic_lines(view, pipelines, topic))
         }
     };
+
     let theme = pen.theme;
     let mut y = area.y;
     for (label, text, role) in lines.into_iter().flatten() {
@@ -128,76 +133,98 @@ pub(super) fn draw_node_details(
 
 type NodeDetailLines = Vec<(&'static str, String, ColorRole)>;
 
-fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> NodeDetailLines {
+/// The properties of an application: first what slows it down, then what it is.
+fn application_lines(
+    pipelines: &PipelineGraph,
+    application: &PipelineApplication,
+) -> NodeDetailLines {
     let mut lines = Vec::new();
-    if let Some(bottleneck) =
-        pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == one.name)
+    if let Some(bottleneck) = pipelines
+        .bottleneck
+        .as_ref()
+        .filter(|bottleneck| bottleneck.application == application.name)
     {
         let records = format_count(bottleneck.waits);
         let age = format_duration(bottleneck.behind_ms);
         let text = format!("{records} records in {}, the oldest for {age}", bottleneck.topic);
         lines.push(("waiting", text, ColorRole::Lag));
     }
-    for edge in one.reads.iter().filter(|edge| edge.waits.is_pending()) {
+    for edge in application.reads.iter().filter(|edge| edge.waits.is_pending()) {
         lines.push((
             "last lag",
             format!("{}: {}", edge.topic, edge.waits.format(|lag| pluralize(lag, "record"))),
             ColorRole::Dim,
         ));
     }
-    if one.throttle_ms > 0 {
-        let text =
-            format!("for up to {}: it has used up a quota", format_duration(one.throttle_ms));
+    if application.throttle_ms > 0 {
+        let text = format!(
+            "for up to {}: it has used up a quota",
+            format_duration(application.throttle_ms)
+        );
         lines.push(("throttled", text, ColorRole::Lag));
     }
-    if !one.groups.is_empty() {
-        let text =
-            format!("{}, {}", one.groups.join(", "), pluralize(one.members as u64, "member"));
+
+    if !application.groups.is_empty() {
+        let text = format!(
+            "{}, {}",
+            application.groups.join(", "),
+            pluralize(application.members as u64, "member")
+        );
         lines.push(("group", text, ColorRole::Text));
     }
-    if !one.kind.label().is_empty() {
-        lines.push(("runs on", one.kind.label().to_owned(), ColorRole::Text));
+    if !application.kind.label().is_empty() {
+        lines.push(("runs on", application.kind.label().to_owned(), ColorRole::Text));
     }
-    if !one.software.is_empty() {
-        lines.push(("software", one.software.join(", "), ColorRole::Text));
+    if !application.software.is_empty() {
+        lines.push(("software", application.software.join(", "), ColorRole::Text));
     }
-    if !one.processes.is_empty() {
-        let named =
-            one.processes.iter().map(|process| format!("{} ({})", process.name, process.pid));
+    if !application.processes.is_empty() {
+        let named = application
+            .processes
+            .iter()
+            .map(|process| format!("{} ({})", process.name, process.pid));
         lines.push(("process", named.collect::<Vec<_>>().join(", "), ColorRole::Text));
     }
     lines.extend(
-        labeled_client_metrics(&one.measured)
+        labeled_client_metrics(&application.measured)
             .into_iter()
             .map(|(name, value)| (name, value, ColorRole::Text)),
     );
+
     let own: Vec<&str> =
-        one.writes.iter().filter(|edge| edge.own).map(|edge| &*edge.topic).collect();
+        application.writes.iter().filter(|edge| edge.own).map(|edge| &*edge.topic).collect();
     if !own.is_empty() {
         lines.push(("its own", own.join(", "), ColorRole::Text));
     }
-    if let Some(reason) = &one.guessed {
+    if let Some(reason) = &application.guessed {
         lines.push(("a guess", reason.clone(), ColorRole::Dim));
     }
     lines
 }
 
+/// The properties of a topic: its partitions, its rate, and the applications that use it.
 fn topic_lines(
     view: &ClusterView,
     pipelines: &PipelineGraph,
     topic: &PipelineTopic,
 ) -> NodeDetailLines {
     let client_names = |edges: fn(&PipelineApplication) -> &[PipelineEdge], unseen: &str| {
-        let uses_topic =
-            |one: &&PipelineApplication| edges(one).iter().any(|edge| edge.topic == topic.name);
-        let names: Vec<&str> =
-            pipelines.applications.iter().filter(uses_topic).map(|one| &*one.name).collect();
+        let uses_topic = |application: &&PipelineApplication| {
+            edges(application).iter().any(|edge| edge.topic == topic.name)
+        };
+        let names: Vec<&str> = pipelines
+            .applications
+            .iter()
+            .filter(uses_topic)
+            .map(|application| &*application.name)
+            .collect();
         match (names.is_empty(), view.host.attached.is_some()) {
             (false, _) => names.join(", "),
             (true, true) => unseen.to_owned(),
             (true, false) => "no client in the last minute".to_owned(),
         }
     };
+
     vec![
         (
             "partitions",
@@ -207,10 +234,17 @@ fn topic_lines(
         ("takes in", format!("{}/s", topic.records_per_s.format(format_count)), ColorRole::Text),
         (
             "written by",
-            client_names(|one| &one.writes, "Kafka names no producers: 2 shows their ids"),
+            client_names(
+                |application| &application.writes,
+                "Kafka names no producers: 2 shows their ids",
+            ),
             ColorRole::Text,
         ),
-        ("read by", client_names(|one| &one.reads, "no group is known"), ColorRole::Text),
+        (
+            "read by",
+            client_names(|application| &application.reads, "no group is known"),
+            ColorRole::Text,
+        ),
     ]
 }
 
@@ -276,6 +310,7 @@ pub(super) fn draw_traffic(
         .sortable(),
         number("AGE", |edge| edge.age_ms, format_duration).priority(1),
     ];
+
     List::new(columns, rows)
         .sortable_table(&TRAFFIC, cursor)
         .titled(Panel::new("Traffic"))

@@ -7,8 +7,8 @@ use kafkarium_view::{ClusterView, PipelineGraph, Rate};
 pub(super) fn pipelines_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let pipelines = view.pipelines_for_findings()?;
     // The trend of an attached cluster's groups is known only after several responses.
-    let mut inputs = pipelines.applications.iter().flat_map(|one| &one.reads);
-    inputs.all(|edge| edge.records_per_s.is_some()).then(|| healthy_headline(pipelines))?
+    let mut inputs = pipelines.applications.iter().flat_map(|application| &application.reads);
+    if inputs.all(|edge| edge.records_per_s.is_some()) { healthy_headline(pipelines) } else { None }
 }
 
 fn healthy_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {

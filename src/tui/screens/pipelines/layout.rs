@@ -68,29 +68,44 @@ pub(super) struct PipelineGraphLayout {
     pub omitted: usize,
 }
 
-/// The graph by numbers.
+/// The graph with its nodes identified by their indexes.
 struct IndexedPipelineGraph {
     nodes: Vec<SelectablePipelineNode>,
-    /// From, to, and the line.
-    edges: Vec<(usize, usize, PipelineEdgeId)>,
+    edges: Vec<IndexedEdge>,
 }
 
-fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
-    let all = pipelines.applications.iter().enumerate();
-    let mut applications: Vec<usize> = all.map(|(number, _)| number).collect();
-    let mut left_out = 0;
-    if applications.len() + pipelines.topics.len() > NODES_MAX {
-        let busy = |number: &usize| {
-            let one = &pipelines.applications[*number];
-            let edges = one.reads.iter().chain(&one.writes);
-            let waits = edges.clone().filter_map(|edge| edge.waits.lower_bound()).max();
-            std::cmp::Reverse((waits, edges.filter_map(|edge| edge.records_per_s).sum::<Rate>()))
-        };
-        applications.sort_by_key(busy);
-        left_out = applications.len().saturating_sub(NODES_MAX / 2);
-        applications.truncate(NODES_MAX / 2);
-        applications.sort();
+/// An edge in the direction of the data.
+struct IndexedEdge {
+    from: usize,
+    to: usize,
+    line: PipelineEdgeId,
+}
+
+/// The indexes of the applications that get a place. In a large graph they are those with the
+/// largest lag, and then with the highest rate.
+fn shown_applications(pipelines: &PipelineGraph) -> Vec<usize> {
+    let mut applications = Vec::from_iter(0..pipelines.applications.len());
+    if applications.len() + pipelines.topics.len() <= NODES_MAX {
+        return applications;
     }
+
+    applications.sort_by_key(|index| {
+        let application = &pipelines.applications[*index];
+        let edges = application.reads.iter().chain(&application.writes);
+        let lag = edges.clone().filter_map(|edge| edge.waits.lower_bound()).max();
+        std::cmp::Reverse((lag, edges.filter_map(|edge| edge.records_per_s).sum::<Rate>()))
+    });
+    applications.truncate(NODES_MAX / 2);
+    applications.sort();
+    applications
+}
+
+/// Numbers the applications and their topics, except the topics that are an application's own. Also
+/// returns how many applications are left out.
+fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
+    let applications = shown_applications(pipelines);
+    let left_out = pipelines.applications.len() - applications.len();
+
     let mut numbers: BTreeMap<SelectablePipelineNode, usize> = BTreeMap::new();
     let mut graph = IndexedPipelineGraph { nodes: Vec::new(), edges: Vec::new() };
     let mut number_of = |node: SelectablePipelineNode, nodes: &mut Vec<SelectablePipelineNode>| {
@@ -99,26 +114,27 @@ fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
             nodes.len() - 1
         })
     };
+
     for application in applications {
         let one = &pipelines.applications[application];
         let own =
             number_of(SelectablePipelineNode::Application(one.name.clone()), &mut graph.nodes);
-        let reads = one.reads.iter().enumerate();
-        let writes = one.writes.iter().enumerate();
-        let edges = reads
-            .map(|(edge, of)| (true, edge, of))
-            .chain(writes.map(|(edge, of)| (false, edge, of)));
-        for (reads, edge, of) in edges.filter(|(_, _, of)| !of.own) {
-            let topic =
-                number_of(SelectablePipelineNode::Topic(of.topic.clone()), &mut graph.nodes);
-            let (from, to) = if reads { (topic, own) } else { (own, topic) };
-            graph.edges.push((from, to, PipelineEdgeId { application, reads, edge }));
+
+        for (reads, edges) in [(true, &one.reads), (false, &one.writes)] {
+            for (index, edge) in edges.iter().enumerate().filter(|(_, edge)| !edge.own) {
+                let topic =
+                    number_of(SelectablePipelineNode::Topic(edge.topic.clone()), &mut graph.nodes);
+                let (from, to) = if reads { (topic, own) } else { (own, topic) };
+                let line = PipelineEdgeId { application, reads, edge: index };
+                graph.edges.push(IndexedEdge { from, to, line });
+            }
         }
     }
     (graph, left_out)
 }
 
-/// Removes the edges that lead back: those to an item on the present path.
+/// Removes and returns the edges that close a cycle: in a depth-first search, those that lead to a
+/// node on the present path.
 fn remove_back_edges(graph: &mut IndexedPipelineGraph) -> Vec<PipelineEdgeId> {
     #[derive(Clone, Copy, PartialEq)]
     enum VisitState {
@@ -126,13 +142,16 @@ fn remove_back_edges(graph: &mut IndexedPipelineGraph) -> Vec<PipelineEdgeId> {
         Open,
         Done,
     }
+
     let count = graph.nodes.len();
     let mut next: Vec<Vec<usize>> = vec![Vec::new(); count];
     let mut has_source = vec![false; count];
-    for (number, (from, to, _)) in graph.edges.iter().enumerate() {
+    for (number, IndexedEdge { from, to, .. }) in graph.edges.iter().enumerate() {
         next[*from].push(number);
         has_source[*to] = true;
     }
+
+    // The search starts at the sources, so that the remaining edges lead away from them.
     let mut marks = vec![VisitState::New; count];
     let mut leads_back = vec![false; graph.edges.len()];
     let begins = (0..count).filter(|node| !has_source[*node]).chain(0..count);
@@ -140,6 +159,8 @@ fn remove_back_edges(graph: &mut IndexedPipelineGraph) -> Vec<PipelineEdgeId> {
         if marks[begin] != VisitState::New {
             continue;
         }
+
+        // Each node on the path has the index of its next edge.
         marks[begin] = VisitState::Open;
         let mut path = vec![(begin, 0)];
         while let Some((node, at)) = path.last_mut() {
@@ -149,7 +170,8 @@ fn remove_back_edges(graph: &mut IndexedPipelineGraph) -> Vec<PipelineEdgeId> {
                 continue;
             };
             *at += 1;
-            let to = graph.edges[edge].1;
+
+            let to = graph.edges[edge].to;
             match marks[to] {
                 VisitState::New => {
                     marks[to] = VisitState::Open;
@@ -160,16 +182,16 @@ fn remove_back_edges(graph: &mut IndexedPipelineGraph) -> Vec<PipelineEdgeId> {
             }
         }
     }
-    let mut returns = Vec::new();
-    let mut number = 0;
-    graph.edges.retain(|(_, _, line)| {
-        number += 1;
-        if leads_back[number - 1] {
-            returns.push(line.clone());
+
+    let mut back_edges = Vec::new();
+    for (edge, is_back_edge) in std::mem::take(&mut graph.edges).into_iter().zip(leads_back) {
+        if is_back_edge {
+            back_edges.push(edge.line);
+        } else {
+            graph.edges.push(edge);
         }
-        !leads_back[number - 1]
-    });
-    returns
+    }
+    back_edges
 }
 
 /// The longest path to each node, in steps.
@@ -178,7 +200,7 @@ fn assign_layers(graph: &IndexedPipelineGraph) -> Vec<usize> {
     // Without cycles this ends after as many rounds as the longest path has steps.
     for _ in 0..graph.nodes.len() {
         let mut is_changed = false;
-        for (from, to, _) in &graph.edges {
+        for IndexedEdge { from, to, .. } in &graph.edges {
             if layers[*to] <= layers[*from] {
                 layers[*to] = layers[*from] + 1;
                 is_changed = true;
@@ -188,16 +210,12 @@ fn assign_layers(graph: &IndexedPipelineGraph) -> Vec<usize> {
             break;
         }
     }
+
     // A source is beside its nearest topic.
     for node in 0..graph.nodes.len() {
-        let has_source = graph.edges.iter().any(|(_, to, _)| *to == node);
-        let nearest = graph
-            .edges
-            .iter()
-            .filter(|(from, _, _)| *from == node)
-            .map(|(_, to, _)| layers[*to])
-            .min();
-        if let Some(nearest) = nearest.filter(|_| !has_source) {
+        let has_source = graph.edges.iter().any(|edge| edge.to == node);
+        let outgoing = graph.edges.iter().filter(|edge| edge.from == node);
+        if !has_source && let Some(nearest) = outgoing.map(|edge| layers[edge.to]).min() {
             layers[node] = nearest - 1;
         }
     }
@@ -205,11 +223,12 @@ fn assign_layers(graph: &IndexedPipelineGraph) -> Vec<usize> {
 }
 
 impl PipelineGraphLayout {
-    /// Computes the layout.
+    /// Gives each node a column by its distance from the sources, and a row near its neighbours.
     pub(super) fn new(pipelines: &PipelineGraph) -> PipelineGraphLayout {
         let (mut graph, omitted) = build_graph(pipelines);
         let back_edges = remove_back_edges(&mut graph);
         let layers = assign_layers(&graph);
+
         let slot = |(node, column): (&SelectablePipelineNode, &usize)| PipelineGraphPosition {
             node: Some(node.clone()),
             column: *column,
@@ -222,7 +241,9 @@ impl PipelineGraphLayout {
             columns: layers.iter().max().map_or(0, |last| last + 1),
             ..PipelineGraphLayout::default()
         };
-        for (from, to, line) in graph.edges {
+
+        // A line that spans several columns has a place of its own in each of those between.
+        for IndexedEdge { from, to, line } in graph.edges {
             plan.lines.push(line);
             let line = plan.lines.len() - 1;
             let mut before = from;
@@ -234,6 +255,7 @@ impl PipelineGraphLayout {
             }
             plan.segments.push(GraphEdgeSegment { from: before, to, line });
         }
+
         plan.assign_rows();
         plan
     }
@@ -247,6 +269,7 @@ impl PipelineGraphLayout {
         order
     }
 
+    /// Aligns the columns with their neighbours, from the left and from the right in turn.
     fn assign_rows(&mut self) {
         let mut order = self.slots_by_column();
         for column in &order {
@@ -254,6 +277,7 @@ impl PipelineGraphLayout {
                 self.slots[*slot].row = row;
             }
         }
+
         for sweep in 0..SWEEPS * 2 {
             let forward = sweep % 2 == 0;
             let columns: Vec<usize> = if forward {
@@ -265,6 +289,7 @@ impl PipelineGraphLayout {
                 self.align_column(&mut order[column], forward);
             }
         }
+
         let first = self.slots.iter().map(|slot| slot.row).min().unwrap_or(0);
         self.slots.iter_mut().for_each(|slot| slot.row -= first);
         self.rows = self.slots.iter().map(|slot| slot.row + 1).max().unwrap_or(0);
@@ -274,12 +299,12 @@ impl PipelineGraphLayout {
     /// it.
     fn align_column(&mut self, column: &mut [usize], forward: bool) {
         let preferred = |number: usize| {
-            let tied = self.segments.iter().filter_map(|segment| match forward {
+            let connected = self.segments.iter().filter_map(|segment| match forward {
                 true if segment.to == number => Some(segment.from),
                 false if segment.from == number => Some(segment.to),
                 _ => None,
             });
-            let rows: Vec<usize> = tied.map(|other| self.slots[other].row).collect();
+            let rows: Vec<usize> = connected.map(|other| self.slots[other].row).collect();
             // Twice the row, so that the middle of two rows is an integer.
             if rows.is_empty() {
                 self.slots[number].row * 2
@@ -287,9 +312,12 @@ impl PipelineGraphLayout {
                 rows.iter().sum::<usize>() * 2 / rows.len()
             }
         };
+
         let mut preferred_rows: Vec<(usize, usize)> =
             column.iter().map(|number| (preferred(*number), *number)).collect();
         preferred_rows.sort_by_key(|(preferred, _)| *preferred);
+
+        // An item whose row is taken gets the next free one.
         let mut free = 0;
         for (at, (preferred, number)) in preferred_rows.into_iter().enumerate() {
             let row = (preferred / 2).max(free);

@@ -47,18 +47,23 @@ pub(super) fn neighbours(
     let is_it = |slot: &PipelineGraphPosition| slot.node.as_ref() == Some(node);
     let mut open: Vec<usize> = plan.slots.iter().position(is_it).into_iter().collect();
     let mut found: BTreeSet<usize> = BTreeSet::new();
+
+    // A place without a node is a part of a longer line, which is followed to its end.
     while let Some(at) = open.pop() {
         for piece in &plan.segments {
             let (here, there) =
                 if forward { (piece.from, piece.to) } else { (piece.to, piece.from) };
             if here != at {
-            } else if plan.slots[there].node.is_some() {
+                continue;
+            }
+            if plan.slots[there].node.is_some() {
                 found.insert(there);
             } else {
                 open.push(there);
             }
         }
     }
+
     let mut slots: Vec<&PipelineGraphPosition> =
         found.iter().map(|slot| &plan.slots[*slot]).collect();
     slots.sort_by_key(|slot| slot.row);
@@ -70,6 +75,8 @@ pub(super) fn build_rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
     let mut begins: Vec<&PipelineGraphPosition> =
         plan.slots.iter().filter(|slot| slot.node.is_some()).collect();
     begins.sort_by_key(|slot| (slot.column, slot.row));
+
+    // The search is depth-first, and an item is listed where it is first reached.
     let mut rows: Vec<PipelineTreeRow> = Vec::new();
     for node in begins.into_iter().filter_map(|slot| slot.node.clone()) {
         let mut open = vec![PipelineTreeRow { node, from: None, depth: 0 }];
@@ -104,8 +111,10 @@ fn edge_between<'a>(
         }
         _ => return None,
     };
-    let one = pipelines.application(application)?;
-    if reads { &one.reads } else { &one.writes }.iter().find(|edge| edge.topic == *topic)
+    let application = pipelines.application(application)?;
+    if reads { &application.reads } else { &application.writes }
+        .iter()
+        .find(|edge| edge.topic == *topic)
 }
 
 /// The traffic from the item above, or else the first that the row writes, and the most important
@@ -118,11 +127,12 @@ fn row_summary<'a>(
     if let Some(from) = &row.from {
         return (edge_between(pipelines, from, &row.node), short);
     }
+
     let SelectablePipelineNode::Application(name) = &row.node else { return (None, short) };
     let writes: Vec<&PipelineEdge> = pipelines
         .application(name)
         .into_iter()
-        .flat_map(|one| &one.writes)
+        .flat_map(|application| &application.writes)
         .filter(|edge| !edge.own)
         .collect();
     let topics: Vec<&str> = writes.iter().map(|edge| &*edge.topic).collect();
@@ -130,6 +140,7 @@ fn row_summary<'a>(
     (writes.first().copied(), topics)
 }
 
+/// The columns of the list. The numbers are those of the edge that [`row_summary`] chooses.
 fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
     vec![
         Column::name("NAME", |row: &PipelineTreeRow| {

@@ -35,7 +35,7 @@ pub(super) fn format_topics(sampling: &PipelineSamplePaneState, name: &str) -> S
     }
 }
 
-/// Draws them, the newest first.
+/// Draws the sampled records of an application, the newest first, or the reason why there are none.
 pub(super) fn draw_sampled_records(
     pen: &mut Pen<'_>,
     view: &ClusterView,
@@ -46,11 +46,20 @@ pub(super) fn draw_sampled_records(
     let theme = pen.theme;
     let tap = match sampling.result_for(name) {
         Some(Ok(tap)) => tap,
-        Some(Err(reason)) => return draw_notice(pen, reason, ColorRole::Lag, area),
-        None => return draw_notice(pen, "Its last records are being read.", ColorRole::Dim, area),
+        Some(Err(reason)) => {
+            draw_notice(pen, reason, ColorRole::Lag, area);
+            return;
+        }
+        None => {
+            draw_notice(pen, "Its last records are being read.", ColorRole::Dim, area);
+            return;
+        }
     };
+
     let mut rows = area;
-    if let Some(note) = tap.notes.first().filter(|_| area.height > 2) {
+    if area.height > 2
+        && let Some(note) = tap.notes.first()
+    {
         pen.draw_text(
             area.x,
             area.y,
@@ -60,16 +69,19 @@ pub(super) fn draw_sampled_records(
         );
         rows = Rect { y: area.y + 1, height: area.height - 1, ..area };
     }
+
     if tap.passages.is_empty() {
-        return draw_notice(pen, "None of its records is still in a topic.", ColorRole::Dim, rows);
+        draw_notice(pen, "None of its records is still in a topic.", ColorRole::Dim, rows);
+    } else {
+        draw_table(pen, view, tap, rows);
     }
-    draw_table(pen, view, tap, rows);
 }
 
 fn draw_notice(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     pen.draw_paragraph(area, area.y, text, pen.theme.fg(role));
 }
 
+/// Draws a row for each pair of a record that was read and the one that was written for it.
 fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &PipelineRecordSample, area: Rect) {
     fn first_record(pair: &PipelineRecordPair) -> Option<&SampledPipelineRecord> {
         pair.before.as_ref().or(pair.after.as_ref())
@@ -94,6 +106,7 @@ fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &PipelineRecordSample,
         })
         .preferring(14),
     ];
+
     if !tap.reads.is_empty() || tap.writes.is_empty() {
         columns.push(Column::text("READ", 8, move |pair: &&PipelineRecordPair| {
             text_or_dash(
@@ -126,10 +139,12 @@ fn format_output_record(
             Ok(Value::Object(fields)) => Some(fields),
             _ => None,
         };
+
     let value = after.value.as_deref();
     if before.is_some_and(|before| before.value.as_deref() == value) {
         return "the same".to_owned();
     }
+
     let (Some(old), Some(new)) = (before.and_then(object), object(after)) else {
         return format_value(value);
     };
@@ -137,6 +152,7 @@ fn format_output_record(
     if !shares_fields {
         return format_value(value);
     }
+
     let changed = new.iter().filter(|(name, value)| old.get(*name) != Some(value));
     let gone = old
         .keys()
@@ -162,12 +178,10 @@ pub(super) fn sampled_application<'a>(
     selected: &'a SelectablePipelineNode,
 ) -> Option<(&'a PipelineSamplePaneState, &'a str)> {
     let SelectablePipelineNode::Application(name) = selected else { return None };
-    model
-        .pipelines
-        .sampling
-        .as_ref()
-        .filter(|_| model.past.is_none())
-        .map(|sampling| (sampling, &**name))
+    if model.past.is_some() {
+        return None;
+    }
+    Some((model.pipelines.sampling.as_ref()?, name))
 }
 
 #[cfg(test)]

@@ -95,10 +95,18 @@ impl PipelinesScreen {
         };
         let slow = pipelines.bottleneck.as_ref().map(|slow| &slow.application);
         // An application with only topics of its own has no place in the graph.
-        let is_tied =
-            |one: &&PipelineApplication| one.reads.iter().chain(&one.writes).any(|edge| !edge.own);
-        let first =
-            || slow.or_else(|| pipelines.applications.iter().find(is_tied).map(|one| &one.name));
+        let has_shared_topic = |application: &&PipelineApplication| {
+            application.reads.iter().chain(&application.writes).any(|edge| !edge.own)
+        };
+        let first = || {
+            slow.or_else(|| {
+                pipelines
+                    .applications
+                    .iter()
+                    .find(has_shared_topic)
+                    .map(|application| &application.name)
+            })
+        };
         self.chosen
             .as_ref()
             .filter(is_there)

@@ -56,15 +56,18 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let Some(pipelines) = shown.pipelines.as_deref() else { return Vec::new() };
     let plan = PipelineGraphLayout::new(pipelines);
     let Some(selected) = model.pipelines.selected_node(pipelines) else { return Vec::new() };
+
     let is_list = model.layout().is_some_and(view::uses_list_layout);
     if is_list && !to.is_horizontal() {
         return move_in_focused(model, to);
     }
-    if let Some(next) = if is_list {
+
+    let next = if is_list {
         list_node_after_move(&plan, &selected, to)
     } else {
         node_after_move(&plan, &selected, to)
-    } {
+    };
+    if let Some(next) = next {
         model.pipelines.chosen = Some(next);
     }
     Vec::new()
@@ -84,7 +87,7 @@ fn list_node_after_move(
     rows.iter().find(|row| row.from.as_ref() == Some(selected)).map(|row| row.node.clone())
 }
 
-/// The target of a movement.
+/// The target of a move in the graph: the nearest connected node, or another of the same column.
 fn node_after_move(
     plan: &PipelineGraphLayout,
     selected: &SelectablePipelineNode,
@@ -94,8 +97,8 @@ fn node_after_move(
     let nodes = || plan.slots.iter().filter(|slot| slot.node.is_some());
     let found = match to {
         SelectionMove::Left | SelectionMove::Right => {
-            let tied = list::neighbours(plan, selected, to == SelectionMove::Right);
-            let slots = tied.iter().filter_map(|node| plan.slot_of(node));
+            let connected = list::neighbours(plan, selected, to == SelectionMove::Right);
+            let slots = connected.iter().filter_map(|node| plan.slot_of(node));
             slots.min_by_key(|slot| slot.row.abs_diff(here.row))
         }
         _ => {
@@ -223,6 +226,7 @@ pub(crate) fn request_sample(model: &mut Model) -> Vec<Cmd> {
     let Some(SelectablePipelineNode::Application(name)) = selected_node(model) else {
         return Vec::new();
     };
+
     let now_ms = model.now_ms;
     let cluster_ms = model.view.at_ms;
     let interval_ms =
@@ -240,6 +244,7 @@ pub(crate) fn request_sample(model: &mut Model) -> Vec<Cmd> {
     if !is_due {
         return Vec::new();
     }
+
     let options = kafkarium_command::ShowPipelineRecordsArgs {
         records: true,
         max: RECORDS,
@@ -275,9 +280,11 @@ fn select_first_match(model: &mut Model) {
 /// The items whose name contains the typed text; none without a text.
 pub(super) fn matching_nodes(model: &Model) -> Vec<SelectablePipelineNode> {
     let filter = &model.pipelines.list.filter;
-    let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !filter.is_empty()) else {
+    let Some(pipelines) = model.view.pipelines.as_deref() else { return Vec::new() };
+    if filter.is_empty() {
         return Vec::new();
-    };
+    }
+
     let nodes = list::listed_nodes(&model.pipelines, pipelines).into_iter();
     nodes.filter(|node| matches_search(filter, &[node.name()])).collect()
 }
@@ -289,7 +296,11 @@ pub(super) fn on_click(
     click: MouseClick,
 ) -> Option<Vec<Cmd>> {
     let shown = Arc::clone(&model.view);
-    let pipelines = shown.pipelines.as_deref().filter(|_| !view::uses_list_layout(frame))?;
+    let pipelines = shown.pipelines.as_deref()?;
+    if view::uses_list_layout(frame) {
+        return None;
+    }
+
     let plan = PipelineGraphLayout::new(pipelines);
     let selected = model.pipelines.selected_node(pipelines);
     let found = PipelineNodeGrid::new(&plan, view::graph_area(frame), selected.as_ref())

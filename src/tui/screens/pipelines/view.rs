@@ -55,11 +55,14 @@ pub(super) fn graph_area(frame: ScreenLayout) -> Rect {
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(pipelines) = view.pipelines.as_deref() else { return };
     let Some(selected) = model.pipelines.selected_node(pipelines) else {
-        return draw_empty_state(pen, view, frame.body);
+        draw_empty_state(pen, view, frame.body);
+        return;
     };
     if uses_list_layout(frame) {
-        return list::draw_list_and_details(pen, model, view, &selected, frame);
+        list::draw_list_and_details(pen, model, view, &selected, frame);
+        return;
     }
+
     let plan = PipelineGraphLayout::new(pipelines);
     let grid = PipelineNodeGrid::new(&plan, graph_area(frame), Some(&selected));
     let (panel, left, right) = panel_areas(frame);
@@ -68,6 +71,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         .focused(true)
         .draw(pen, panel);
     canvas::draw_edges(pen, pipelines, &plan, &grid);
+
     let boxes: Vec<_> = plan
         .slots
         .iter()
@@ -128,12 +132,14 @@ fn draw_node(
         .bottleneck
         .as_ref()
         .is_some_and(|slow| *node == SelectablePipelineNode::Application(slow.application.clone()));
+
     let border = theme.fg(if is_selected { ColorRole::Focus } else { ColorRole::Line });
     let title = [
         styled(format!("{glyph} "), theme.fg(role)),
         styled(details::node_kind(pipelines, node), theme.fg(ColorRole::Dim)),
     ];
     let inside = pen.draw_border(cells, border, false, &title, &[]);
+
     let topic = match node {
         SelectablePipelineNode::Topic(name) => {
             pipelines.topics.iter().find(|topic| topic.name == *name)
@@ -143,15 +149,17 @@ fn draw_node(
     let health = topic
         .map(|topic| mark::partition_health_indicator(topic.severity))
         .map(|mark| (mark.glyph, mark.role));
-    if let Some((_, role)) = health.filter(|_| !is_selected) {
-        // Topics store data.
+    if !is_selected && let Some((_, role)) = health {
+        // Heavy sides distinguish a topic from an application.
         for y in inside.y..inside.bottom() {
             pen.draw_text(cells.x, y, 1, "┃", theme.fg(role.dimmed()));
             pen.draw_text(cells.right() - 1, y, 1, "┃", theme.fg(role.dimmed()));
         }
     }
+
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
     pen.draw_text(inside.x, inside.y, inside.width, name, theme.bold(ColorRole::Text));
+
     let text = details::node_summary(pipelines, node);
     let (mark, style) = match health {
         Some((glyph, role)) => (Some((glyph, role)), theme.fg(ColorRole::Text)),
@@ -164,12 +172,14 @@ fn draw_node(
     }
     let available = inside.right().saturating_sub(x);
     pen.draw_text(x, inside.y + 1, available, &truncate_middle(&text, available), style);
+
+    // A third row names an edge that has no line because it leads back, or else has the history.
     if inside.height < 3 {
         return;
     }
     let application = match node {
         SelectablePipelineNode::Application(name) => {
-            pipelines.application(name).map(|one| &one.history)
+            pipelines.application(name).map(|application| &application.history)
         }
         SelectablePipelineNode::Topic(_) => None,
     };
@@ -177,8 +187,12 @@ fn draw_node(
     let returns =
         plan.back_edges.iter().find(|line| is_application_node(pipelines, line.application, node));
     if let Some(line) = returns {
-        let one = &pipelines.applications[line.application];
-        let edge = if line.reads { one.reads.get(line.edge) } else { one.writes.get(line.edge) };
+        let application = &pipelines.applications[line.application];
+        let edge = if line.reads {
+            application.reads.get(line.edge)
+        } else {
+            application.writes.get(line.edge)
+        };
         let verb = if line.reads { "reads" } else { "writes" };
         let text =
             edge.map_or_else(String::new, |edge| format!("{} {verb} {}", glyphs::SINK, edge.topic));
@@ -201,6 +215,7 @@ fn is_application_node(
         .is_some_and(|one| *node == SelectablePipelineNode::Application(one.name.clone()))
 }
 
+/// Draws the reason why the graph is empty.
 fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     let theme = pen.theme;
     let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
@@ -219,6 +234,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
         ],
         (false, false) => ["No client has written or read in the last minute.", ""],
     };
+
     for (line, y) in lines.into_iter().zip(body.y + body.height / 3..) {
         pen.draw_styled_centered(body, y, &[styled(line, theme.fg(ColorRole::Dim))]);
     }

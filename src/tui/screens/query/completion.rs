@@ -124,33 +124,26 @@ pub(crate) fn suggest(
     topics: &[Arc<str>],
     fields: &JsonFieldCompletions,
 ) -> SqlSuggestions {
-    let from = |rest: &str| before.chars().count() - rest.chars().count();
-    let matching = |typed: &str, items: &mut dyn Iterator<Item = String>| -> Vec<String> {
-        let typed = typed.to_lowercase();
-        let begins =
-            |word: &String| word.trim_start_matches(['"', '\'']).to_lowercase().starts_with(&typed);
-        items.filter(begins).take(SUGGESTIONS_MAX).collect()
-    };
+    let start_of = |suffix: &str| before.chars().count() - suffix.chars().count();
+
     if let Some(quote) = find_unclosed_quote(before) {
         // Inside a string: a field, or a time span.
         let head = before[..quote].trim_end();
         let typed = &before[quote + 1..];
         let items = if head.ends_with("ago(") {
-            matching(typed, &mut AGO_SPANS.iter().map(|ago| format!("{ago}')")))
+            starting_with(typed, AGO_SPANS.iter().map(|ago| format!("{ago}')")))
         } else {
             let known =
                 json_path_before(head).map(|path| fields.fields_at(&path)).unwrap_or_default();
-            matching(
+            starting_with(
                 typed,
-                &mut known.into_iter().map(|name| format!("{}'", name.replace('\'', "''"))),
+                known.into_iter().map(|name| format!("{}'", name.replace('\'', "''"))),
             )
         };
-        return SqlSuggestions { from: from(typed), items };
+        return SqlSuggestions { from: start_of(typed), items };
     }
-    let is_of_word =
-        |character: char| character.is_alphanumeric() || ['_', '.', '-', '"'].contains(&character);
-    let typed = &before[before.trim_end_matches(is_of_word).len()..];
-    let head = before[..before.len() - typed.len()].trim_end();
+
+    // After `->` or `->>` comes a field.
     if let Some(path) = json_path_before(before.trim_end()) {
         let known = fields
             .fields_at(&path)
@@ -161,32 +154,46 @@ pub(crate) fn suggest(
             items: known.take(SUGGESTIONS_MAX).collect(),
         };
     }
-    let last = head
+
+    let is_of_word =
+        |character: char| character.is_alphanumeric() || ['_', '.', '-', '"'].contains(&character);
+    let typed = &before[before.trim_end_matches(is_of_word).len()..];
+    let head = before[..before.len() - typed.len()].trim_end();
+    let previous_word = head
         .rsplit(|character: char| !character.is_alphanumeric())
         .next()
         .unwrap_or_default()
         .to_lowercase();
-    if ["from", "join"].contains(&&*last)
-        && !head.is_empty()
-        && head.len() < before.len() - typed.len()
-    {
+
+    // After `from` or `join` and a blank comes a table.
+    let has_blank = head.len() < before.len() - typed.len();
+    if matches!(&*previous_word, "from" | "join") && has_blank {
         let names = topics
             .iter()
             .map(|name| quote_table_name(name))
             .chain(CLUSTER_TABLES.map(str::to_owned));
         return SqlSuggestions {
-            from: from(typed),
-            items: matching(typed.trim_matches('"'), &mut names.into_iter()),
+            from: start_of(typed),
+            items: starting_with(typed.trim_matches('"'), names),
         };
     }
+
     if typed.is_empty() {
         return SqlSuggestions { from: before.chars().count(), items: Vec::new() };
     }
     let items = COLUMNS.iter().chain(&KEYWORDS).chain(&FUNCTIONS).map(|word| (*word).to_owned());
-    let mut items = matching(typed, &mut items.into_iter());
+    let mut items = starting_with(typed, items);
     // A complete word needs no suggestion.
     items.retain(|word| word != typed);
-    SqlSuggestions { from: from(typed), items }
+    SqlSuggestions { from: start_of(typed), items }
+}
+
+/// The first candidates that start with a text, ignoring case and opening quotes.
+fn starting_with(typed: &str, candidates: impl Iterator<Item = String>) -> Vec<String> {
+    let typed = typed.to_lowercase();
+    let is_match =
+        |word: &String| word.trim_start_matches(['"', '\'']).to_lowercase().starts_with(&typed);
+    candidates.filter(is_match).take(SUGGESTIONS_MAX).collect()
 }
 
 /// A topic's name in SQL.
@@ -221,6 +228,8 @@ fn find_unclosed_quote(text: &str) -> Option<usize> {
 /// The path that `value->'items'->0->>` leads to: `value`, `items`, `0`.
 fn json_path_before(text: &str) -> Option<Vec<String>> {
     let mut rest = text.strip_suffix("->>").or_else(|| text.strip_suffix("->"))?.trim_end();
+
+    // The steps are read from right to left.
     let mut path = Vec::new();
     loop {
         let step = if let Some(quoted) = rest.strip_suffix('\'') {
@@ -238,6 +247,7 @@ fn json_path_before(text: &str) -> Option<Vec<String>> {
         if step.is_empty() {
             return None;
         }
+
         // The first item stands for all.
         path.push(if step.parse::<i64>().is_ok() { "0".to_owned() } else { step });
         match rest.strip_suffix("->") {
@@ -245,6 +255,7 @@ fn json_path_before(text: &str) -> Option<Vec<String>> {
             None => break,
         }
     }
+
     path.reverse();
     Some(path)
 }

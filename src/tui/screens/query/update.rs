@@ -68,8 +68,11 @@ fn open_editor(model: &mut Model, topic: &str, sql: String) -> Vec<Cmd> {
         show_refusal(model, "SQL does not work on this cluster: no client can connect to it.");
         return vec![Cmd::ExplainRealBrokers];
     }
+
     model.screen = Screen::Topics;
     model.query = Some(SqlScreen::new(topic, sql));
+
+    // The newest records supply the fields for suggestions.
     let fields = TopicTailRequest {
         topic: topic.to_owned(),
         direction: TailDirection::Backward,
@@ -175,7 +178,11 @@ pub(super) fn on_click(
     click: MouseClick,
 ) -> Option<Vec<Cmd>> {
     let height = super::view::editor_height(model, frame);
-    let query = model.query.as_mut().filter(|_| click.at.1 >= frame.body.y)?;
+    let query = model.query.as_mut()?;
+    if click.at.1 < frame.body.y {
+        return None;
+    }
+
     query.is_typing = click.at.1 < frame.body.y + height;
     Some(Vec::new())
 }
@@ -200,9 +207,11 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
         }
         return Some(Vec::new());
     }
+
     if !query.is_typing {
         return None;
     }
+
     let begins_line = key.modifiers.intersects(KeyModifiers::ALT | KeyModifiers::SHIFT);
     match key.code {
         KeyCode::Esc if query.last_sql.is_empty() => return Some(go_back(model)),
@@ -265,8 +274,10 @@ fn move_cursor_vertically(query: &mut SqlScreen, down: bool) {
 pub(super) fn on_paste(model: &mut Model, text: &str) {
     let Some(query) = &mut model.query else { return };
     if let Some(name) = &mut query.save_name {
-        return insert_text(name, text.lines().next().unwrap_or_default());
+        insert_text(name, text.lines().next().unwrap_or_default());
+        return;
     }
+
     query.is_typing = true;
     insert_text(&mut query.input, &text.replace('\t', " "));
 }

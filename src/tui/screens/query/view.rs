@@ -40,10 +40,12 @@ struct WrappedEditorText {
     cursor: (usize, u16),
 }
 
+/// Breaks the query into rows of `cells` cells, and finds the row and the column of the cursor.
 fn wrap_input(query: &SqlScreen, cells: u16) -> WrappedEditorText {
     let mut rows = vec![String::new()];
     let mut at = 0;
     let mut cursor = (0, 0);
+
     for (index, character) in query.input.value().chars().enumerate() {
         let wide = character.width().unwrap_or(0) as u16;
         if character != '\n' && at + wide > cells {
@@ -53,6 +55,7 @@ fn wrap_input(query: &SqlScreen, cells: u16) -> WrappedEditorText {
         if index == query.input.cursor() {
             cursor = (rows.len() - 1, at);
         }
+
         if character == '\n' {
             rows.push(String::new());
             at = 0;
@@ -61,6 +64,8 @@ fn wrap_input(query: &SqlScreen, cells: u16) -> WrappedEditorText {
             at += wide;
         }
     }
+
+    // A cursor at the end needs a cell of its own.
     if query.input.cursor() >= query.input.value().chars().count() {
         if at == cells {
             rows.push(String::new());
@@ -106,8 +111,10 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Scr
 
     if query.is_chart {
         let chart = Panel::new("Chart").draw(pen, area);
-        return draw_chart(pen, result, chart);
+        draw_chart(pen, result, chart);
+        return;
     }
+
     let note = if query.first_column > 0 {
         format!("‹ {}", pluralize(query.first_column as u64, "column"))
     } else {
@@ -128,12 +135,14 @@ fn draw_editor(pen: &mut Pen<'_>, query: &SqlScreen, area: Rect, cells: u16) {
         .with_status(query_status_text(pen, query))
         .focused(has_keys)
         .draw(pen, area);
+
     let WrappedEditorText { rows, cursor } = wrap_input(query, cells);
     let capacity = usize::from(inside.height.saturating_sub(1));
     let first = scroll_offset_for(0, cursor.0, capacity);
     for (y, row) in (inside.y..).zip(rows.iter().skip(first).take(capacity)) {
         pen.draw_text(inside.x, y, cells, row, theme.fg(ColorRole::Text));
     }
+
     if query.is_typing && query.save_name.is_none() {
         let at = Rect {
             x: inside.x + cursor.1,
@@ -144,12 +153,15 @@ fn draw_editor(pen: &mut Pen<'_>, query: &SqlScreen, area: Rect, cells: u16) {
         let style = theme.fg(ColorRole::Text).add_modifier(Modifier::REVERSED);
         pen.buffer.set_style(at.intersection(pen.buffer.area), style);
     }
+
+    // The last row has the field for a name, or else the suggestions.
     let y = inside.bottom().saturating_sub(1);
     if let Some(name) = &query.save_name {
         let x = pen.draw_text(inside.x, y, cells, "save as ", theme.bold(ColorRole::Focus));
         draw_input(pen, x, y, 30.min(cells.saturating_sub(8)), name, true);
         return;
     }
+
     let suggestions = if query.is_typing { query.suggestions().items } else { Vec::new() };
     let words: Vec<&str> = suggestions.iter().map(|word| word.trim_matches('\'')).collect();
     if let Some((first, others)) = words.split_first() {
@@ -170,6 +182,7 @@ fn query_status_text(pen: &Pen<'_>, query: &SqlScreen) -> Vec<StyledText<'static
     if query.last_sql.is_empty() {
         return Vec::new();
     }
+
     let mut pieces = Vec::new();
     if let Some(result) = query.result() {
         let more = if result.has_more { "first " } else { "" };
@@ -183,6 +196,7 @@ fn query_status_text(pen: &Pen<'_>, query: &SqlScreen) -> Vec<StyledText<'static
             pieces.push(styled(text, theme.fg(ColorRole::Lag)));
         }
     }
+
     let (role, text) = match (&query.state.result, query.state.percent) {
         (None, percent) => {
             (ColorRole::Lag, format!("{} reading, {} %", glyphs::STARTING, percent.unwrap_or(0)))
@@ -210,6 +224,7 @@ pub(super) fn result_list<'a>(
             Cell::new(&*cell.text, if is_null(cell) { ColorRole::Dim } else { ColorRole::Text })
                 .sorted_as(millionths)
         };
+
         let heading = result.columns[index].as_str();
         let is_number =
             result.rows.iter().all(|row| row[index].number.is_some() || is_null(&row[index]));
@@ -237,6 +252,7 @@ fn draw_chart(pen: &mut Pen<'_>, result: &SqlResult, area: Rect) {
         Some(ChartPoint { label: label.join(" "), at, value: last.number? })
     };
     let points: Vec<ChartPoint> = result.rows.iter().filter_map(point).collect();
+
     let title = result.columns.last().map_or("", String::as_str);
     if points.is_empty() {
         let text = format!(
@@ -246,6 +262,7 @@ fn draw_chart(pen: &mut Pen<'_>, result: &SqlResult, area: Rect) {
         pen.draw_text(area.x, area.y, area.width, &text, theme.fg(ColorRole::Dim));
         return;
     }
+
     for (y, line) in
         (area.y..area.bottom()).zip(render_chart(&points, title, area.width, area.height))
     {

@@ -300,6 +300,7 @@ fn replicas_text(
         let is_in_log =
             replica.log_end.is_some_and(|end| end > record) && replica.log_start <= record;
         let has = is_in_log || (replica.in_isr && !is_down && replica.log_start <= record);
+
         let (glyph, role) = match replica.role {
             _ if !has => (glyphs::DEAD, ColorRole::Dead),
             ReplicaSyncStatus::Leader => (glyphs::LEADER, ColorRole::Lead),
@@ -308,6 +309,7 @@ fn replicas_text(
             _ if replica.in_isr => (glyphs::ALIVE, ColorRole::Sync),
             _ => (glyphs::OUT_OF_SYNC, ColorRole::Lag),
         };
+
         let text = match (has, is_down) {
             (false, _) => format!("{glyph} {} does not have it   ", replica.broker),
             (true, true) => format!("{glyph} {} is down   ", replica.broker),

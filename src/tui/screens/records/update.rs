@@ -260,6 +260,7 @@ pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
     let Some(record) = model.records.as_ref().and_then(RecordsScreen::selected_record) else {
         return Vec::new();
     };
+
     let mut bytes = record.original_bytes();
     let headers = bytes
         .headers
@@ -270,6 +271,7 @@ pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
         show_toast(model, HeadlineSeverity::Notice, text, "r sends one like it.".to_owned());
         return Vec::new();
     };
+
     let headers =
         record.headers.iter().filter(|(name, _)| !is_error_header(name)).cloned().collect();
     bytes.headers.retain(|(name, _)| !is_error_header(name));
@@ -334,7 +336,9 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) {
             screen.prompt = None;
             screen.restart();
         }
-        _ => _ = apply_key(&mut prompt.input, key),
+        _ => {
+            apply_key(&mut prompt.input, key);
+        }
     }
 }
 
@@ -358,7 +362,11 @@ pub(super) fn on_click(
     frame: ScreenLayout,
     click: MouseClick,
 ) -> Option<Vec<Cmd>> {
-    let screen = model.records.as_mut().filter(|_| click.at.1 > frame.body.y)?;
+    let screen = model.records.as_mut()?;
+    if click.at.1 <= frame.body.y {
+        return None;
+    }
+
     screen.detail.is_focused = !screen.is_empty();
     Some(if click.is_double { toggle_whole_record(model) } else { Vec::new() })
 }
@@ -384,7 +392,7 @@ pub(crate) fn after_update(model: &mut Model) -> Vec<Cmd> {
     if model.records.is_none() {
         return Vec::new();
     }
-    let frame = model.layout().filter(|_| model.screen == Screen::Topics);
+    let frame = if model.screen == Screen::Topics { model.layout() } else { None };
     let Some(screen) = &mut model.records else { return Vec::new() };
 
     if let Some(frame) = frame {

@@ -151,6 +151,7 @@ fn draw_query(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, row
         ("without ", if request.hides_aborted { "aborted".to_owned() } else { String::new() }),
         ("where ", screen.query.condition.clone()),
     ];
+
     let mut x = row.x;
     for (label, value) in parts.iter().filter(|(_, value)| !value.is_empty()) {
         let Some(cells @ 3..) = until.checked_sub(x + width(label)) else { break };
@@ -194,7 +195,7 @@ fn format_status(screen: &RecordsScreen) -> (ColorRole, String) {
 
     // Markers and compacted records have offsets too, so these are upper bounds.
     let [newer, older] = edges.map(|edge| edge.left.filter(|left| *left > 0));
-    let newer = newer.filter(|_| !screen.is_following());
+    let newer = if screen.is_following() { None } else { newer };
     let beyond = [(older, "older"), (newer, "newer")];
     let beyond = Vec::from_iter(
         beyond.iter().filter_map(|(left, word)| Some(format!("{} {word}", format_count((*left)?)))),
@@ -207,6 +208,7 @@ fn format_status(screen: &RecordsScreen) -> (ColorRole, String) {
     (ColorRole::Dim, text)
 }
 
+/// The list of the records in the window, with a text that explains why it is empty.
 fn record_list<'a>(
     screen: &'a RecordsScreen,
     view: &'a ClusterView,

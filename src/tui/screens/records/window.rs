@@ -190,6 +190,7 @@ impl RecordWindow {
             else {
                 return;
             };
+
             let partition = record.partition;
             let continues_at = record.offset + i64::from(direction == TailDirection::Backward);
             beyond -= weight_of(record);

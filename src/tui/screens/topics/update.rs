@@ -97,7 +97,10 @@ pub(super) fn selected_topic_detail(model: &Model) -> Option<&TopicDetail> {
 
 /// The selected setting, while the settings have the focus.
 fn selected_setting(model: &Model) -> Option<&TopicConfigRow> {
-    let detail = selected_topic_detail(model).filter(|_| model.topics.is_settings_focused)?;
+    if !model.topics.is_settings_focused {
+        return None;
+    }
+    let detail = selected_topic_detail(model)?;
     setting_list(model, detail).selected_row().copied()
 }
 
@@ -178,6 +181,7 @@ pub(super) fn open_alter_topic_form(model: &mut Model) -> Vec<Cmd> {
     if reject_if_read_only(model) {
         return Vec::new();
     }
+
     let view = Arc::clone(&model.view);
     if view.topics.as_ref().is_none_or(|topics| topics.total == 0) {
         return open_new_topic_form(model);
@@ -186,6 +190,7 @@ pub(super) fn open_alter_topic_form(model: &mut Model) -> Vec<Cmd> {
         model.topics.is_edit_pending = true;
         return Vec::new();
     };
+
     let setting = selected_setting(model)
         .map(|it| format!("{}={}", it.name, it.value.as_deref().unwrap_or_default()));
     let form = alter_topic_form(detail, setting, &view);
@@ -196,6 +201,7 @@ pub(super) fn open_alter_topic_form(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn actions(model: &Model) -> Actions {
     let Some(row) = selected_row(model) else { return Actions::default() };
     let name = &row.name;
+
     let mut items = vec![
         MenuItem::command(
             'i',
@@ -221,6 +227,7 @@ pub(super) fn actions(model: &Model) -> Actions {
             line,
         ));
     }
+
     let replicas = row.replicas;
     if (replicas as usize) < model.view.brokers.len() {
         let line = format!("topic replicate {name} {}", replicas + 1);
@@ -238,6 +245,7 @@ pub(super) fn actions(model: &Model) -> Actions {
             format!("spread {name}"),
         ));
     }
+
     items.push(MenuItem::command(
         'D',
         "delete",

@@ -39,6 +39,7 @@ const SETTINGS_ROWS_MIN: u16 = 2;
 /// The most rows for the description of a setting.
 const DESCRIPTION_ROWS_MAX: u16 = 4;
 
+/// The columns of the topics. While groups are unmeasured, the largest lag is only a lower bound.
 fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow>> {
     let count = |number: u32| {
         Cell::number(Some(number), |number| format_offset(number.into()), ColorRole::Text)
@@ -235,6 +236,7 @@ fn format_totals(topics: &TopicListView, shows_internal: bool) -> String {
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(topics) = &view.topics else { return };
     let screen = &model.topics;
+
     let internal = format!(
         "{} {} internal",
         if screen.internal { "hides" } else { "shows" },
@@ -246,6 +248,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
                 .unwrap_or_else(|| format_totals(topics, screen.internal)),
         )
         .with_keys((topics.internal.topics > 0).then_some(("i", internal.as_str())));
+
     let empty_text = match topics.internal.topics {
         0 => "No topic yet: n creates one.",
         _ => "Only Kafka's own topics so far: i shows them, n creates one.",
@@ -280,12 +283,16 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
         .titled(Panel::new("Settings").with_keys(keys));
 
     // The description has the same rows for every setting, so that the list does not move.
-    let description = list.selected_row().map(|setting| setting.doc).filter(|_| is_focused);
-    let longest =
-        || detail.settings.iter().map(|setting| wrap(setting.doc, inside(area).width).len()).max();
-    let rows = description
-        .and_then(|_| longest())
-        .map_or(0, |rows| (rows as u16).min(DESCRIPTION_ROWS_MAX) + 1);
+    let selected = if is_focused { list.selected_row() } else { None };
+    let description = selected.map(|setting| setting.doc);
+    let heights = detail.settings.iter().map(|setting| wrap(setting.doc, inside(area).width).len());
+    let rows = if description.is_some()
+        && let Some(most) = heights.max()
+    {
+        (most as u16).min(DESCRIPTION_ROWS_MAX) + 1
+    } else {
+        0
+    };
     let [above, below] = stack(area, [(1, rows.min(area.height / 3)), (0, u16::MAX)]);
     list.draw(pen, above);
 

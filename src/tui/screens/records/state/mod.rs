@@ -245,7 +245,8 @@ impl RecordsScreen {
         let is_far_behind =
             self.window.edge(Forward).left.is_some_and(|left| left > FOLLOW_LAG_MAX);
         if self.is_following() && is_far_behind && !self.is_filtered() {
-            return self.restart_at(TailStart::End, true);
+            self.restart_at(TailStart::End, true);
+            return;
         }
 
         if has_records {
@@ -366,8 +367,9 @@ impl RecordsScreen {
             && self.is_newest_first()
             && self.origin == TailStart::End
             && self.is_near_end();
+
         let id = self.iter_in_list_order().nth(index).map(|(id, _)| id);
-        self.list.selected = id.filter(|_| !follows);
+        self.list.selected = if follows { None } else { id };
         self.list.index = index;
         self.detail.first_line = 0;
     }
