@@ -398,7 +398,7 @@ fn run_command_line(model: &mut Model, line: &str) -> Vec<Cmd> {
     }
 }
 
-/// Runs a command that concerns only the console, and never reaches the cluster.
+/// Runs one of the console's own commands.
 fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cmd> {
     match command {
         ConsoleOnlyCommand::Theme(name) => change_theme(
