@@ -178,7 +178,8 @@ fn clients_pipelines_and_tables_without_a_selection_sort_by_their_numbers() {
     console.advance(6_000);
     let loads_below = |console: &SimulatedConsole, heading| -> String {
         let rows = rows_below(console, heading);
-        rows.iter().filter_map(|row| row.split_once("load-")?.1.chars().next()).take(3).collect()
+        // The details at the left of the traffic name the loads too.
+        rows.iter().filter_map(|row| row.rsplit_once("load-")?.1.chars().next()).take(3).collect()
     };
 
     console.keys("8ss");
