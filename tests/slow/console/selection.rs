@@ -102,7 +102,9 @@ fn intercept(console: &mut SimulatedConsole, msg: Msg) -> Vec<String> {
                 Cmd::Submit(line) => lines.push(line),
                 Cmd::Copy(text) => lines.push(format!("copy {text}")),
                 cmd => {
-                    if let Cmd::Read(request) = &cmd {
+                    if let Cmd::Read(request) = &cmd
+                        && console.model.screen == Screen::Topics
+                    {
                         lines.push(format!("read {}", request.topic));
                     }
                     queue.extend(console.dispatch(cmd));
@@ -170,6 +172,8 @@ fn highlights(screen: Screen, frame: &str) -> String {
 /// The kind of item that a command acts on, and the texts of which one has to be highlighted.
 fn target_of<'a>(line: &'a str, shown: &Model) -> Option<(&'a str, Vec<String>)> {
     match Vec::from_iter(line.split(' '))[..] {
+        // Until its first view arrives, the Quorum screen has no cards to highlight.
+        _ if shown.screen == Screen::Quorum && shown.view.quorum.is_none() => None,
         ["kill" | "restart" | "suspend" | "powerloss", id] => {
             Some(("broker", vec![format!("broker {id}"), format!("{id}]")]))
         }

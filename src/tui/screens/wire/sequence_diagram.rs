@@ -12,6 +12,7 @@ use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, truncate_middle, width};
+use crate::screen::Screen;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::mark;
 use kafkarium_view::CAPTURED_MESSAGES_MAX;
@@ -107,6 +108,10 @@ impl SequenceLifelines {
         format!("{:02}.{:03}", shown_ms / 1_000 % 60, shown_ms % 1_000)
     }
 
+    fn has_ends_of(&self, message: &NetworkMessageRow) -> bool {
+        self.column_of(&message.from).is_some() && self.column_of(&message.to).is_some()
+    }
+
     /// The column of an end's lifeline, if it has one.
     fn column_of(&self, end: &CapturedMessageEndpoint) -> Option<u16> {
         let others = CapturedMessageEndpoint::Client(OTHERS.into());
@@ -139,7 +144,10 @@ impl<'a> SequenceDiagramLayout<'a> {
         area: Rect,
     ) -> SequenceDiagramLayout<'a> {
         let lifelines = SequenceLifelines::new(view, &wire.messages, area);
-        let rows = build_rows(view, wire, &lifelines);
+        let chosen = selected_message(model, wire).map(|message| message.id);
+        // The message that keys act on is always visible. The picture of a lesson has no such keys.
+        let target = if model.screen == Screen::Wire { chosen } else { None };
+        let rows = build_rows(view, wire, &lifelines, target);
 
         let follows = model
             .wire
@@ -152,14 +160,16 @@ impl<'a> SequenceDiagramLayout<'a> {
         let list =
             Rect { y: area.y + 1, height: area.height.saturating_sub(1 + upcoming_rows), ..area };
 
-        let chosen = selected_message(model, wire).map(|message| message.id);
         let index = rows.iter().position(
             |row| matches!(row, SequenceDiagramRow::Message(message) if Some(message.id) == chosen),
         );
         let available = usize::from(list.height);
         let last = rows.len().saturating_sub(available);
-        let first =
-            if follows { last } else { index.unwrap_or(0).saturating_sub(available / 2).min(last) };
+        let first = match index {
+            _ if !follows => index.unwrap_or(0).saturating_sub(available / 2).min(last),
+            Some(index) if target.is_some() => index.min(last),
+            _ => last,
+        };
         SequenceDiagramLayout { lifelines, rows, first, list, upcoming_rows }
     }
 }
@@ -208,7 +218,11 @@ pub(super) fn draw(
                         ThemeBackgroundRole::Selection,
                     );
                 }
-                draw_arrow(pen, wire, lifelines, message, cells, None);
+                if lifelines.has_ends_of(message) {
+                    draw_arrow(pen, wire, lifelines, message, cells, None);
+                } else {
+                    draw_as_text(pen, lifelines, message, cells);
+                }
             }
             SequenceDiagramRow::Gap(silence_us, hidden) => {
                 draw_time_gap(pen, *silence_us, *hidden, cells)
@@ -243,11 +257,12 @@ pub(super) fn draw(
 }
 
 /// Merges the messages with the events of brokers by time, with a row for each long silence. A
-/// message without lifelines for both ends counts as hidden.
+/// message without lifelines for both ends counts as hidden, unless its id is `target`.
 fn build_rows<'a>(
     view: &'a ClusterView,
     wire: &'a NetworkMessagesView,
     lifelines: &SequenceLifelines,
+    target: Option<u64>,
 ) -> Vec<SequenceDiagramRow<'a>> {
     let Some(first) = wire.messages.first() else { return Vec::new() };
     let from_ms = first.sent_us / 1_000;
@@ -263,9 +278,7 @@ fn build_rows<'a>(
         }
 
         hidden += message.hidden_before;
-        if lifelines.column_of(&message.from).is_none()
-            || lifelines.column_of(&message.to).is_none()
-        {
+        if !lifelines.has_ends_of(message) && Some(message.id) != target {
             hidden += 1;
             continue;
         }
@@ -281,6 +294,21 @@ fn build_rows<'a>(
 
     rows.extend(events.map(SequenceDiagramRow::Event));
     rows
+}
+
+/// Draws a message that has no arrow, because one of its ends has no lifeline.
+fn draw_as_text(
+    pen: &mut Pen<'_>,
+    lifelines: &SequenceLifelines,
+    message: &NetworkMessageRow,
+    row: Rect,
+) {
+    let time = lifelines.format_time(message.sent_us);
+    pen.draw_text(row.x, row.y, TIME_CELLS - 1, &time, pen.theme.fg(ColorRole::Faint));
+
+    let text = format!("{} → {}  {} ", message.from, message.to, message.summary);
+    let cells = row.width.saturating_sub(TIME_CELLS);
+    pen.draw_text(row.x + TIME_CELLS, row.y, cells, &text, pen.theme.fg(ColorRole::Text));
 }
 
 /// Draws the name above each lifeline, with the state of a broker.
