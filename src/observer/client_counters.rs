@@ -8,6 +8,7 @@
 //! Not here: the clients and their applications (`observation/clients`, `pipelines`).
 
 use crate::client_errors::{ResponseError, response_errors};
+pub use crate::client_identity::ConnectionIdentity;
 use kafka_protocol::messages::{
     ApiVersionsRequest, FetchRequest, ProduceRequest, ProduceResponse, PushTelemetryRequest,
     ShareFetchResponse,
@@ -25,7 +26,6 @@ use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::IpAddr;
 use std::sync::Arc;
 
 /// The maximum number of closed connections that are kept for the next report; the oldest are
@@ -44,20 +44,6 @@ pub enum TopicTrafficDirection {
     Writes,
     /// Out of it.
     Reads,
-}
-
-/// What a connection's client reports of itself. Unknown values are empty.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ConnectionIdentity {
-    pub client_id: Arc<str>,
-    /// The name and version of its software, from ApiVersions: `librdkafka 2.8.0`.
-    pub software: Arc<str>,
-    /// The address of the client.
-    pub host: Option<IpAddr>,
-    /// The group that it is a member of, or commits offsets for.
-    pub group: Arc<str>,
-    /// The transactional id that it writes with.
-    pub transactional_id: Arc<str>,
 }
 
 /// The records that a connection wrote to a topic, or read from it, since the last report.

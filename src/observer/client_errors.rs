@@ -6,7 +6,7 @@
 //!
 //! Not here: which errors are a problem (`observation/diagnosis`).
 
-use crate::client_counters::ConnectionIdentity;
+use crate::client_identity::ConnectionIdentity;
 use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::{CLIENTS, Link};

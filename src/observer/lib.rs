@@ -14,6 +14,7 @@
 
 pub mod client_counters;
 pub mod client_errors;
+mod client_identity;
 pub mod messages;
 mod meter;
 pub mod observation;

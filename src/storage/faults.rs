@@ -4,22 +4,13 @@
 //! Invariants: `journaled_op >= synced_op`, `journaled_op >= flushed_op`. A failed store stays
 //! failed until it is opened again.
 //!
-//! Not here: the broker's reaction to a failed store.
+//! Not here: the broker's reaction to a failed store, and damage to records (`corruption.rs`).
 
 use crate::disk_space::DiskSpaceMonitor;
-use crate::files::DataFile;
-use crate::flush::StoredLogMetadata;
-use crate::journal::{JournalIndex, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
-use crate::recovery::{DATABASE_FILE, segment_paths};
-use crate::redb::LogDatabase;
+use crate::journal::{JournalIndex, JournalSegment};
 use crate::start_offsets::UnflushedLogStartOffsets;
-use crate::{
-    StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, WriteSeq, dirs,
-    lock_unpoisoned,
-};
-use kafkarium_protocol::ids::{PartitionId, TopicId};
+use crate::{StorageThreadEvent, StoreEventCallback, WriteSeq, lock_unpoisoned};
 use std::io;
-use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -198,108 +189,4 @@ impl DiskStoreShared {
     pub(crate) fn set_disk_failing(&self, is_failing: bool) {
         self.is_failing.store(is_failing, Ordering::Relaxed);
     }
-}
-
-/// Damages what a broker wrote last and has not flushed, as a bad sector would: a byte of the
-/// newest record that the journal still holds. Returns whether there was one. The broker must not
-/// run.
-///
-/// # Errors
-/// The disk's error.
-pub fn corrupt_journal_tail(directory: &Path) -> io::Result<bool> {
-    for folder in dirs::existing_log_dirs(directory) {
-        if corrupt_newest_record(&folder)? {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-fn corrupt_newest_record(directory: &Path) -> io::Result<bool> {
-    let mut heads = Vec::new();
-    for path in segment_paths(directory)? {
-        heads.extend(JournalSegmentHeader::read(&path).map_err(io::Error::other)?);
-    }
-    heads.sort_unstable_by_key(|head| head.generation);
-    // The newest may hold nothing yet; together they may hold more than the memory does.
-    for head in heads.iter().rev() {
-        if corrupt_segment_tail(&head.path)? {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-/// A flushed batch that was damaged.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CorruptedBatch {
-    /// Its topic's name.
-    pub topic: String,
-    pub partition: i32,
-    /// Its first offset.
-    pub base_offset: i64,
-}
-
-/// Damages a flushed batch of a broker that does not run: in a partition, or in the largest one;
-/// the batch with an offset, or the last one. The next read detects it by its CRC. `None` if there
-/// is none.
-///
-/// # Errors
-/// The disk's error.
-pub fn corrupt_flushed_batch(
-    directory: &Path,
-    partition: Option<PartitionId>,
-    offset: Option<i64>,
-) -> Result<Option<CorruptedBatch>, StoreError> {
-    for folder in dirs::existing_log_dirs(directory) {
-        if let Some(damaged) = corrupt_batch_in_dir(&folder, partition, offset)? {
-            return Ok(Some(damaged));
-        }
-    }
-    Ok(None)
-}
-
-fn corrupt_batch_in_dir(
-    directory: &Path,
-    partition: Option<PartitionId>,
-    offset: Option<i64>,
-) -> Result<Option<CorruptedBatch>, StoreError> {
-    let path = directory.join(DATABASE_FILE);
-    let failed = |error| StoreError::Database { path: path.clone(), error };
-    let tables = LogDatabase::open(&path, StoreOptions::default().cache_bytes).map_err(failed)?;
-    let rows = tables.load_metadata().map_err(failed)?.rows;
-
-    let is_target = |row: &StoredLogMetadata| match partition {
-        Some(partition) => row.partition == partition,
-        None => row.partition.topic != TopicId::METADATA,
-    };
-    let target =
-        rows.into_iter().filter(|(_, row)| is_target(row)).max_by_key(|(_, row)| row.end_position);
-    let Some((log, row)) = target else { return Ok(None) };
-
-    let damaged = tables.corrupt_batch(log, offset).map_err(failed)?;
-    Ok(damaged.map(|base_offset| CorruptedBatch {
-        topic: row.topic,
-        partition: row.partition.partition,
-        base_offset,
-    }))
-}
-
-/// Changes the last byte of the last record of a segment.
-pub(super) fn corrupt_segment_tail(path: &Path) -> io::Result<bool> {
-    use std::os::unix::fs::FileExt;
-    let Some(replay) = read_segment(path)? else { return Ok(false) };
-    let at = (replay.end - 1) as u64;
-    let file = DataFile::open(path)?;
-    let mut byte = [0];
-    file.as_file().read_exact_at(&mut byte, at)?;
-    // A second damage must not undo the first.
-    file.write_all_at(&[byte[0].wrapping_add(1)], at)?;
-    Ok(true)
-}
-
-/// Reads a segment, if it has records.
-fn read_segment(path: &Path) -> io::Result<Option<ParsedJournalSegment>> {
-    let replay = ParsedJournalSegment::read(path).map_err(io::Error::other)?;
-    Ok(replay.filter(|replay| !replay.records.is_empty()))
 }

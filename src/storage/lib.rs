@@ -22,6 +22,7 @@
 mod backlog;
 mod checksummed_file;
 mod compaction;
+mod corruption;
 mod dirs;
 mod disk;
 mod disk_space;
@@ -45,8 +46,8 @@ mod storage_thread;
 mod tail;
 
 pub use compaction::{compact_log_dir, used_log_dirs};
+pub use corruption::{CorruptedBatch, corrupt_flushed_batch, corrupt_journal_tail};
 pub use disk_space::DiskShortage;
-pub use faults::{CorruptedBatch, corrupt_flushed_batch, corrupt_journal_tail};
 pub use inspection::inspect_closed_store;
 pub use memory::MemoryStore;
 pub use redb::DatabaseError;

@@ -269,7 +269,7 @@ impl JournalThread {
             JournalJob::SpaceFreed => self.progress.busy_since = None,
             JournalJob::CorruptTail => {
                 let path = self.lock_journal().newest_record_path();
-                drop(crate::faults::corrupt_segment_tail(&path));
+                drop(crate::journal::corrupt_segment_tail(&path));
             }
             JournalJob::Stop { orderly } => {
                 if orderly {

@@ -11,6 +11,7 @@ use super::first_fetches::FirstFetches;
 use crate::client_counters::{
     ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
 };
+pub use crate::client_identity::ObservedClientKey;
 use crate::meter::{RateMeter, TimeSeriesRing};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
@@ -33,18 +34,6 @@ const GAP_MS: u64 = 1_500;
 /// The interval between rate samples, and their number: a minute in total.
 const SAMPLE_MS: u64 = 1_000;
 const SAMPLES: usize = 60;
-
-/// Identifies a client.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
-pub struct ObservedClientKey {
-    pub client_id: Arc<str>,
-    /// Its address, as coordinators write it: `/127.0.0.1`.
-    pub host: Arc<str>,
-    /// Its process, if it is on this machine and was found.
-    pub process: Option<LocalProcess>,
-    /// Its transactional id; empty if it has none.
-    pub transactional_id: Arc<str>,
-}
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct ObservedClient {

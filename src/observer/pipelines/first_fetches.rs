@@ -5,8 +5,8 @@
 //!
 //! Invariant: it has at most [`READERS_MAX`] lists of [`FETCHES_MAX`] fetches.
 
-use super::client_traffic::ObservedClientKey;
 use crate::client_counters::FirstFetch;
+use crate::client_identity::ObservedClientKey;
 use kafkarium_base::time::Instant;
 use kafkarium_engine::group::snapshot::GroupMemberSnapshot;
 use kafkarium_protocol::ids::PartitionId;

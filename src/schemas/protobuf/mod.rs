@@ -15,6 +15,7 @@ mod descriptor;
 mod from_json;
 mod local;
 mod message;
+mod names;
 mod parser;
 mod pool;
 mod print;

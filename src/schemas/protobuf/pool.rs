@@ -13,6 +13,7 @@ use super::descriptor::{
     DEPENDENCY_FIELD, PUBLIC_DEPENDENCY_FIELD, SYNTAX_FIELD, UnresolvedFile, replace_fields,
     replace_json_names,
 };
+use super::names::{default_json_name, qualified_name};
 use super::parser::declared_feature;
 use super::work::{ParsingWork, STEPS_PER_LOOKUP};
 use super::{format_error_chain, uninterpreted_options as options};
@@ -222,23 +223,6 @@ fn has_similar_field_names(message: &DescriptorProto) -> bool {
         .iter()
         .any(|field| !seen.insert(field.name().replace('_', "").to_ascii_lowercase()))
         || message.nested_type.iter().any(has_similar_field_names)
-}
-
-/// The name of a field in JSON without the option `json_name`.
-pub(super) fn default_json_name(name: &str) -> String {
-    let mut words = name.split('_');
-    let first = words.next().unwrap_or_default().to_owned();
-    first + &words.map(capitalize).collect::<String>()
-}
-
-pub(super) fn capitalize(word: &str) -> String {
-    let mut chars = word.chars();
-    chars.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(chars).collect()
-}
-
-/// The full name of a declaration in a package or message. A file may have no package.
-pub(super) fn qualified_name(scope: &str, name: &str) -> String {
-    if scope.is_empty() { name.to_owned() } else { format!("{scope}.{name}") }
 }
 
 fn declares_closed_enums(options: &[UninterpretedOption]) -> Option<bool> {

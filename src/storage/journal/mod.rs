@@ -24,12 +24,14 @@
 //! Not here: reading (`journal/replay.rs`), when to sync and when to start a new segment
 //! (`storage_thread.rs`), the meaning of the operations (`tail.rs`).
 
+mod corruption;
 mod heads;
 mod locations;
 mod op;
 mod replay;
 mod segment_file;
 
+pub(crate) use corruption::corrupt_segment_tail;
 pub(crate) use locations::JournalIndex;
 pub(crate) use replay::{
     JournalReadError, JournalRecord, JournalSegmentGap, JournalSegmentHeader, ParsedJournalSegment,

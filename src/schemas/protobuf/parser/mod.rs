@@ -687,7 +687,7 @@ impl<'a> ProtoParser<'a> {
         let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
 
         // In a descriptor, a map is a repeated field of a message with a key and a value.
-        let entry = name.split('_').map(super::pool::capitalize).collect::<String>() + "Entry";
+        let entry = name.split('_').map(super::names::capitalize).collect::<String>() + "Entry";
         let part = |name: &str, number: i32, (kind, type_name): (Option<Type>, Option<String>)| {
             FieldDescriptorProto {
                 name: Some(name.to_owned()),

@@ -1,8 +1,9 @@
 //! The rules of protoc that need both a declaration as it was written and the resolved types:
 //! options, names in JSON, and the features that depend on a field's type.
 
+use super::super::names::{default_json_name, qualified_name};
 use super::super::parser::{declared_feature, features};
-use super::super::pool::{ProtoPoolBuilder, default_json_name, qualified_name};
+use super::super::pool::ProtoPoolBuilder;
 use super::super::uninterpreted_options as options;
 use super::options::{OptionTarget, OptionValidator};
 use super::{CheckResult, LEGACY_JSON_OPTION, first_broken, is_set};

@@ -8,7 +8,8 @@ mod options;
 
 use super::super::limits;
 use super::descriptor::UnresolvedFile;
-use super::pool::{ProtoPoolBuilder, capitalize, default_json_name};
+use super::names::{capitalize, default_json_name};
+use super::pool::ProtoPoolBuilder;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::field_options::JsType;
 use prost_reflect::prost_types::file_options::OptimizeMode;

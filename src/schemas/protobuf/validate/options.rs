@@ -5,8 +5,9 @@
 //! braces are invalid, and it finds extensions only by their full names.
 
 use super::super::builtin::well_known_pool;
+use super::super::names::qualified_name;
 use super::super::parser::{ProtoToken, tokenize};
-use super::super::pool::{ProtoPoolBuilder, qualified_name};
+use super::super::pool::ProtoPoolBuilder;
 use super::super::work::{ParsingWork, STEPS_PER_LOOKUP};
 use super::{CheckResult, is_message_set};
 use crate::limits;

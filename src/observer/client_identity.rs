@@ -1,0 +1,32 @@
+//! What identifies the client of a connection, and a client across its connections.
+
+use kafkarium_view::LocalProcess;
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// What a connection's client reports of itself. Unknown values are empty.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ConnectionIdentity {
+    pub client_id: Arc<str>,
+    /// The name and version of its software, from ApiVersions: `librdkafka 2.8.0`.
+    pub software: Arc<str>,
+    /// The address of the client.
+    pub host: Option<IpAddr>,
+    /// The group that it is a member of, or commits offsets for.
+    pub group: Arc<str>,
+    /// The transactional id that it writes with.
+    pub transactional_id: Arc<str>,
+}
+
+/// Identifies a client.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub struct ObservedClientKey {
+    pub client_id: Arc<str>,
+    /// Its address, as coordinators write it: `/127.0.0.1`.
+    pub host: Arc<str>,
+    /// Its process, if it is on this machine and was found.
+    pub process: Option<LocalProcess>,
+    /// Its transactional id; empty if it has none.
+    pub transactional_id: Arc<str>,
+}
