@@ -108,7 +108,8 @@ pub(super) fn downgrade_request(request: &Request, version: i16) -> Option<(Requ
     }
 }
 
-/// The response to such a request in the form of newer versions.
+/// Converts the response to a request from [`downgrade_request`] to the form of newer versions.
+/// `name` is the key, group or member that the older form does not repeat.
 pub(super) fn upgrade_response(response: Response, name: StrBytes) -> Response {
     match response {
         Response::FindCoordinator(mut found) => {

@@ -439,12 +439,13 @@ impl ClientSocketStream {
                     .iter()
                     .map(|api| (api.api_key, (api.min_version, api.max_version)))
                     .collect();
-                match versions.contains_key(&ApiKey::Metadata.key()) {
-                    true => Ok(versions),
-                    false => Err(ConnectError::new(
+                if versions.contains_key(&ApiKey::Metadata.key()) {
+                    Ok(versions)
+                } else {
+                    Err(ConnectError::new(
                         ConnectionSetupStep::ApiVersions,
                         "it serves no clients: this seems to be a controller's port",
-                    )),
+                    ))
                 }
             }
             Ok(_) => Err(ConnectError::new(
@@ -640,7 +641,7 @@ pub(super) async fn open_first_reachable(
     let mut first_error: Option<(BrokerAddress, ConnectError)> = None;
     loop {
         let next = remaining.next();
-        let is_last = next.is_none();
+        let are_all_started = next.is_none();
         if let Some(address) = next {
             let config = Arc::clone(config);
             let tracker = tracker.clone();
@@ -650,12 +651,13 @@ pub(super) async fn open_first_reachable(
             });
         }
 
-        let ended = match is_last {
-            true => attempts.join_next().await,
-            false => match tokio::time::timeout(NEXT_ADDRESS_DELAY, attempts.join_next()).await {
+        let ended = if are_all_started {
+            attempts.join_next().await
+        } else {
+            match tokio::time::timeout(NEXT_ADDRESS_DELAY, attempts.join_next()).await {
                 Ok(ended) => ended,
                 Err(_) => continue,
-            },
+            }
         };
 
         // After a refused login no other address is tried, so that the account is not locked.

@@ -138,31 +138,31 @@ async fn run_steps(
     config: &ConnectionConfig,
     checks: &mut Vec<ConnectionCheckStep>,
 ) -> Result<(), ConnectError> {
-    let mut done =
+    let mut record_success =
         |step, text| checks.push(broker_check_result(step_name(step), address, true, text));
     let found = resolve_broker_address(address).await?;
     let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
-    done(ConnectionSetupStep::Resolve, format!("{} is {listed}", address.host));
+    record_success(ConnectionSetupStep::Resolve, format!("{} is {listed}", address.host));
 
     // The login reports an error, after the steps that work.
     let _ = prefetch_token(config, &ConnectionActivityTracker::without_driver()).await;
     let started_at = Instant::now();
     let stream = connect_tcp(&found).await?;
-    done(
+    record_success(
         ConnectionSetupStep::Connect,
         format!("{} answers after {} ms", address.port, started_at.elapsed().as_millis()),
     );
 
-    let mut line = ClientSocketStream::from_tcp_stream(
+    let mut socket = ClientSocketStream::from_tcp_stream(
         stream,
         address,
         config,
         ConnectionActivityTracker::without_driver(),
     )
     .await?;
-    done(
+    record_success(
         ConnectionSetupStep::Tls,
-        match &line.encryption {
+        match &socket.encryption {
             Some(encryption) if config.skips_certificate_check() => {
                 format!("{encryption}; the certificate was not checked")
             }
@@ -171,15 +171,17 @@ async fn run_steps(
         },
     );
 
-    let versions = line.request_api_versions(&config.client_id).await?;
-    let session = line.login(config, &versions).await?;
-    let ends = session
+    let versions = socket.request_api_versions(&config.client_id).await?;
+    let session = socket.login(config, &versions).await?;
+    let lifetime_note = session
         .and_then(|session| session.lifetime_ms)
         .map(|ms| format!("; it is good for {} s, and renewed before", ms / 1_000));
-    done(
+    record_success(
         ConnectionSetupStep::Login,
         match &config.account {
-            Some(account) => format!("{}{}", account.display_name(), ends.unwrap_or_default()),
+            Some(account) => {
+                format!("{}{}", account.display_name(), lifetime_note.unwrap_or_default())
+            }
             None => "not asked for".to_owned(),
         },
     );

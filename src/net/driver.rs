@@ -247,7 +247,7 @@ impl<M: Client> TcpClientDriver<M> {
             self.record_error(Instant::now(), reason);
         }
 
-        let called = !output.requests.is_empty();
+        let has_requests = !output.requests.is_empty();
         let mut has_failed = false;
         for call in output.requests {
             has_failed |= !self.dispatch_request(call);
@@ -260,9 +260,8 @@ impl<M: Client> TcpClientDriver<M> {
 
         let mut until = Instant::now() + limit;
         if let Some(at_ms) = output.wake_at_ms {
-            until = until.min(
-                self.started_at + Duration::from_millis(at_ms.max(now_ms + u64::from(!called))),
-            );
+            let earliest_ms = if has_requests { now_ms } else { now_ms + 1 };
+            until = until.min(self.started_at + Duration::from_millis(at_ms.max(earliest_ms)));
         }
         if let Some(deadline) = self.deadlines.values().map(|deadline| deadline.at).min() {
             until = until.min(deadline);

@@ -84,6 +84,8 @@ impl SequentialRequestClient {
 }
 
 impl Client for SequentialRequestClient {
+    /// Sends the requests of a broadcast, and the pending request unless it is in flight or waits
+    /// for a retry.
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = ClientStateMachineOutput {
             addresses: std::mem::take(&mut self.addresses),
@@ -123,6 +125,8 @@ impl Client for SequentialRequestClient {
         output
     }
 
+    /// Collects a response to a broadcast, or ends the pending request. A failed request stays
+    /// pending for a retry while there is time, unless it has reached another cluster.
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         if let Some(broker) = self.broadcast.in_flight.remove(&call) {
             if let ClientRequestResult::Response(response) = result {
@@ -329,9 +333,9 @@ impl TcpTransport {
         to: DestinationBroker,
         api: ApiKey,
     ) -> Result<DestinationBroker, ClientRequestError> {
-        let changes = to == DestinationBroker::Any && !is_read_only_api(api);
+        let needs_controller = to == DestinationBroker::Any && !is_read_only_api(api);
         let known = &self.driver.client.known_brokers;
-        let found = match to {
+        let is_known = match to {
             DestinationBroker::Any => !known.is_empty(),
             DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
                 known.contains(&broker)
@@ -339,7 +343,7 @@ impl TcpTransport {
         };
 
         // The controller may have moved since the last time.
-        if !found || changes {
+        if !is_known || needs_controller {
             self.request_with_retries(
                 DestinationBroker::Any,
                 ClientMetadataCache::build_request(Some(&[]), false),
@@ -356,7 +360,7 @@ impl TcpTransport {
                 )))
             }
             // Brokers with KRaft forward changes to the controller, older ones do not.
-            DestinationBroker::Any if changes => {
+            DestinationBroker::Any if needs_controller => {
                 Ok(client.controller.map_or(to, DestinationBroker::Broker))
             }
             _ => Ok(to),

@@ -245,6 +245,8 @@ pub(crate) fn system_root_certificates() -> Result<Vec<CertificateDer<'static>>,
 }
 
 impl ServerCertVerifier for BrokerCertVerifier {
+    /// Checks a server's chain and name, as far as the settings ask for it. It also accepts a
+    /// certificate that is trusted itself, one of version 1, and a match by the common name.
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,

@@ -213,9 +213,9 @@ async fn run_token_command(command: &str) -> Result<String, String> {
 /// rest as a form.
 fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
     let agent = http::build_agent(&endpoint.url, endpoint.trusted.as_deref(), ENDPOINT_TIMEOUT)?;
-    let shown =
+    let encode =
         |text: &str| if endpoint.is_url_encoded { form_encode(text) } else { text.to_owned() };
-    let account = [shown(&endpoint.client_id), shown(endpoint.client_secret.reveal())].join(":");
+    let account = [encode(&endpoint.client_id), encode(endpoint.client_secret.reveal())].join(":");
     let account = BASE64_STANDARD.encode(account);
     let mut form = vec![("grant_type", "client_credentials")];
     form.extend(endpoint.scope.as_deref().map(|scope| ("scope", scope)));

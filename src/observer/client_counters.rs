@@ -504,7 +504,8 @@ impl ConnectionTrafficCounters {
         has_read || has_new_read_replica
     }
 
-    /// Counts the records that a member of a share group has received.
+    /// Counts the records that a member of a share group has received, and returns whether there
+    /// were any.
     fn on_share_fetch_response(&mut self, response: &ShareFetchResponse, now: Instant) -> bool {
         let mut has_read = false;
         for topic in &response.responses {

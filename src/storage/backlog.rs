@@ -315,20 +315,22 @@ impl WriteAheadJournal {
         let flush_requested = shared.flush_requested.load(Ordering::Acquire);
 
         // Half the interval, so that the task ends within it.
-        let half = options.busy_interval / 2;
-        let is_old = load != ClientLoadLevel::Idle && now >= since + half;
+        let half_interval = options.busy_interval / 2;
+        let is_old = load != ClientLoadLevel::Idle && now >= since + half_interval;
         self.is_draining |=
             flush_requested || is_old || self.unflushed_bytes() >= options.backlog_bytes;
         if flush_requested || self.is_segment_mostly_deleted(0, shared) {
             return Some((now, FlushThreadTaskKind::Flush));
         }
+        // The sync begins shortly before the limit at which clients have to wait.
         if shared.unsynced_bytes.load(Ordering::SeqCst) > options.unsynced_bytes / 8 * 7 {
             return Some((now, FlushThreadTaskKind::Sync));
         }
 
         let (ended, elapsed) = self.last_flush;
-        let rested = load.pause_after_flush(elapsed).and_then(|rest| ended.checked_add(rest));
-        let flush = match rested {
+        let pause_ends_at =
+            load.pause_after_flush(elapsed).and_then(|pause| ended.checked_add(pause));
+        let flush = match pause_ends_at {
             Some(at) if self.is_draining => Some((at, FlushThreadTaskKind::Flush)),
             _ => None,
         };
@@ -344,8 +346,10 @@ impl WriteAheadJournal {
                 )));
             }
             // A flush usually comes first, and makes the sync unnecessary.
-            ClientLoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
-            ClientLoadLevel::Peak => self.unsynced_since().map(|since| since + half),
+            ClientLoadLevel::Busy(_) => {
+                self.unsynced_since().map(|since| since + half_interval + half_interval / 2)
+            }
+            ClientLoadLevel::Peak => self.unsynced_since().map(|since| since + half_interval),
         };
 
         let tasks = sync
@@ -466,14 +470,14 @@ impl WriteAheadJournal {
         options: &StoreOptions,
         shared: &DiskStoreShared,
     ) -> io::Result<Option<JournalFlushBatch>> {
-        let first_unsynced_start =
+        let mark_start_offsets_synced =
             || shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
-        if first_unsynced_start().is_some_and(|op| op <= self.last_op)
+        if mark_start_offsets_synced().is_some_and(|op| op <= self.last_op)
             && self.full_bytes > options.flush_bytes * 2
         {
             // One sync costs less than flushing the deleted batches.
             self.sync(FsyncScope::Votes, shared)?;
-            first_unsynced_start();
+            mark_start_offsets_synced();
         }
 
         if self.full_segments.is_empty() && self.first_write_at.is_some() {
@@ -485,8 +489,8 @@ impl WriteAheadJournal {
         while flush.segments.len() < FLUSH_SEGMENTS
             && let Some(mut next) = self.full_segments.pop_front()
         {
-            let sparse = next.sparse_flush_cost(&shared.start_offsets);
-            cost += sparse.unwrap_or(next.bytes);
+            let sparse_cost = next.sparse_flush_cost(&shared.start_offsets);
+            cost += sparse_cost.unwrap_or(next.bytes);
             if cost > options.flush_bytes && !flush.segments.is_empty() {
                 self.full_segments.push_front(next);
                 break;
@@ -496,7 +500,7 @@ impl WriteAheadJournal {
                 Some(synced) => self.synced_count = synced,
                 None => self.deduct_unsynced_bytes(&next, shared),
             }
-            flush.add_segment(next, sparse.is_some());
+            flush.add_segment(next, sparse_cost.is_some());
         }
 
         self.advance_synced_segments(shared);
@@ -505,7 +509,8 @@ impl WriteAheadJournal {
         Ok((!flush.segments.is_empty()).then_some(flush))
     }
 
-    /// The current segment is full; a new one begins.
+    /// Seals the current segment, which then waits for its flush, and begins a new one, in a spare
+    /// file if there is one.
     fn rotate(&mut self, options: &StoreOptions, shared: &DiskStoreShared) -> io::Result<()> {
         self.generation += 1;
         let reuse = self.spare_files.pop();
@@ -526,7 +531,7 @@ impl WriteAheadJournal {
 
         let ops = std::mem::take(&mut self.ops);
         let since = self.first_write_at.take().unwrap_or_else(Instant::now);
-        let mut waiting = SealedJournalSegment::new(
+        let mut sealed = SealedJournalSegment::new(
             std::mem::replace(&mut self.current, next),
             &ops,
             self.last_op,
@@ -534,12 +539,12 @@ impl WriteAheadJournal {
         );
         // The next to be flushed is kept in memory; others would wait there for too long.
         if self.full_segments.is_empty() {
-            waiting.writes = JournalSegmentOpsSource::InMemory(ops);
+            sealed.writes = JournalSegmentOpsSource::InMemory(ops);
         }
 
         self.full_bytes += std::mem::take(&mut self.bytes);
-        shared.unsynced_bytes.fetch_add(waiting.bytes, Ordering::SeqCst);
-        self.full_segments.push_back(waiting);
+        shared.unsynced_bytes.fetch_add(sealed.bytes, Ordering::SeqCst);
+        self.full_segments.push_back(sealed);
         self.advance_synced_segments(shared);
         close_excess_segment_file(&self.full_segments);
         Ok(())

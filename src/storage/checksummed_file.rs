@@ -105,10 +105,12 @@ impl ChecksumState {
         let copies = first_block_copies(&bytes);
         let found = read_start(database, BLOCK_BYTES as u64)?;
         // The process may have ended between writing the copy and the block.
-        Ok(match copies.iter().any(|(_, known)| found.starts_with(known)) {
-            true => ChecksumState::Current,
-            false if copies.is_empty() => ChecksumState::Missing,
-            false => ChecksumState::Stale,
+        Ok(if copies.iter().any(|(_, known)| found.starts_with(known)) {
+            ChecksumState::Current
+        } else if copies.is_empty() {
+            ChecksumState::Missing
+        } else {
+            ChecksumState::Stale
         })
     }
 }

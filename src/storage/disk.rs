@@ -194,13 +194,15 @@ impl DiskStore {
             return Err(ops);
         }
 
-        let begins = journal.is_empty_or_synced();
+        let was_empty_or_synced = journal.is_empty_or_synced();
         let written = journal.append(ops, FsyncScope::Nothing, &self.options, &self.shared);
-        let is_due = journal.unflushed_bytes() >= self.options.backlog_bytes;
+        let is_flush_due = journal.unflushed_bytes() >= self.options.backlog_bytes;
         drop(journal);
         match written {
             Ok(()) => {
-                if begins || is_due {
+                // In both cases a flush may be due earlier than the journal's thread has
+                // planned.
+                if was_empty_or_synced || is_flush_due {
                     drop(self.jobs.send(JournalJob::Wake));
                 }
                 Ok(true)

@@ -519,17 +519,17 @@ impl StoreFaultControl {
 
     /// Bytes of the store: of its database and what only the journal has, or in memory.
     pub fn store_size_bytes(&self) -> u64 {
-        match self.disks.is_empty() {
-            false => self
-                .disks
+        if self.disks.is_empty() {
+            self.memory_bytes.load(Ordering::Relaxed)
+        } else {
+            self.disks
                 .iter()
                 .map(|disk| {
                     let flushed = disk.shared.flushed_bytes.load(Ordering::Acquire);
                     let journaled = disk.shared.journaled_bytes.load(Ordering::Acquire);
                     disk.tables.space_usage().file_bytes + journaled.saturating_sub(flushed)
                 })
-                .sum(),
-            true => self.memory_bytes.load(Ordering::Relaxed),
+                .sum()
         }
     }
 

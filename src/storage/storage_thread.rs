@@ -201,12 +201,14 @@ impl JournalThread {
         }
     }
 
-    /// Journals a group and everything that has queued up behind it.
+    /// Journals a group of writes together with the groups queued behind it, and reports them as
+    /// persisted. A job of another kind ends the gathering and runs afterwards. Returns false if
+    /// the thread has to end.
     fn append_queued_ops(&mut self, mut ops: Vec<StorageOp>, mut seq: u64, sync: bool) -> bool {
         let mut sync = self.fsync_policy(sync);
         let mut groups = 1;
         let mut bytes: u64 = ops.iter().map(op_batch_size).sum();
-        let mut other = None;
+        let mut next_job = None;
         while bytes < GROUP_BYTES {
             match self.jobs.try_recv() {
                 Ok(JournalJob::Group { ops: more, seq: later, sync: wants_sync }) => {
@@ -217,7 +219,7 @@ impl JournalThread {
                     groups += 1;
                 }
                 Ok(job) => {
-                    other = Some(job);
+                    next_job = Some(job);
                     break;
                 }
                 Err(_) => break,
@@ -243,7 +245,7 @@ impl JournalThread {
             }
         }
 
-        other.is_none_or(|job| self.handle_job(job))
+        next_job.is_none_or(|job| self.handle_job(job))
     }
 
     /// Runs a job of the storage thread. Returns false if the thread has to end.

@@ -439,13 +439,13 @@ impl LogStoreCache {
         batches: &[Batch],
         number: WriteSeq,
     ) {
-        let Some(found) = self.logs.get_mut(&log) else { return };
-        let before = found.size_bytes();
+        let Some(tail) = self.logs.get_mut(&log) else { return };
+        let bytes_before = tail.size_bytes();
 
         // Replacements of hot batches get the number of the last one, so that the numbers keep
         // rising.
-        let op = found.cached_batches_in(range).last().map(|hot| hot.op);
-        let is_cold = |batch: &&Batch| op.is_none() || batch.header.base_offset < found.hot_start;
+        let op = tail.cached_batches_in(range).last().map(|hot| hot.op);
+        let is_cold = |batch: &&Batch| op.is_none() || batch.header.base_offset < tail.hot_start;
         let cold = batches.iter().take_while(is_cold).cloned().collect::<Vec<_>>();
         if let Some(op) = op {
             let hot = batches[cold.len()..].iter();
@@ -457,19 +457,19 @@ impl LogStoreCache {
                     is_compacted: true,
                 })
                 .collect();
-            found.replace_cached(range, hot);
+            tail.replace_cached(range, hot);
         }
 
-        let next = found.cached_indexes(range).end;
-        if let Some(next) = found.hot.get_mut(next) {
+        let next = tail.cached_indexes(range).end;
+        if let Some(next) = tail.hot.get_mut(next) {
             next.rewritten = number;
         }
 
-        if range.start < found.hot_start {
-            found.overlay.replace_range(range.start..range.end.min(found.hot_start), cold, number);
+        if range.start < tail.hot_start {
+            tail.overlay.replace_range(range.start..range.end.min(tail.hot_start), cold, number);
             self.unflushed.insert(log);
         }
-        self.hot_bytes = self.hot_bytes + found.size_bytes() - before;
+        self.hot_bytes = self.hot_bytes + tail.size_bytes() - bytes_before;
     }
 
     /// Undoes a rewriting of hot batches.

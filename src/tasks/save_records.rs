@@ -65,7 +65,8 @@ impl RecordSaver {
         }
     }
 
-    /// Returns the number of records.
+    /// Scans the topic, writes the matching records to `out`, and returns their number. It fails if
+    /// a problem stops the scan for longer than `COMMAND_TIMEOUT`.
     fn write_all(&self, out: &mut impl Write) -> io::Result<usize> {
         let records = &self.request.records;
         let mut driver = self.runtime.block_on(async {

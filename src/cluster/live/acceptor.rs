@@ -75,6 +75,8 @@ pub(crate) fn start_accepting(
     Ok(())
 }
 
+/// Accepts connections on a port, and starts a task for each one that the limit of open files and
+/// the quota of its address admit.
 async fn accept_loop(
     port: ListeningSocket,
     service: Arc<SocketServer>,

@@ -261,12 +261,13 @@ impl ClientConnection {
             self.metrics.record_response(header.api, slot.received_at);
         }
 
-        let encoded = match slot.is_raw {
-            true => Ok(response.and_then(login::encode_raw_sasl_response)),
-            false => response
+        let encoded = if slot.is_raw {
+            Ok(response.and_then(login::encode_raw_sasl_response))
+        } else {
+            response
                 .zip(header)
                 .map(|(response, header)| encode_response(&header, response))
-                .transpose(),
+                .transpose()
         };
         match encoded {
             Ok(frame) => slot.reply = ResponseReadiness::Ready(frame),

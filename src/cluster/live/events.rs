@@ -46,7 +46,8 @@ impl JsonEventEncoder {
         self.encode_each_with(|| cluster.fetch_topic_names(), events, emit);
     }
 
-    /// The same with any source of the topics' names.
+    /// Passes each event to `emit` with its JSON, if it has any, until `emit` returns false.
+    /// `fetch_names` gives the names of topics, and is called at most once.
     fn encode_each_with(
         &mut self,
         fetch_names: impl Fn() -> BTreeMap<TopicId, String>,

@@ -364,6 +364,7 @@ fn missing_brokers(contents: &StoredClusterRoster, options: &ClusterOptions) -> 
     (highest..i32::MAX).map(|id| BrokerId(id + 1)).filter(is_missing).take(count).collect()
 }
 
+/// The roster of a new cluster: its id, nodes and voters. The nodes have no ports and racks yet.
 fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster {
     let ids = if options.broker_ids.is_empty() {
         default_ids(options)

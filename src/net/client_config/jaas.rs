@@ -106,7 +106,8 @@ impl JaasTokenizer<'_> {
         self.next_value()
     }
 
-    /// The same for a value, which may begin like a comment.
+    /// Takes the next word or quoted text; `None` at a `;` or the end. It skips no comments,
+    /// because a value may begin like one.
     fn next_value(&mut self) -> Result<Option<String>, String> {
         self.rest = self.rest.trim_start();
         let Some(first) = self.rest.chars().next().filter(|first| *first != ';') else {

@@ -516,16 +516,17 @@ impl ClientProperties {
             return identity.map(Some).map_err(|reason| self.config_error(key, reason));
         }
 
-        let part = |inline: &[&'static str], file: &'static str| match self.first_non_empty(inline)
+        let read_pem = |inline: &[&'static str], file: &'static str| match self
+            .first_non_empty(inline)
         {
             Some((key, text)) => Ok(Some((key, normalize_pem(text).into_bytes()))),
             None => self.read_referenced_file(file).map(|bytes| bytes.map(|bytes| (file, bytes))),
         };
-        let chain = part(
+        let chain = read_pem(
             &["ssl.keystore.certificate.chain", "ssl.certificate.pem"],
             "ssl.certificate.location",
         )?;
-        let private = part(&["ssl.keystore.key", "ssl.key.pem"], "ssl.key.location")?;
+        let private = read_pem(&["ssl.keystore.key", "ssl.key.pem"], "ssl.key.location")?;
 
         match (chain, private) {
             (None, None) => Ok(None),

@@ -40,9 +40,9 @@ pub(crate) fn resolve_references(
         providers.push((format!("${{{name}:"), provider));
     }
 
-    let is_about_values = |setting: &ClientPropertiesEntry| !setting.key.starts_with(PROVIDERS);
+    let is_client_setting = |setting: &ClientPropertiesEntry| !setting.key.starts_with(PROVIDERS);
     let mut resolved: Vec<ClientPropertiesEntry> =
-        settings.iter().filter(|setting| is_about_values(setting)).cloned().collect();
+        settings.iter().filter(|setting| is_client_setting(setting)).cloned().collect();
     for setting in &mut resolved {
         for (begin, provider) in &providers {
             while let Some((before, rest)) = setting.value.split_once(begin.as_str()) {

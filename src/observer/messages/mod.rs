@@ -402,12 +402,15 @@ impl MessageCaptureRing {
         }
 
         let find = |id: u64| messages.iter().find(|message| message.id == id);
-        let next_to_arrive = || match is_paused {
-            true => messages
-                .iter()
-                .filter(|message| message.state.is_in_flight())
-                .min_by_key(arrival_sort_key),
-            false => None,
+        let next_to_arrive = || {
+            if is_paused {
+                messages
+                    .iter()
+                    .filter(|message| message.state.is_in_flight())
+                    .min_by_key(arrival_sort_key)
+            } else {
+                None
+            }
         };
         let chosen = request.selected.and_then(find).or_else(next_to_arrive).or(messages.last());
         let detail = chosen.and_then(|message| {

@@ -482,15 +482,15 @@ impl<'a> PipelineGraphBuilder<'a> {
             return owner;
         }
 
-        let only = |groups: &BTreeSet<Arc<str>>| match groups.len() {
+        let application_of_sole_group = |groups: &BTreeSet<Arc<str>>| match groups.len() {
             1 => groups.first().and_then(|group| self.application_of_group.get(group)).cloned(),
             _ => None,
         };
         // A transactional producer that commits offsets of a group belongs to it. A shared client
         // id alone may belong to another program.
-        let read_for =
+        let read_groups =
             groups.iter().filter(|group| self.is_group_reader(client, group)).cloned().collect();
-        if let Some(name) = only(&read_for)
+        if let Some(name) = application_of_sole_group(&read_groups)
             && (!key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id))
         {
             return PipelineApplicationIdentity::from_known_name(&name);
@@ -498,11 +498,10 @@ impl<'a> PipelineGraphBuilder<'a> {
 
         // Otherwise it is a guess: the only group that its process reads for, or else its client
         // id.
-        let beside = key
-            .process
-            .as_ref()
-            .and_then(|process| Some((process, only(self.of_process.get(&process.pid)?)?)));
-        match beside {
+        let in_same_process = key.process.as_ref().and_then(|process| {
+            Some((process, application_of_sole_group(self.of_process.get(&process.pid)?)?))
+        });
+        match in_same_process {
             Some((process, name)) => PipelineApplicationIdentity {
                 guessed: Some(format!(
                     "it reads and writes in one process, {} ({})",

@@ -84,7 +84,8 @@ fn io_error_at(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
     move |error: io::Error| StoreError::Io { path, error }
 }
 
-/// Opens a directory, or creates it.
+/// Opens or creates a store's directory: opens or repairs the database, replays the journal over
+/// it, and begins a new segment.
 pub(crate) fn recover(
     directory: &Path,
     options: &StoreOptions,
@@ -107,21 +108,21 @@ pub(crate) fn recover(
 
     let generation = heads.last().map_or(0, |head| head.generation) + 1;
     // A clean stop has synced everything, so a reboot after it loses nothing.
-    let older = match clean_mark.is_some() || boot::is_same_boot(directory) {
-        true => {
-            count_older_segments(&heads, options.backlog_bytes).map_err(io_error_at(directory))?
-        }
-        false => 0,
+    let older_count = if clean_mark.is_some() || boot::is_same_boot(directory) {
+        count_older_segments(&heads, options.backlog_bytes).map_err(io_error_at(directory))?
+    } else {
+        0
     };
 
     let LogDatabaseMetadata { mut rows, meta, flushed: mut flushed_op } = contents;
     let begin = |meta| begin_replay(&tables, &rows, meta, flushed_op, &lost);
     // If the older segments cannot be replayed from their headers, the replay starts again with
     // this copy.
-    let spare = if older > 0 { meta.clone() } else { BTreeMap::new() };
-    let replayed = RecoveredJournalSegments::from_headers(options, begin(meta), &heads[..older])?;
+    let meta_copy = if older_count > 0 { meta.clone() } else { BTreeMap::new() };
+    let replayed =
+        RecoveredJournalSegments::from_headers(options, begin(meta), &heads[..older_count])?;
     let (mut repair, mut journal) = replayed
-        .unwrap_or_else(|| (begin(spare), RecoveredJournalSegments::new(options, flushed_op)));
+        .unwrap_or_else(|| (begin(meta_copy), RecoveredJournalSegments::new(options, flushed_op)));
     journal.add_remaining_segments(&mut repair, &heads)?;
     obsolete.append(&mut journal.obsolete);
 
@@ -292,7 +293,8 @@ impl RecoveredJournalSegments<'_> {
         Ok(())
     }
 
-    /// Adds a segment that ends before the write `next`, if that is known.
+    /// Replays a segment, and files it as obsolete, damaged, waiting for its flush, or following
+    /// damage. It ends before the write `next`, if that is known.
     fn add_segment(
         &mut self,
         repair: &mut JournalReplayer,

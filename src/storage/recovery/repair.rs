@@ -140,6 +140,8 @@ impl JournalReplayer {
         let last = self.last_op_by_log.insert(log, number).unwrap_or(0);
         self.last_op = number;
 
+        // Each record names the previous write to its log, which is missing if it is neither
+        // flushed nor the last one replayed.
         match previous {
             Some(previous) if previous > self.flushed && previous != last => {
                 self.attributed.insert(previous);

@@ -157,10 +157,10 @@ impl DbFlushWriter<'_> {
             return Ok(());
         };
         let mut begin = None;
-        let mut after = None;
+        let mut next_batch = None;
         visit_headers(&self.data, log, from, end_position, |header, position| {
             if header.base_offset >= range.end {
-                after = Some((header.base_offset, position));
+                next_batch = Some((header.base_offset, position));
                 return ControlFlow::Break(());
             }
             if header.base_offset >= range.start && begin.is_none() {
@@ -171,35 +171,35 @@ impl DbFlushWriter<'_> {
         let Some(begin) = begin else { return Ok(()) };
 
         // The values at both ends also hold other batches, whose bytes are written again.
-        let part = |at: u64| usize::try_from(at).expect("an offset within a value");
-        let before = chunk_containing(&self.data, log, begin)?.filter(|(key, _)| *key < begin);
-        let behind = match after {
+        let to_index = |at: u64| usize::try_from(at).expect("an offset within a value");
+        let first_chunk = chunk_containing(&self.data, log, begin)?.filter(|(key, _)| *key < begin);
+        let kept_suffix = match next_batch {
             Some((_, position)) => {
                 let (key, value) = chunk_containing(&self.data, log, position)?
                     .ok_or_else(|| missing_byte_error(log, position))?;
-                Some((position, value.slice(part(position - key)..)))
+                Some((position, value.slice(to_index(position - key)..)))
             }
             None => None,
         };
-        let end = after.map_or(end_position, |(_, position)| position);
+        let end = next_batch.map_or(end_position, |(_, position)| position);
 
         self.data.retain_in((log.0, begin)..(log.0, end), |_, value| {
             count_and_delete(&mut self.deleted_bytes, value)
         })?;
-        if let Some((key, value)) = before {
+        if let Some((key, value)) = first_chunk {
             let retained =
-                value.get(..part(begin - key)).ok_or_else(|| missing_byte_error(log, begin))?;
+                value.get(..to_index(begin - key)).ok_or_else(|| missing_byte_error(log, begin))?;
             self.data.insert((log.0, key), retained)?;
             self.deleted_bytes += (value.len() - retained.len()) as u64;
         }
-        if let Some((position, value)) = behind
+        if let Some((position, value)) = kept_suffix
             && self.data.insert((log.0, position), value.as_ref())?.is_none()
         {
             self.rewritten_bytes += value.len() as u64;
         }
 
         self.index.retain_in((log.0, range.start)..(log.0, range.end), |_, _| false)?;
-        if let Some((base_offset, position)) = after {
+        if let Some((base_offset, position)) = next_batch {
             self.index.insert((log.0, base_offset), position)?;
         }
         Ok(())

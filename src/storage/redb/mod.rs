@@ -397,6 +397,7 @@ impl LogDatabase {
                 ControlFlow::Continue(())
             })?;
 
+            // A rewritten batch is damaged already, and has `u64::MAX` as its position.
             if let Some((_, at)) = found.filter(|(_, at)| *at < u64::MAX) {
                 let (key, value) =
                     chunk_containing(&data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;

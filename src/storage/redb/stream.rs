@@ -39,7 +39,9 @@ pub(super) fn scan_stream(
     Ok(broke)
 }
 
-/// [`DbReadSnapshot::read`] for the stream alone.
+/// Appends the batches of a log's stream `within` a range of offsets to `into`, whose batches count
+/// towards `max_bytes`. Returns false if that limit has ended the read. [`DbReadSnapshot::read`]
+/// also reads rewritten batches.
 pub(super) fn read_stream(
     tables: &DbReadSnapshot,
     log: LogId,
@@ -63,7 +65,7 @@ pub(super) fn read_stream(
     let mut skip = usize::try_from(position - key).expect("an offset within a value");
     let taken = into.iter().map(Batch::size).sum();
     let is_first = into.is_empty();
-    let mut finder = StoredBatchRangeScanner {
+    let mut scanner = StoredBatchRangeScanner {
         from: within.start,
         cold_end: within.end,
         max_bytes,
@@ -78,15 +80,16 @@ pub(super) fn read_stream(
         let value = value.value();
         buffer.put_slice(value.get(skip..).ok_or_else(|| missing_byte_error(log, position))?);
         skip = 0;
-        if finder.scan_buffer(&buffer)?.is_break() {
+        if scanner.scan_buffer(&buffer)?.is_break() {
             break;
         }
     }
+
     let bytes = buffer.freeze();
-    for at in finder.bounds {
+    for at in scanner.bounds {
         into.push(parse_checked_batch(log, &bytes, at)?);
     }
-    Ok(!finder.is_full)
+    Ok(!scanner.is_full)
 }
 
 /// The batch at a place, with its CRC checked.
@@ -180,36 +183,37 @@ pub(super) fn visit_headers(
     end_position: u64,
     mut visit: impl FnMut(&BatchHeader, u64) -> ControlFlow<()>,
 ) -> Result<()> {
-    let mut value = (0, Bytes::new());
+    let mut chunk_start = 0;
+    let mut chunk = Bytes::new();
     while position < end_position {
         // A header can begin in one value and end in the next.
         let mut header = [0; HEADER_SIZE];
         let mut filled = 0;
         while filled < HEADER_SIZE {
             let at = position + filled as u64;
-            if !(value.0..value.0 + value.1.len() as u64).contains(&at) {
-                value =
+            if !(chunk_start..chunk_start + chunk.len() as u64).contains(&at) {
+                (chunk_start, chunk) =
                     chunk_containing(data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
-                if filled == 0 && at >= value.0 + value.1.len() as u64 {
+                if filled == 0 && at >= chunk_start + chunk.len() as u64 {
                     // There may be a gap where a batch should begin: the stream continues after it.
                     let next =
                         data.range((log.0, at)..(log.0, end_position))?.next().transpose()?;
                     let Some((key, bytes)) = next else { return Ok(()) };
                     position = key.value().1;
-                    value = (position, Bytes::copy_from_slice(bytes.value()));
+                    chunk_start = position;
+                    chunk = Bytes::copy_from_slice(bytes.value());
                 }
             }
 
             let at = position + filled as u64;
-            let from = usize::try_from(at - value.0).expect("an offset within a value");
-            let piece = value
-                .1
+            let from = usize::try_from(at - chunk_start).expect("an offset within a value");
+            let piece = chunk
                 .get(from..)
                 .filter(|piece| !piece.is_empty())
                 .ok_or_else(|| missing_byte_error(log, at))?;
-            let n = piece.len().min(HEADER_SIZE - filled);
-            header[filled..filled + n].copy_from_slice(&piece[..n]);
-            filled += n;
+            let copied = piece.len().min(HEADER_SIZE - filled);
+            header[filled..filled + copied].copy_from_slice(&piece[..copied]);
+            filled += copied;
         }
 
         let header = parse_checked_header(&header)?;

@@ -79,15 +79,15 @@ impl DbFlushWriter<'_> {
             return Ok(());
         };
 
-        let mut at = None;
+        let mut first_removed = None;
         visit_headers(&self.data, log, from, row.end_position, |header, position| {
             if header.last_offset() < end_offset {
                 return ControlFlow::Continue(());
             }
-            at = Some((header.base_offset, position));
+            first_removed = Some((header.base_offset, position));
             ControlFlow::Break(())
         })?;
-        let Some((base_offset, position)) = at else { return Ok(()) };
+        let Some((base_offset, position)) = first_removed else { return Ok(()) };
 
         // The value that holds the new end is cut, and later ones are removed.
         let retained = match chunk_containing(&self.data, log, position)? {

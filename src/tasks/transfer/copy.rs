@@ -72,13 +72,13 @@ pub async fn run_copy(
     let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
         if options.filter.is_match_all() { None } else { Some(&filter) };
 
-    let mut bytes = TXN_BYTES_INITIAL;
+    let mut transaction_bytes = TXN_BYTES_INITIAL;
     let mut started_at = Instant::now();
     let mut interrupted_at = None;
     let mut oversized = None;
     loop {
-        let is_busy = target.client.has_transaction();
-        if !is_busy && (copier.is_done() || interrupted_at.is_some()) {
+        let had_transaction = target.client.has_transaction();
+        if !had_transaction && (copier.is_done() || interrupted_at.is_some()) {
             return if copier.is_done() {
                 CopyOrResendOutcome::Done
             } else {
@@ -89,7 +89,7 @@ pub async fn run_copy(
         let has_capacity = copier.buffered_bytes() < READ_AHEAD_BYTES;
         tokio::select! {
             () = source.step(POLL_TIMEOUT), if has_capacity => {}
-            () = target.step(POLL_TIMEOUT), if is_busy => {}
+            () = target.step(POLL_TIMEOUT), if had_transaction => {}
             else => tokio::time::sleep(LINGER).await,
         }
 
@@ -120,12 +120,12 @@ pub async fn run_copy(
         }
 
         // The size of the next transaction follows from the duration of the last one.
-        if is_busy && !target.client.has_transaction() {
+        if had_transaction && !target.client.has_transaction() {
             let took = started_at.elapsed();
             if took < FAST_TXN {
-                bytes = (bytes * 2).min(TXN_BYTES_MAX);
+                transaction_bytes = (transaction_bytes * 2).min(TXN_BYTES_MAX);
             } else if took > SLOW_TXN {
-                bytes = (bytes / 2).max(TXN_BYTES_MIN);
+                transaction_bytes = (transaction_bytes / 2).max(TXN_BYTES_MIN);
             }
             started_at = Instant::now();
         }
@@ -136,11 +136,11 @@ pub async fn run_copy(
             return CopyOrResendOutcome::Interrupted;
         }
 
-        let has_gathered = copier.buffered_bytes() >= bytes
+        let has_gathered = copier.buffered_bytes() >= transaction_bytes
             || started_at.elapsed() > LINGER
             || copier.is_fully_fetched();
         if interrupted_at.is_none() && has_gathered && !target.client.has_transaction() {
-            match copier.next_transaction(bytes, filter) {
+            match copier.next_transaction(transaction_bytes, filter) {
                 Ok(Some(batches)) => {
                     oversized = describe_oversized_batch(&batches, copier);
                     target.client.begin_with_batches(batches);

@@ -341,7 +341,8 @@ impl<'a> DeadLetterResender<'a> {
         };
         let known =
             origin.as_ref().and_then(|origin| self.config.topics.get(&origin.topic).copied());
-        let (Some(DeadLetterOrigin { topic, partition }), Some(count)) = (origin.clone(), known)
+        let (Some(DeadLetterOrigin { topic, partition }), Some(partition_count)) =
+            (origin.clone(), known)
         else {
             let location = format!("{} at {}", read.partition, read.record.offset);
             let reason = match origin {
@@ -357,11 +358,12 @@ impl<'a> DeadLetterResender<'a> {
         // The record returns to its original partition if that exists, and else goes where a
         // producer would send it.
         let record = &read.record;
-        let chosen = match (partition.filter(|partition| *partition < count), &record.key) {
+        let chosen = match (partition.filter(|partition| *partition < partition_count), &record.key)
+        {
             (Some(partition), _) => partition,
-            (None, Some(key)) => partition_for_key(key, count),
+            (None, Some(key)) => partition_for_key(key, partition_count),
             (None, None) => {
-                self.round_robin = (self.round_robin + 1) % count.max(1);
+                self.round_robin = (self.round_robin + 1) % partition_count.max(1);
                 self.round_robin
             }
         };

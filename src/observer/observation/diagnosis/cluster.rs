@@ -298,9 +298,10 @@ impl Diagnoser<'_> {
             );
         }
 
-        let summary = match self.is_attached {
-            true => "Kafka does not report disks and links to clients.",
-            false => "No disk or link is measurably slow.",
+        let summary = if self.is_attached {
+            "Kafka does not report disks and links to clients."
+        } else {
+            "No disk or link is measurably slow."
         };
         let cause = DiagnosisCause::Unknown;
         let since_ms = partition.severity_since_ms;

@@ -289,7 +289,9 @@ fn slowest_transit(
 }
 
 impl ObservedLinkDeliveryState {
-    /// Compares the sender's last message with what the receiver has.
+    /// Judges whether a link is silent, loses messages or is slow. `sent_ms` is the time of the
+    /// sender's last message, or `None` if the link is unused. Losses and transit times count only
+    /// from `valid_since_ms` on.
     fn detect_anomaly(
         &mut self,
         sent_ms: Option<u64>,

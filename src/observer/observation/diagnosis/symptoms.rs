@@ -33,9 +33,10 @@ impl Diagnoser<'_> {
             .map_or(0, |counts| counts.leaders);
         let led = PartitionCount { user: all.saturating_sub(internal), internal }.shortened();
 
-        match led.is_zero() {
-            true => format!("Requests to broker {broker} get no response."),
-            false => format!("Clients cannot use the {led} that broker {broker} leads."),
+        if led.is_zero() {
+            format!("Requests to broker {broker} get no response.")
+        } else {
+            format!("Clients cannot use the {led} that broker {broker} leads.")
         }
     }
 

@@ -128,9 +128,10 @@ impl Explainer<'_> {
         self.insert_no_loss_step(&mut explanation, outage);
 
         let Some(back_at_ms) = outage.back_at_ms else { return Some(explanation) };
-        let text = match broker.is_back {
-            true => "It came back, and is not in sync yet.",
-            false => "It came back, copied what it missed, and is in sync again.",
+        let text = if broker.is_back {
+            "It came back, and is not in sync yet."
+        } else {
+            "It came back, copied what it missed, and is in sync again."
         };
         explanation.steps.push(observed_step(back_at_ms, TimelineEventKind::BrokerUp, text));
 

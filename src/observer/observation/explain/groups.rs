@@ -222,11 +222,10 @@ impl Explainer<'_> {
             ];
         }
 
-        let text = match is_leader_at_fault {
-            true => format!("Its member {client} is alive and gets no records."),
-            false => format!(
-                "Its member {client} is alive: it is stuck, slow, or waits for a transaction."
-            ),
+        let text = if is_leader_at_fault {
+            format!("Its member {client} is alive and gets no records.")
+        } else {
+            format!("Its member {client} is alive: it is stuck, slow, or waits for a transaction.")
         };
         vec![observed_step(heartbeat_ms, TimelineEventKind::GroupStable, text)]
     }

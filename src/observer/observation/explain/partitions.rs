@@ -205,12 +205,13 @@ impl Explainer<'_> {
             return None;
         }
 
-        let effect = match in_sync.saturating_sub(1) < min_isr as usize {
-            true => format!(
+        let effect = if in_sync.saturating_sub(1) < min_isr as usize {
+            format!(
                 ". The ISR is then below min.insync.replicas = {min_isr}: the high watermark does \
                  not advance, and writes with acks=all fail."
-            ),
-            false => " and the high watermark advances.".to_owned(),
+            )
+        } else {
+            " and the high watermark advances.".to_owned()
         };
         let lag_ms = self.setup.cluster.replica_lag_time_max_ms;
         let time =

@@ -314,17 +314,18 @@ impl<'a> Forecaster<'a> {
             command.partition_to_reset(|topic| self.image.topic_by_name(topic).is_some())
         {
             let topic = self.image.topic_by_name(&partition.topic);
-            return match topic
-                .is_some_and(|topic| topic.partitions.contains_key(&partition.partition))
-            {
-                true => predicted_effect(
+            let exists =
+                topic.is_some_and(|topic| topic.partitions.contains_key(&partition.partition));
+            return if exists {
+                predicted_effect(
                     CommandEffectSeverity::Severe,
                     format!("This sets the committed offset of {name} in {partition}."),
-                ),
-                false => predicted_effect(
+                )
+            } else {
+                predicted_effect(
                     CommandEffectSeverity::Refused,
                     format!("There is no partition {partition}."),
-                ),
+                )
             };
         }
 

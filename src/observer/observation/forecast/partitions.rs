@@ -153,15 +153,16 @@ impl Forecaster<'_> {
                 last_known.into_iter().chain(&state.replicas).filter(|broker| self.is_up(**broker));
             let winner = candidates.find_map(|broker| partition.replica_report(*broker));
             let (Some(winner), Some(watermark)) = (winner, partition.high_watermark) else {
-                return match has_running_replica {
-                    true => predicted_effect(
+                return if has_running_replica {
+                    predicted_effect(
                         CommandEffectSeverity::Severe,
                         format!("How many records of {name} are lost is not known."),
-                    ),
-                    false => predicted_effect(
+                    )
+                } else {
+                    predicted_effect(
                         CommandEffectSeverity::Refused,
                         format!("No replica of {name} is up."),
-                    ),
+                    )
                 };
             };
 
@@ -239,7 +240,7 @@ impl Forecaster<'_> {
             let state = &partition.state;
             let stays = |broker: &&BrokerId| !state.removing.contains(broker);
             let leader = partition.reachable_leader(self.liveness);
-            let size = leader.and_then(|leader| partition.replica_report(leader));
+            let leader_report = leader.and_then(|leader| partition.replica_report(leader));
             CurrentPartitionPlacement {
                 partition: PartitionArg {
                     topic: partition.name.topic.to_string(),
@@ -249,7 +250,7 @@ impl Forecaster<'_> {
                 in_sync: state.isr.iter().filter(stays).copied().collect(),
                 leader,
                 // A size of 0 for a log with records means that the size is not known.
-                size_bytes: size
+                size_bytes: leader_report
                     .filter(|replica| {
                         replica.size_bytes > 0 || replica.log_end == replica.log_start
                     })

@@ -50,6 +50,7 @@ impl Forecaster<'_> {
             ConfigResourceArg::Brokers => ConfigResource::Cluster,
             _ => return false,
         };
+
         let mut values = self.image.configs.get(&resource).cloned().unwrap_or_default();
         values.extend(set.iter().map(|setting| (setting.key.clone(), setting.value.clone())));
         values.retain(|name, _| !delete.contains(name));

@@ -166,6 +166,7 @@ impl<'a> StoredState<'a> {
         }
     }
 
+    /// Rebuilds the parts of an observer from the stored values.
     fn into_observer(self) -> Observer {
         Observer {
             host: HostInfo::restore(

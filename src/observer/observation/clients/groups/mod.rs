@@ -730,7 +730,8 @@ impl ObservedGroup {
             + rebalances
     }
 
-    /// Applies a report; `previous_ms` is the time of the previous one.
+    /// Applies the report of the coordinator `broker`: records a move of the coordinator, the state
+    /// and rebalances, and samples the lag. `previous_ms` is the time of the previous report.
     fn apply_snapshot(
         &mut self,
         snapshot: &GroupSnapshot,

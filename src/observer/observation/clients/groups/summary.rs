@@ -243,11 +243,10 @@ impl ObservedGroup {
 
     /// The topics that it has committed offsets for, or that its members read.
     fn topics(&self) -> Vec<Arc<str>> {
-        let topics: BTreeSet<&Arc<str>> = match self.snapshot.offsets.is_empty() {
-            true => {
-                self.owners.keys().chain(self.histories.keys()).map(|(topic, _)| topic).collect()
-            }
-            false => self.snapshot.offsets.keys().collect(),
+        let topics: BTreeSet<&Arc<str>> = if self.snapshot.offsets.is_empty() {
+            self.owners.keys().chain(self.histories.keys()).map(|(topic, _)| topic).collect()
+        } else {
+            self.snapshot.offsets.keys().collect()
         };
         topics.into_iter().filter(|topic| self.is_subscribed_to(topic)).cloned().collect()
     }
