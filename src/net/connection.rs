@@ -78,7 +78,7 @@ pub(super) enum ClientTransportEvent {
         call: u64,
         result: ClientRequestResult,
     },
-    /// The request was not sent, because it has to pass through [`super::zookeeper`].
+    /// The request was not sent, because it has to pass through [`super::zookeeper_sender`].
     Diverted {
         call: u64,
         request: Box<Request>,

@@ -13,6 +13,7 @@ use crate::connection::{
 };
 use crate::stall::{self, STALL_TIMEOUT, StallDetector};
 use crate::zookeeper::{self, ZooKeeperBroker};
+use crate::zookeeper_sender;
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker,
@@ -53,7 +54,7 @@ struct RequestDeadline {
     sent_at: Instant,
 }
 
-/// A request that is sent through [`zookeeper`]. Its timeout closes no connection.
+/// A request that is sent through [`zookeeper_sender`]. Its timeout closes no connection.
 struct DivertedRequest {
     sent_at: Instant,
     wait_reason: String,
@@ -458,7 +459,7 @@ impl<M: Client> TcpClientDriver<M> {
         let config = Arc::clone(&self.config);
         let events = self.event_sender.clone();
         let task = tokio::spawn(async move {
-            let response = zookeeper::send(&config, &broker, request);
+            let response = zookeeper_sender::send(&config, &broker, request);
             let result = tokio::time::timeout(deadline.timeout, response).await;
             let result = result.unwrap_or(ClientRequestResult::Failed(timed_out));
             let _ = events.send(ClientTransportEvent::Completed { call, result });

@@ -5,7 +5,7 @@
 //! [`TcpTransport`](tcp_transport::TcpTransport) runs the commands of `admin/`. [`client_config`]
 //! reads the settings of a connection from the files of Kafka's clients. `cluster_identity.rs`
 //! refuses brokers of another cluster, `stall.rs` reports what a client waits for, and
-//! `zookeeper.rs` limits the requests that can block a broker.
+//! `zookeeper_sender.rs` limits the requests that can block a broker.
 //!
 //! Not here: which requests a client sends.
 #![forbid(unsafe_code)]
@@ -33,6 +33,7 @@ mod token_parser;
 pub mod topic_lock;
 pub mod x509;
 pub mod zookeeper;
+mod zookeeper_sender;
 
 pub use driver::TcpClientDriver;
 

@@ -7,7 +7,6 @@
 //!
 //! Not here: the database (`redb/mod.rs`) and the thread (`flush_thread.rs`).
 
-use crate::redb::VALUE_SIZE;
 use crate::tail::{LogOffsetBounds, LogTruncationExtent, meta_key_prefix};
 use crate::{WriteSeq, batch_size};
 use bytes::{Buf, BufMut, Bytes};
@@ -18,6 +17,9 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Range;
 
+/// The size of a full value in the database: with redb's 24 bytes beside it exactly one page of
+/// 64 KiB. One byte more would take 128 KiB.
+pub(crate) const VALUE_SIZE: usize = 65_512;
 /// What a flush adds to the tables' own pages for each log, roughly.
 const LOG_PAGE_BYTES: u64 = 4096;
 

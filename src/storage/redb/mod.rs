@@ -28,7 +28,7 @@ mod stream;
 mod vacuum;
 mod writer;
 
-use crate::flush::{StorageFlushChanges, StoredLogMetadata};
+use crate::flush::{StorageFlushChanges, StoredLogMetadata, VALUE_SIZE};
 pub(crate) use open::{OpenedDatabase, open_or_repair};
 use redb::{
     Database, ReadOnlyTable, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
@@ -53,10 +53,6 @@ use std::time::Duration;
 use stream::{chunk_containing, missing_byte_error, search_start_position, visit_headers};
 use vacuum::DatabaseSpaceUsage;
 use writer::DbFlushWriter;
-
-/// The size of a full value: with redb's 24 bytes beside it exactly one page of 64 KiB. One byte
-/// more would take 128 KiB.
-pub(crate) const VALUE_SIZE: usize = 65_512;
 
 const DATA: TableDefinition<(u64, u64), &[u8]> = TableDefinition::new("data");
 const INDEX: TableDefinition<(u64, i64), u64> = TableDefinition::new("index");
