@@ -206,6 +206,8 @@ impl DescribedAuthorizerConfig {
         }
     }
 
+    /// Reads the super users, and whether a resource without ACLs is open to everyone, from the
+    /// settings of the first broker.
     fn fetch(transport: &mut dyn Transport) -> Result<DescribedAuthorizerConfig, AdminError> {
         let brokers = match transport
             .send(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false))

@@ -128,6 +128,7 @@ impl fmt::Display for RequiredAcl {
     }
 }
 
+/// The ACLs that a user needs for a request.
 pub(crate) fn required_acls(request: &Request) -> Vec<RequiredAcl> {
     let topic = |operation: &'static str| {
         move |name: &str| RequiredAcl::new(operation, RequiredAclResource::Topic(name.to_owned()))

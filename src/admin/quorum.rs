@@ -34,6 +34,7 @@ pub(super) fn describe(transport: &mut dyn Transport) -> Result<QuorumDescriptio
 }
 
 impl From<QuorumDescription> for Reply {
+    /// The leader, and a table of the voters and observers with their distance from its log end.
     fn from(QuorumDescription(part): QuorumDescription) -> Reply {
         let leader = part.leader_id;
         let leader_end = part
@@ -51,6 +52,7 @@ impl From<QuorumDescription> for Reply {
             let role = if replica.replica_id == leader { "leader" } else { "observer" };
             replica_row(replica, role, behind(replica))
         });
+
         let rows: Vec<_> = voters.chain(observers).collect();
         let text = format!(
             "leader {} · epoch {} · high watermark {}\n{}",
@@ -59,6 +61,7 @@ impl From<QuorumDescription> for Reply {
             part.high_watermark,
             format_table(&["BROKER", "ROLE", "LOG END", "BEHIND"], &rows)
         );
+
         let list = |replicas: &[ReplicaState]| {
             Value::Array(
                 replicas.iter().map(|replica| replica_json(replica, behind(replica))).collect(),

@@ -141,6 +141,8 @@ impl<D: ReplayableAdminOperation> NonBlockingAdminClient<D> {
 }
 
 impl<D: ReplayableAdminOperation> Client for NonBlockingAdminClient<D> {
+    /// Runs the operation again from its start, with the results of the steps so far. It either
+    /// ends with a reply, or names the next request or pause.
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = ClientStateMachineOutput {
             addresses: std::mem::take(&mut self.addresses),

@@ -182,6 +182,8 @@ fn fetch_configs(
     Ok(found)
 }
 
+/// Reads the settings of some topics with one request. With `skips_denied`, a topic whose settings
+/// the user may not read is left out instead of being an error.
 fn fetch_config_chunk(
     names: &[String],
     skips_denied: bool,
@@ -321,6 +323,8 @@ fn describe_topics(
     }
 }
 
+/// The offset for `spec` in every partition of the topics, with one request to each leader. Fails
+/// if a partition has no leader or an error.
 fn try_list_offsets(
     topics: &BTreeMap<String, TopicInfo>,
     spec: OffsetSpec,
@@ -336,12 +340,12 @@ fn try_list_offsets(
     let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<ListOffsetsPartition>>> = BTreeMap::new();
     for (name, topic) in topics {
         for (part, leader) in &topic.leaders {
-            let without = || AdminError::new_retriable(format!("{name}-{part} has no leader"));
+            let no_leader = || AdminError::new_retriable(format!("{name}-{part} has no leader"));
             let wanted = ListOffsetsPartition::default()
                 .with_partition_index(*part)
                 .with_timestamp(timestamp);
             by_leader
-                .entry(leader.ok_or_else(without)?)
+                .entry(leader.ok_or_else(no_leader)?)
                 .or_default()
                 .entry(name)
                 .or_default()
@@ -481,7 +485,8 @@ pub fn fence_producers<'a>(
     usable.ok_or_else(|| denied.unwrap_or_default())
 }
 
-/// No error, or that we may not use the id.
+/// Raises the epoch of a transactional id, which fences its producer. A missing right to the id is
+/// returned as its error code, and success as `ErrorCode::None`.
 fn fence_producer(
     transactional_id: &str,
     timeout_ms: i32,

@@ -138,16 +138,17 @@ pub(super) fn select_partition(
     Ok(topic)
 }
 
+/// Describes a topic with its own settings, or a single partition if `name` names one.
 pub(super) fn describe(
     name: &str,
     transport: &mut dyn Transport,
 ) -> Result<TopicDescription, AdminError> {
-    let (mut topic, only) = fetch_topic_or_partition(name, transport)?;
+    let (mut topic, only_partition) = fetch_topic_or_partition(name, transport)?;
     topic.partitions.sort_by_key(|partition| partition.partition_index);
 
     let (starts, ends) = fetch_offset_ranges(&topic, transport);
     let eligible = fetch_eligible_leaders(&topic, transport);
-    let settings = match only {
+    let settings = match only_partition {
         // Without the right to read settings, the rest is still shown.
         None => super::configs::fetch_topic_overrides(name, transport).ok(),
         Some(_) => None,
@@ -171,7 +172,7 @@ pub(super) fn describe(
     Ok(TopicDescription {
         topic: to_listed(&topic),
         partitions,
-        is_whole_topic: only.is_none(),
+        is_whole_topic: only_partition.is_none(),
         settings,
     })
 }
@@ -231,7 +232,8 @@ pub(super) fn fetch_offset_ranges(
     (starts, ends)
 }
 
-/// The first or the next offset of every partition whose leader answers.
+/// The offset at `timestamp`, which can also be `EARLIEST` or `LATEST`, of every partition whose
+/// leader answers.
 pub(super) fn list_offsets(
     topic: &MetadataResponseTopic,
     timestamp: i64,
@@ -269,6 +271,8 @@ pub(super) fn list_offsets(
     found
 }
 
+/// Compares an existing topic with what a `topic create` command asks for: its partitions, replicas
+/// and settings.
 pub(super) fn find_differences(
     create: &TopicCommand,
     transport: &mut dyn Transport,

@@ -196,9 +196,10 @@ impl From<TransactionDescription<'_>> for Reply {
             state.producer_epoch,
             format_duration(u64::try_from(state.transaction_timeout_ms).unwrap_or(0)),
         )];
-        lines.push(match partitions.is_empty() {
-            true => "no partitions".to_owned(),
-            false => format_wrapped_list("partitions:", &partitions),
+        lines.push(if partitions.is_empty() {
+            "no partitions".to_owned()
+        } else {
+            format_wrapped_list("partitions:", &partitions)
         });
         let data = json!({
             "transactional_id": name, "state": state.transaction_state.as_str(), "producer_id": state.producer_id.0,

@@ -12,7 +12,7 @@
 //! | `specification.rs` | learns from the run without faults which outputs each input has |
 //! | `traffic.rs` | the `RequestInterceptor` that records the service's requests, and holds or fails them |
 //! | `process.rs`, `service_log.rs`, `shell.rs` | the service's processes, what they print, and placeholders in shell commands |
-//! | `input.rs`, `ledger.rs` | the input records, and their outputs |
+//! | `input.rs`, `record.rs`, `ledger.rs` | the input records, and their outputs |
 //! | `diagnosis/`, `client.rs`, `remedy.rs`, `report.rs` | causes, the service's library, what to change, and the result |
 //!
 //! Not here: the command line, and the formats of the report (`cli/run/check`).
@@ -24,8 +24,10 @@ mod client;
 mod diagnosis;
 mod input;
 mod ledger;
+mod limits;
 mod options;
 mod process;
+mod record;
 mod remedy;
 mod report;
 mod run;

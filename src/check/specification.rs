@@ -3,34 +3,9 @@
 //! Invariant: it expects only what all records with the same value have in common. So times and ids
 //! do not count.
 
-use crate::ledger::{InputRecord, NO_TOPIC, Output};
+use crate::record::{InputRecord, NO_TOPIC, Output, OutputWords};
 use kafkarium_base::format::format_counted_noun;
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
-
-/// How many words of an output are compared.
-const WORDS_MAX: usize = 500;
-
-/// The hashes of an output's pairs of neighbouring words, without the key of its input. A pair
-/// keeps a value with its name.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct OutputWords(BTreeSet<u64>);
-
-impl OutputWords {
-    pub(crate) fn new(text: &str, key: &str) -> OutputWords {
-        let text = text.replace(key, "key");
-        let words =
-            text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty());
-        let words: Vec<&str> = [""].into_iter().chain(words.take(WORDS_MAX)).collect();
-
-        let hash = |pair: &[&str]| {
-            let mut hasher = DefaultHasher::new();
-            pair.hash(&mut hasher);
-            hasher.finish()
-        };
-        OutputWords(words.windows(2).map(hash).collect())
-    }
-}
 
 /// The outputs of an input in one topic: for each kind the words that tell it from the others, and
 /// how often it occurs.
@@ -333,8 +308,8 @@ impl Specification {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::{Delivery, InputKind};
     use crate::options::Scenario;
+    use crate::record::{Delivery, InputKind};
     use kafkarium_client::metadata::TopicPartition;
 
     /// A record with outputs as `TOPIC TEXT`, separated by commas.

@@ -173,6 +173,8 @@ impl From<BrokerId> for BrokerSelector {
 
 impl FromStr for BrokerSelector {
     type Err = String;
+    /// Parses a rack, a role such as `leader of orders-0`, or a list of broker ids. An error shows
+    /// how to write it.
     fn from_str(text: &str) -> Result<BrokerSelector, String> {
         let words: Vec<&str> = text.split_whitespace().collect();
         if let Some((rack, [])) = split_rack(&words) {

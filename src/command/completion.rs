@@ -167,21 +167,17 @@ fn complete_last_argument(
     // Positional words typed so far; a flag ends the words of BROKER and CONDITION.
     let typed_words: Vec<&str> =
         before.iter().copied().take_while(|word| !word.starts_with('-')).collect();
-    let mut positionals = verb.get_positionals();
-    let Some(first) = positionals.next() else { return (String::new(), Vec::new()) };
     let takes_many =
         |argument: &clap::Arg| argument.get_num_args().is_some_and(|range| range.max_values() > 1);
 
     // The first positional that is still open: one that takes several words takes all that follow.
-    let mut index = 0;
-    let argument = std::iter::once(first).chain(positionals).find(|argument| {
-        let is_match = takes_many(argument) || index == typed_words.len();
-        index += usize::from(!is_match);
-        is_match
-    });
+    let open = verb
+        .get_positionals()
+        .enumerate()
+        .find(|(index, argument)| takes_many(argument) || *index == typed_words.len());
 
-    match argument {
-        Some(argument) => {
+    match open {
+        Some((index, argument)) => {
             let name = argument_placeholder(argument);
             let typed_words =
                 if takes_many(argument) { &typed_words[index..] } else { &typed_words };

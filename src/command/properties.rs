@@ -91,6 +91,7 @@ impl Properties {
 }
 
 impl Command {
+    /// Classifies the command. Every command is listed, so a new one has to be classified too.
     fn properties(&self) -> Properties {
         // A dry run only shows what would move.
         if self.reassign_options().is_some_and(|options| options.plan) {

@@ -231,6 +231,9 @@ impl LinkSelector {
 
 impl FromStr for LinkSelector {
     type Err = String;
+    /// Parses the two sides of a link, with `to` or an arrow between them for one direction.
+    /// Without a second side, a rack is paired with the brokers outside it, and a role with all
+    /// nodes.
     fn from_str(text: &str) -> Result<LinkSelector, String> {
         let spaced = text.replace("->", " > ").replace('>', " > ");
         let words: Vec<&str> = spaced.split_whitespace().collect();
@@ -248,7 +251,7 @@ impl FromStr for LinkSelector {
         };
 
         let one_way = matches!(rest, [">" | "to", _, ..]);
-        let rest = &rest[usize::from(one_way)..];
+        let rest = if one_way { &rest[1..] } else { rest };
         let (to, to_selector) = match (split_named_side(rest), rest, &from_selector) {
             (Some((selector, [])), ..) => (Vec::new(), Some(selector)),
             (None, [to], _) => (parse_link_side(to)?, None),

@@ -2,7 +2,7 @@
 //!
 //! Not here: its blocks and questions (`lesson_model`).
 
-use crate::lesson_model::Paragraph;
+use crate::paragraph::Paragraph;
 
 /// A check for harm, which needs no commands in the incident's file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::VariantArray)]

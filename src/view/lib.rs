@@ -40,6 +40,7 @@ pub mod lesson_model;
 mod measured;
 mod messages;
 mod own_clients;
+mod paragraph;
 mod partition_detail;
 mod partition_name;
 mod pipelines;

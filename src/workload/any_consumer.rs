@@ -4,7 +4,7 @@
 //!
 //! Not here: the output, and when reading ends.
 
-use crate::job::JobFailure;
+use crate::job_outcome::JobFailure;
 use crate::share_member::WorkloadShareConsumer;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;

@@ -21,6 +21,7 @@ pub mod consumers;
 pub mod demo;
 mod display_record;
 pub mod job;
+mod job_outcome;
 pub mod load;
 mod pacer;
 pub mod scan;

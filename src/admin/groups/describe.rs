@@ -133,6 +133,7 @@ fn from_streams_group(found: streams::DescribedGroup) -> GroupDescription {
     }
 }
 
+/// Describes a member of a streams group: its tasks, and the partitions that the active ones read.
 fn from_streams_member(
     member: streams::DescribedMember,
     subtopologies: &[streams::DescribedSubtopology],

@@ -77,6 +77,8 @@ struct Measurements {
 /// Sets the activity of each group.
 pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport) {
     let mut found = Measurements::default();
+
+    // Groups with the same coordinator and protocol share their requests.
     let mut batches: BTreeMap<(BrokerId, bool), Vec<&str>> = BTreeMap::new();
     for group in groups.iter() {
         let kind = group.group_type.to_lowercase();
@@ -109,6 +111,8 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
             offsets.iter().map(|(partition, offset)| Some(lag(*offset, *ends.get(partition)?)));
         let mut total = TotalLag::of(lags);
 
+        // The sum misses an assigned partition without a commit, unless that has never had a
+        // record.
         let members = found.members.get(name).into_iter().flatten();
         let lacks_commit = members
             .flat_map(|member| &member.assigned)
@@ -147,6 +151,7 @@ impl Measurements {
     }
 }
 
+/// The members of some groups of one coordinator, by group. A group with an error is left out.
 fn fetch_members(
     names: &[&str],
     is_consumer_protocol: bool,

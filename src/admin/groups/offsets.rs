@@ -65,6 +65,8 @@ pub fn fetch_stable_offsets(
         .map_err(|error| error.into_message(transport))
 }
 
+/// The committed offsets of a group in some partitions, each with its metadata. Returns `None`
+/// while an open transaction may still change one of them.
 fn try_fetch_stable_offsets(
     group: &str,
     partitions: &[TopicPartition],

@@ -224,9 +224,10 @@ pub(super) fn fetch_group_offsets(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<OffsetsByPartition, AdminError> {
-    match is_share {
-        true => share_groups::fetch_start_offsets(name, coordinator, transport),
-        false => fetch_committed(name, coordinator, transport),
+    if is_share {
+        share_groups::fetch_start_offsets(name, coordinator, transport)
+    } else {
+        fetch_committed(name, coordinator, transport)
     }
 }
 
@@ -238,9 +239,10 @@ fn alter_group_offsets(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
-    match is_share {
-        true => share_groups::alter_start_offsets(name, offsets, coordinator, transport),
-        false => commit_offsets(name, offsets, coordinator, transport),
+    if is_share {
+        share_groups::alter_start_offsets(name, offsets, coordinator, transport)
+    } else {
+        commit_offsets(name, offsets, coordinator, transport)
     }
 }
 
@@ -328,6 +330,7 @@ fn resolve_log_position(
 }
 
 impl From<OffsetReset> for Reply {
+    /// A table of the offsets before and after the reset, which says whether they are committed.
     fn from(reset: OffsetReset) -> Reply {
         let OffsetReset { group, kind, before, after, is_executed, zone_notice } = reset;
         let mut rows = Vec::new();

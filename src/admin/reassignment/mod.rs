@@ -72,11 +72,14 @@ pub fn start_command(
     })
 }
 
+/// Plans the moves to a goal, and starts them unless this is a dry run. Returns what has happened,
+/// and the reassigner that has to be polled for the rest, if any.
 fn start_moves<'a>(
     goal: &'a ReassignmentGoal<'a>,
     options: &ReassignOptions,
     transport: &mut dyn Transport,
 ) -> Result<StartedReassignment<'a>, AdminError> {
+    // Explicit moves without a throttle or batches need no plan.
     let is_plain = options.throttle.is_none() && options.batch.is_none();
     if let ReassignmentGoal::Explicit { partitions, to } = goal
         && is_plain
@@ -296,6 +299,8 @@ struct BrokerDrainOptions<'a> {
 }
 
 impl BrokerDrainOptions<'_> {
+    /// Starts the moves of a drain, and waits until the drained brokers lead nothing. Returns the
+    /// progress, and the reassigner if it still has work.
     fn start_drain(
         &self,
         layout: &ClusterReplicaPlacement,

@@ -166,13 +166,14 @@ pub(crate) fn list_ongoing_reassignments(
         copied.fold((0, 0), |(done, of), (copied, total_bytes)| (done + copied, of + total_bytes))
     };
 
+    // The rate is the difference between two measurements.
     let before = fetch_replica_sizes(&replicas, transport);
     let now = if total(&before).1 > 0 && transport.wait_before_retry(MEASUREMENT_WINDOW) {
         fetch_replica_sizes(&replicas, transport)
     } else {
         before.clone()
     };
-    let (was, _) = total(&before);
+    let (copied_before, _) = total(&before);
     let (copied, total_bytes) = total(&now);
 
     Ok(ReassignmentList {
@@ -181,7 +182,7 @@ pub(crate) fn list_ongoing_reassignments(
         running: Vec::from_iter(throttle::fetch_running_brokers(transport)?),
         total_bytes,
         left_bytes: total_bytes.saturating_sub(copied),
-        bytes_per_s: copied.saturating_sub(was),
+        bytes_per_s: copied.saturating_sub(copied_before),
         ..ReassignmentList::default()
     })
 }

@@ -235,7 +235,8 @@ impl ReassignmentStateMachine {
         Ok(next)
     }
 
-    /// Moves that have ended since the last check are done, or were cancelled.
+    /// Records the result of each started move that is no longer `in_progress`. If all of them were
+    /// cancelled, so are those that have not started.
     fn record_ended_moves(
         &mut self,
         in_progress: &BTreeSet<PartitionArg>,
@@ -294,7 +295,8 @@ impl ReassignmentStateMachine {
         topics::fetch_replicas(&names.into_iter().cloned().collect::<Vec<_>>(), transport)
     }
 
-    /// Starts some moves; `is_only_move`: nothing else moves.
+    /// Sets the throttles, starts the moves at the `chosen` indexes of the plan, and records the
+    /// state of each. `is_only_move` says that nothing else moves.
     fn start_moves(
         &mut self,
         chosen: &[usize],
@@ -363,8 +365,9 @@ impl ReassignmentStateMachine {
         Ok(())
     }
 
-    /// None of its partitions moves any more. Throttles apply to brokers, so moves of others need
-    /// them as well.
+    /// Ends the reassignment after its last move: removes the throttles, elects the preferred
+    /// leaders, and sets `outcome`. Throttles apply to whole brokers, so their removal waits for a
+    /// later poll while the moves of others continue.
     fn finish(
         &mut self,
         has_other_moves: bool,

@@ -116,12 +116,14 @@ fn format_replica_count(number: usize) -> String {
     format_counted_noun(number, "replica")
 }
 
+/// The text and the JSON of a drain: what the brokers still lead, and what is copied or stays.
 fn render_drained(progress: &DrainProgress) -> (String, Value) {
     let &DrainProgress { only_leaders, leads, moved, copies, kept, .. } = progress;
     let drained = &progress.brokers;
     let subject = if drained.len() == 1 { "Broker" } else { "Brokers" };
     let verb = |one: &'static str, many: &'static str| if drained.len() == 1 { one } else { many };
     let subject = format!("{subject} {}", join_ids(drained));
+
     let mut text = match leads {
         0 => format!("{subject} {} no partition.", verb("leads", "lead")),
         leads => format!(

@@ -155,6 +155,7 @@ pub(super) fn set(
     };
     let brokers = if permanent.is_empty() { brokers } else { Vec::new() };
 
+    // The present replicas are throttled as leaders, and the new ones as followers.
     let mut topics: BTreeMap<&str, [Vec<String>; 2]> = BTreeMap::new();
     for ThrottledMove { partition, from, to } in moving {
         let named = |broker: &BrokerId| format!("{}:{broker}", partition.partition);
@@ -164,7 +165,7 @@ pub(super) fn set(
     }
 
     let names: Vec<String> = topics.keys().map(|topic| (*topic).to_owned()).collect();
-    let own = fetch_dynamic_configs(
+    let topic_overrides = fetch_dynamic_configs(
         (configs::TOPIC, &names),
         &[LEADER_REPLICAS, FOLLOWER_REPLICAS],
         DestinationBroker::Any,
@@ -172,7 +173,7 @@ pub(super) fn set(
     )
     .unwrap_or_default();
     let is_permanent = |topic: &str| {
-        own.iter().any(|(name, _, value)| name == topic && value.trim() == ALL_REPLICAS)
+        topic_overrides.iter().any(|(name, _, value)| name == topic && value.trim() == ALL_REPLICAS)
     };
     let changes: Vec<_> = topics
         .into_iter()
@@ -186,11 +187,12 @@ pub(super) fn set(
         })
         .collect();
 
+    // Remember what is changed and overwritten, so that it can be reverted.
     let mut applied =
         AppliedReassignmentThrottles { permanent, ..before.cloned().unwrap_or_default() };
     applied.topics.extend(names.into_iter().filter(|topic| !is_permanent(topic)));
     if alone && before.is_none() {
-        for (topic, key, value) in own {
+        for (topic, key, value) in topic_overrides {
             applied.replaced.push((ConfigResourceArg::Topic(topic), KeyValueArg { key, value }));
         }
         for &broker in &brokers {
@@ -202,10 +204,10 @@ pub(super) fn set(
         }
     }
 
-    let listed = changes
+    let topics_result = changes
         .chunks(TOPICS_PER_REQUEST)
         .try_for_each(|changes| configs::alter_entities(changes, transport));
-    let rated = listed.and_then(|()| {
+    let result = topics_result.and_then(|()| {
         brokers.iter().try_for_each(|broker| {
             configs::alter_entity(
                 &ConfigResourceArg::Broker((*broker).into()),
@@ -220,7 +222,7 @@ pub(super) fn set(
         })
     });
 
-    if let Err(error) = rated {
+    if let Err(error) = result {
         if alone {
             let _ = applied.revert(transport);
         }

@@ -4,11 +4,11 @@
 //! Invariant: only [`find_situation`] makes a [`Situation`], and a scenario passes only with one.
 
 use super::{Evidence, ScenarioRecord, dropped_records};
-use crate::ledger::NO_TOPIC;
+use crate::limits::{COMMIT_INTERVAL_MS, TARGET_TOPICS_MAX};
 use crate::options::Scenario;
+use crate::record::NO_TOPIC;
 use crate::report::{Finding, Verdict};
 use crate::run::Interruption;
-use crate::scenarios::{COMMIT_INTERVAL_MS, TARGET_TOPICS_MAX};
 use crate::traffic::{WriteOutcome, is_internal_topic};
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;

@@ -1,8 +1,8 @@
 //! Explains outputs that are repeated or out of order, or whose input was aborted.
 
 use super::{Diagnosis, Explanation, may_be_stored};
-use crate::ledger::{Delivery, InputKind, InputRecord, Output};
 use crate::options::{Guarantee, Scenario};
+use crate::record::{Delivery, InputKind, InputRecord, Output};
 use crate::report::Cause;
 use crate::traffic::{WriteAttempt, WriteOutcome};
 use kafkarium_protocol::records::Record;

@@ -1,8 +1,8 @@
 //! Explains missing outputs, and a service that makes no progress.
 
 use super::{Diagnosis, Evidence, Explanation, ScenarioRecord, Stall};
-use crate::ledger::{Delivery, InputRecord};
 use crate::options::Scenario;
+use crate::record::{Delivery, InputRecord};
 use crate::remedy::CommitTiming;
 use crate::report::Cause;
 use crate::run::Interruption;

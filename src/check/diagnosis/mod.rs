@@ -12,8 +12,9 @@ mod tests;
 pub(crate) use losses::dropped_records;
 
 use crate::client::ClientLibrary;
-use crate::ledger::{InputRecord, NO_TOPIC, RecordLedger};
+use crate::ledger::RecordLedger;
 use crate::options::{Guarantee, Scenario};
+use crate::record::{InputRecord, NO_TOPIC};
 use crate::remedy::{CommitTiming, remedy};
 use crate::report::{Cause, CheckReport, Finding, ScenarioResult, Verdict};
 use crate::run::{CheckRun, Interruption};

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::input::OutputText;
-use crate::ledger::{Delivery, InputKind, Output};
+use crate::record::{Delivery, InputKind, Output};
 use crate::specification::Specification;
 use crate::traffic::Commit;
 use kafkarium_client::metadata::TopicPartition;

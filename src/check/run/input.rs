@@ -4,9 +4,9 @@
 //! with outputs.
 
 use super::{CheckRun, TICK, new_producer};
-use crate::ledger::{Delivery, InputKind};
 use crate::options::{CheckError, InputSource};
 use crate::process::ShellJob;
+use crate::record::{Delivery, InputKind};
 use crate::traffic::{Commit, OWN_CLIENT_PREFIX};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;

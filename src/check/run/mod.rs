@@ -9,9 +9,10 @@ mod supervisor;
 
 pub(crate) use supervisor::Interruption;
 
-use crate::ledger::{InputKind, InputRecord, Output, PARTITIONS, RecordLedger};
+use crate::ledger::{PARTITIONS, RecordLedger};
 use crate::options::{CheckError, CheckOptions, InputSource, OutputSource, Scenario};
 use crate::process::{ShellJob, overload_factor};
+use crate::record::{InputKind, InputRecord, Output};
 use crate::service_log::ServiceLog;
 use crate::traffic::{
     Action, OWN_CLIENT_PREFIX, ServiceRequest, SharedTraffic, Traffic, WriteOutcome,

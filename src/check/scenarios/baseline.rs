@@ -1,8 +1,9 @@
 //! The run without faults: starts the service, finds its topics, and learns its outputs.
 
 use super::{COMMIT_INTERVAL_MS, DELAY_MS, StepResult};
-use crate::ledger::{Delivery, InputKind, InputRecord, NO_TOPIC, PARTITIONS};
+use crate::ledger::PARTITIONS;
 use crate::options::{CheckError, Guarantee, InputSource, OutputSource};
+use crate::record::{Delivery, InputKind, InputRecord, NO_TOPIC};
 use crate::run::{CheckRun, Interruption};
 use crate::specification::{LearningError, Specification};
 use crate::traffic::{Traffic, is_dead_letter_name, is_internal_topic};

@@ -1,8 +1,8 @@
 //! The scenarios with unusual input, whose findings are warnings.
 
 use super::{COMMIT_INTERVAL_MS, StepResult, no_trigger};
-use crate::ledger::InputKind;
 use crate::options::CheckError;
+use crate::record::InputKind;
 use crate::run::CheckRun;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::quote_word;

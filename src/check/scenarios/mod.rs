@@ -11,8 +11,9 @@ mod processes;
 mod writes;
 
 use crate::diagnosis::{self, Evidence, ScenarioRecord, Stall};
-use crate::ledger::Delivery;
+use crate::limits::{COMMIT_INTERVAL_MS, TARGET_TOPICS_MAX};
 use crate::options::{CheckError, CheckOptions, Guarantee, InputSource, Scenario};
+use crate::record::Delivery;
 use crate::report::CheckReport;
 use crate::run::CheckRun;
 use crate::traffic::{Action, RequestKind, ServiceRequest};
@@ -20,15 +21,10 @@ use kafkarium_live::LiveCluster;
 use kafkarium_view::cluster_api::ClusterApi;
 use std::sync::atomic::AtomicBool;
 
-/// Longer than the clients' default interval of automatic commits, 5 s, and than their heartbeat
-/// interval.
-pub(crate) const COMMIT_INTERVAL_MS: u64 = 6_500;
 /// How long a request is delayed so that later ones can follow it.
 const DELAY_MS: u64 = 300;
 /// How long a fault lasts that no request of the service ends.
 const FAULT_MS: u64 = 1_000;
-/// The most output topics that get a fault of their own.
-pub(crate) const TARGET_TOPICS_MAX: usize = 8;
 
 /// `Err` with the reason if a scenario does not apply to the service.
 type Applied = Result<(), String>;

@@ -211,11 +211,6 @@ fn export_line(
     Some(format!("export {variable}={}", shell_quote(&path.to_string_lossy())))
 }
 
-/// Prints a warning of a start on standard error.
-pub(crate) fn print_warning(warning: &str) {
-    output::print_notice(&format!("kafkarium: warning: {warning}"));
-}
-
 /// Listens for the commands of other processes.
 ///
 /// # Errors

@@ -5,7 +5,6 @@
 //!
 //! Not here: the responses (`http`).
 
-use super::hosted::print_warning;
 use super::ports;
 use crate::cli::common::output;
 use crate::cli::exit::{CliError, ExitStatus};
@@ -260,7 +259,7 @@ impl HttpListener {
     ) -> Result<HttpServer, CliError> {
         self.resolve_tls_config(None)?;
         if let Some(warning) = self.warning() {
-            print_warning(&warning);
+            output::print_warning(&warning);
         }
         HttpServer::start(self.port.into_listeners(), None, self.token.as_ref(), api)
             .map_err(CliError::from)

@@ -122,9 +122,11 @@ impl InitFile {
             None
         };
         let mut done: InitProgress = stored.unwrap_or_default();
-        let save = |done: &InitProgress| match target.keeps_data {
-            true => durable_file::write_json_with_backup(&done_path, done).map_err(failed),
-            false => Ok(()),
+        let save = |done: &InitProgress| {
+            if !target.keeps_data {
+                return Ok(());
+            }
+            durable_file::write_json_with_backup(&done_path, done).map_err(failed)
         };
 
         let before = done.clone();
@@ -305,6 +307,8 @@ impl InitTarget {
     }
 }
 
+/// Parses the commands of an init file. As in a shell, a backslash continues a line, and a
+/// here-document is the input of its command. An error names the line.
 fn parse_commands(text: &str) -> Result<Vec<InitCommand>, String> {
     let mut lines = (1..).zip(text.lines());
     let mut commands = Vec::new();

@@ -117,17 +117,19 @@ impl AttachArgs {
         let early_signal = is_line_output.then(ShutdownSignal::register).transpose()?;
         let schema_files = self.schema_files.load()?;
         let listener = self.http.bind()?;
-        let which = self.resolve_cluster(is_line_output)?;
+
+        let connection = self.resolve_cluster(is_line_output)?;
         if self.operate || self.node_command.is_some() {
-            which.check_writable()?;
+            connection.check_writable()?;
         }
-        let may_change = self.operate || which.allows_changes()?;
-        let node_command = self.node_command(&which, may_change)?;
-        let config = self.schemas.config_with_registry(&which)?;
+        let may_change = self.operate || connection.allows_changes()?;
+        let node_command = self.node_command(&connection, may_change)?;
+
+        let config = self.schemas.config_with_registry(&connection)?;
         let permission =
             if may_change { ChangePermission::Operator } else { ChangePermission::ReadOnly };
         let cluster = attach_with_config(
-            &which,
+            &connection,
             config,
             self.name.as_deref(),
             self.looks.budget,
@@ -137,6 +139,7 @@ impl AttachArgs {
         if stdin().is_terminal() || self.output == OutputFormat::Json {
             cluster.poll_continuously();
         }
+
         let signal = early_signal.map_or_else(ShutdownSignal::register, Ok)?;
         node_faults::close_on_signal(&cluster, &signal);
         cluster.use_schema_files(schema_files);
@@ -147,12 +150,14 @@ impl AttachArgs {
             .map(|listener| listener.serve_without_tls(cluster.enable_api()))
             .transpose()?;
         let url = http.as_ref().map(HttpServer::url);
+
         // The console itself shows that no broker answers. Plain output starts with a complete
         // view.
         let has_responded = !is_line_output || cluster.wait_for_brokers(FIRST_VIEW_TIMEOUT);
         if self.output == OutputFormat::Json {
             return follow_events(&cluster, url, &signal.flag);
         }
+
         let mut backend =
             LessonBackend::new(AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start));
         backend.cluster_lesson = Some(Box::new(ClassIncident::for_student(&cluster)?));
@@ -164,8 +169,9 @@ impl AttachArgs {
             node_faults::leave_cluster(&cluster, &signal, HealPolicy::AskOrKeep.after(&exit))?;
             return exit;
         }
+
         if !has_responded {
-            return Err(which.no_answer_error(cluster.status().to_text()));
+            return Err(connection.no_answer_error(cluster.status().to_text()));
         }
         if let Some(url) = url {
             output::print_notice(&format!("kafkarium: HTTP at {url}"));

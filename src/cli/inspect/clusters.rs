@@ -135,6 +135,8 @@ impl ClustersArgs {
         Ok(())
     }
 
+    /// Prints the result of each step of connecting to a cluster. After a failure, the cluster
+    /// counts as unreachable unless a connection got as far as the login.
     fn test_connection(&self, test: &ConnectionTestArgs) -> CliResult {
         let config = match &test.name {
             Some(name) if test.cluster.names_host() => {
@@ -154,8 +156,8 @@ impl ClustersArgs {
             match self.output {
                 OutputFormat::Json => output::print_json(check)?,
                 OutputFormat::Text => {
-                    let begins = check.broker.is_some() && check.broker != broker;
-                    if begins && config.addresses.len() > 1 {
+                    let is_next_broker = check.broker.is_some() && check.broker != broker;
+                    if is_next_broker && config.addresses.len() > 1 {
                         output::print_text(check.broker.as_deref().unwrap_or_default())?;
                     }
                     broker.clone_from(&check.broker);
@@ -191,6 +193,8 @@ fn absolutize_path(key: &str, value: &str) -> String {
 }
 
 impl AddSavedClusterArgs {
+    /// Adds the cluster to the file of named clusters, with the connection settings of the
+    /// arguments.
     fn run(&self) -> CliResult {
         let mut clusters = load_clusters()?;
         let mut pairs: Vec<(String, String)> = Vec::new();

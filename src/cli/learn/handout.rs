@@ -216,9 +216,10 @@ impl HandoutPage {
         let answers = question.choices.iter().map(|choice| {
             let text = escape_xml(choice.text.trim_end_matches('.'));
             let explanation = escape_xml(&choice.explanation);
-            match choice.is_right {
-                true => format!("<li><b>Right: {text}.</b> {explanation}</li>"),
-                false => format!("<li>Wrong: {text}. {explanation}</li>"),
+            if choice.is_right {
+                format!("<li><b>Right: {text}.</b> {explanation}</li>")
+            } else {
+                format!("<li>Wrong: {text}. {explanation}</li>")
             }
         });
         self.answers.push(format!(
@@ -227,6 +228,8 @@ impl HandoutPage {
         ));
     }
 
+    /// Adds the symptom and the questions of an incident to the page, and its evidence, hints,
+    /// repair and checks to the answers.
     fn add_incident(&mut self, lesson: &Lesson, incident: &Incident) {
         self.body.push(format!(
             "<pre><b>$ kafkarium play {} --seed {}</b></pre>",

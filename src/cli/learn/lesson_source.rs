@@ -16,6 +16,7 @@ pub(crate) fn find_lesson(name: &str) -> Result<Lesson, CliError> {
     })
 }
 
+/// Parses the built-in lesson with this name, or else the file at this path.
 fn read_lesson(name: &str) -> Result<Lesson, CliError> {
     let is_file = name.ends_with(".md") || name.contains('/');
     if !is_file && let Some(lesson) = parse_builtin(name) {

@@ -119,11 +119,11 @@ fn format_course(course: &Course) -> String {
         "`kafkarium play NAME --present` shows a lesson to a class, and `#` counts hands.\n",
     );
 
-    let mut at = 0;
+    let mut start_minute = 0;
     let options = wrapping_options("        ");
     for item in course.items {
-        let time = format!("\n{}:{:02}  ", at / 60, at % 60);
-        at += item.minutes;
+        let time = format!("\n{}:{:02}  ", start_minute / 60, start_minute % 60);
+        start_minute += item.minutes;
         let lines = match (&item.content, item.lesson_and_question()) {
             (CourseItemKind::Other(what), _) => vec![(*what).to_owned()],
             (CourseItemKind::Lesson { .. }, None) => Vec::new(),
@@ -154,7 +154,8 @@ fn format_course(course: &Course) -> String {
         }
     }
 
-    write!(text, "\n{}:{:02}  The end", at / 60, at % 60).expect("a string takes everything");
+    write!(text, "\n{}:{:02}  The end", start_minute / 60, start_minute % 60)
+        .expect("a string takes everything");
     text
 }
 

@@ -172,6 +172,7 @@ impl PlayLessonArgs {
             }
             return Ok(());
         }
+
         lessons = lessons
             .into_iter()
             .map(|lesson| incident::with_seed(lesson, self.seed))
@@ -183,6 +184,7 @@ impl PlayLessonArgs {
             // The console opens the others.
             lessons.truncate(1);
         }
+
         let mut lessons = lessons.into_iter().peekable();
         while let Some(lesson) = lessons.next() {
             if lesson.incident.is_some() && (self.update || self.live || self.http.is_enabled()) {
@@ -350,6 +352,8 @@ impl PlayLessonArgs {
         Ok(())
     }
 
+    /// Starts the cluster that a lesson describes: a simulated one, or with `--live` real brokers,
+    /// for which it waits.
     fn start_cluster(&self, lesson: &Lesson) -> Result<LessonClusterHandle, CliError> {
         if !self.live {
             return Ok(LessonClusterHandle {
@@ -364,6 +368,7 @@ impl PlayLessonArgs {
                 lesson.file
             )));
         }
+
         let mut options = ClusterOptions {
             brokers: lesson.brokers,
             dedicated_controllers: Some(lesson.dedicated_controllers),

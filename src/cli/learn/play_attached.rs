@@ -148,11 +148,11 @@ impl<'a> AttachedLessonCluster<'a> {
                 }
             };
 
-            match self.play_and_clean_up(&cluster, HealPolicy::Heal, move || {
-                check_lesson(lesson, &mut host)
-            })? {
-                true => passed += 1,
-                false => failed += 1,
+            let check = move || check_lesson(lesson, &mut host);
+            if self.play_and_clean_up(&cluster, HealPolicy::Heal, check)? {
+                passed += 1;
+            } else {
+                failed += 1;
             }
         }
 
@@ -276,13 +276,10 @@ impl<'a> AttachedLessonCluster<'a> {
         {
             errors.push(reason);
         }
-        match errors.is_empty() {
-            true => Ok(()),
-            false => Err(CliError::failed(format!(
-                "the cluster was not fully restored: {}",
-                errors.join("; ")
-            ))),
+        if errors.is_empty() {
+            return Ok(());
         }
+        Err(CliError::failed(format!("the cluster was not fully restored: {}", errors.join("; "))))
     }
 }
 

@@ -77,7 +77,7 @@ pub(crate) struct SimReplayArgs {
 impl SimReplayArgs {
     /// Shows the run until the user quits.
     pub(crate) fn run(&self) -> CliResult {
-        let (options, plan, which) = match (&self.run, &self.plan) {
+        let (options, plan, run_arguments) = match (&self.run, &self.plan) {
             (Some(SeedOrLink::Link(link)), _) => return self.open_link(link),
             (Some(SeedOrLink::Seed(seed)), _) => {
                 (SimOptions::for_seed(*seed), None, seed.to_string())
@@ -109,11 +109,12 @@ impl SimReplayArgs {
             &self.console,
             self.socket.as_deref(),
             None,
-            &format!("kafkarium replay {which}{}", self.world.to_flags()),
+            &format!("kafkarium replay {run_arguments}{}", self.world.to_flags()),
             None,
         )
     }
 
+    /// Repeats the run that a link describes, and shows it until the user quits.
     fn open_link(&self, text: &str) -> CliResult {
         if !self.world.to_flags().is_empty() || self.at != SimReplayStart::Start {
             return Err(CliError::usage(
@@ -146,6 +147,7 @@ impl SimReplayArgs {
             );
         }
 
+        // A lesson opens on top of a demo cluster.
         let home =
             SimConsoleBackend::open(RunLinkReplay::new(RunLink::demo(random_seed())).finish())?;
         let api = home.api();

@@ -131,10 +131,12 @@ fn parse_row<'a>(
     Ok((cell(Group), TopicPartition::new(topic, partition), number(Offset, "offset")?))
 }
 
+/// Reads the offsets of `group` from CSV with an optional header, and skips the rows of other
+/// groups. Fails if there are none, or if two rows contradict each other.
 fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
     let mut rows = CsvRowReader::open(input, None, MixedCsvSeparatorPolicy::UseMostFrequent)?;
     let mut offsets = Offsets::new();
-    let mut others = None;
+    let mut other_group = None;
     let mut row = ByteRecord::new();
     let mut is_first = true;
     let mut columns = None;
@@ -161,7 +163,7 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
 
         let (owner, at, offset) = parse_row(&cells, columns.as_deref()).map_err(at_line)?;
         if let Some(owner) = owner.filter(|owner| *owner != group) {
-            others = Some(owner.to_owned());
+            other_group = Some(owner.to_owned());
             continue;
         }
         if offsets.insert(at.clone(), offset).is_some_and(|before| before != offset) {
@@ -169,7 +171,7 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
         }
     }
 
-    match (offsets.is_empty(), others) {
+    match (offsets.is_empty(), other_group) {
         (false, _) => Ok(offsets),
         (true, Some(other)) => Err(format!("it has no offsets of {group}, but of {other}")),
         (true, None) => Err("there are no offsets in it".to_owned()),

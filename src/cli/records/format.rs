@@ -204,6 +204,7 @@ fn deserialize_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> 
     serde_json::from_str(text).map_err(|error| format_json_error(&error))
 }
 
+/// Sets the parts of `record` that a line of `--format json` has. An unknown field is an error.
 fn parse_json_line(line: &[u8], record: &mut OutgoingRecord) -> Result<(), String> {
     let line = input::decode_utf8(line)?;
     if !line.trim_start().starts_with('{') {

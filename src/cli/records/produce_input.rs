@@ -165,6 +165,8 @@ impl InputRecords {
         })
     }
 
+    /// The next record among the buffered lines, or else from the thread that reads the input. It
+    /// does not wait for that thread.
     fn next_record(&mut self, wall_ms: i64) -> Result<NextRecord, String> {
         self.is_drained = false;
         loop {

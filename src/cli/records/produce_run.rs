@@ -119,6 +119,7 @@ impl ProduceRun<'_> {
                 driver.client.interrupt(now);
             }
 
+            // A stall is reported once, and again only after more records were written.
             let &ProduceProgress { written, written_bytes, .. } = driver.client.progress();
             if driver.client.longest_wait(now) <= STALL_TIMEOUT {
                 stalled_at.take_if(|before| written > *before);
@@ -145,6 +146,8 @@ impl ProduceRun<'_> {
         ));
     }
 
+    /// Says on standard error how many records were written, and whether any lack an
+    /// acknowledgement.
     fn print_summary(&self, driver: &Driver) {
         let job = &driver.client;
         let &ProduceProgress {

@@ -197,6 +197,8 @@ impl DeadLetterResendArgs {
             })
     }
 
+    /// Resends the dead letters under the topic's lock, and counts them by their target in
+    /// `by_topic`. After an aborted transaction it starts again from the committed offsets.
     fn resend_dead_letters(
         &self,
         options: &DeadLetterResendOptions,
@@ -205,7 +207,7 @@ impl DeadLetterResendArgs {
         let shutdown = register_shutdown_flag().map_err(CliError::internal)?;
         let runtime = new_runtime().map_err(CliError::internal)?;
 
-        let mut closed = None;
+        let mut output_error = None;
         let mut on_sent = |sent: &ResentDeadLetter| {
             *by_topic.entry(sent.to.topic.clone()).or_default() += 1;
             let printed = match self.output {
@@ -216,7 +218,7 @@ impl DeadLetterResendArgs {
                 })),
             };
             let is_open = printed.is_ok();
-            closed = printed.err();
+            output_error = printed.err();
             is_open
         };
 
@@ -252,7 +254,7 @@ impl DeadLetterResendArgs {
                         "interrupted after sending {}: run the same command again for the others",
                         format_counted_noun(stats.sent, "record")
                     );
-                    return Err(closed.take().unwrap_or_else(|| CliError::failed(message)));
+                    return Err(output_error.take().unwrap_or_else(|| CliError::failed(message)));
                 }
                 CopyOrResendOutcome::Replaced => {
                     return Err(CliError::failed(

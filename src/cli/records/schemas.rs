@@ -166,6 +166,8 @@ impl SchemasArgs {
     }
 }
 
+/// Reads a schema from a file, or from standard input for `-`. The imports of a regular file are
+/// loaded too, unless `references` names them in the registry.
 fn read_schema(
     file: &Path,
     kind: Option<SchemaTypeArg>,

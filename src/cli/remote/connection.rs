@@ -275,12 +275,13 @@ impl ConnectionArgs {
     /// Chooses the cluster for a change, and fails if its entry forbids changes.
     pub(crate) fn check_writable(&self) -> Result<(), CliError> {
         self.choose_for_change()?;
-        match self.settings()?.is_read_only == Some(true) {
-            true => Err(CliError::new(
+        if self.settings()?.is_read_only == Some(true) {
+            Err(CliError::new(
                 ExitStatus::Unavailable,
                 "the cluster is read-only: its entry in clusters.toml has read-only = true",
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 

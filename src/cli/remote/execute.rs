@@ -101,7 +101,7 @@ impl ConnectionArgs {
             name_hints::warn_of_names(command, source);
         }
 
-        let (reply, rest) = match reassignment::start_command(command, &mut transport) {
+        let (reply, reassigner) = match reassignment::start_command(command, &mut transport) {
             Some(started) => started,
             None => (
                 kafkarium_admin::run(command, &mut transport).expect("a command for any cluster"),
@@ -111,7 +111,7 @@ impl ConnectionArgs {
         let names = name_hints::names_in(command);
         let failure = printer.print(reply).err().map(|error| self.explain_names(error, &names));
 
-        let Some(reassigner) = rest else {
+        let Some(reassigner) = reassigner else {
             if failure.is_none()
                 && command.reassign_options().is_none()
                 && !matches!(command, Command::Reassign(_))

@@ -6,6 +6,7 @@ pub(crate) mod choice;
 pub(crate) mod connection;
 pub(crate) mod control;
 pub(crate) mod execute;
+pub(super) mod lookup;
 pub(crate) mod name_hints;
 pub(super) mod names;
 pub(crate) mod node_faults;

@@ -3,7 +3,8 @@
 //!
 //! Invariant: the exit code and the start of the message stay.
 
-use super::names::{NameSource, look_up_within};
+use super::lookup::look_up_within;
+use super::names::NameSource;
 use crate::cli::common::output;
 use crate::cli::exit::{CliError, ExitStatus};
 use kafkarium_base::acl::ResourceType;

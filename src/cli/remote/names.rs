@@ -11,8 +11,6 @@ use kafkarium_net::tcp_transport::TcpTransport;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
-use std::time::Duration;
 
 /// Where the names come from.
 #[derive(Clone)]
@@ -137,14 +135,4 @@ fn connect(config: &ConnectionConfig) -> Option<TcpTransport> {
 
 fn query<T: DeserializeOwned>(socket: &Path, line: &str) -> Option<T> {
     serde_json::from_value(own_clusters::query(socket, line)?).ok()
-}
-
-/// The result of a lookup, if it comes in time. A late one continues on its own thread.
-pub(crate) fn look_up_within<T: Send + 'static>(
-    timeout: Duration,
-    lookup: impl FnOnce() -> Option<T> + Send + 'static,
-) -> Option<T> {
-    let (sender, receiver) = mpsc::channel();
-    std::thread::Builder::new().spawn(move || sender.send(lookup()).is_ok()).ok()?;
-    receiver.recv_timeout(timeout).ok()?
 }

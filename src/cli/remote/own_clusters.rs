@@ -226,7 +226,7 @@ pub(crate) fn query_within(
 ) -> Option<CommandReplyJson> {
     let socket = socket.to_owned();
     let line = line.to_owned();
-    super::names::look_up_within(timeout, move || {
+    super::lookup::look_up_within(timeout, move || {
         ControlSocketClient::connect(&socket).ok()?.execute(&line).ok()
     })
 }

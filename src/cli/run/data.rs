@@ -129,6 +129,8 @@ impl DataDirCommandArgs {
         )))
     }
 
+    /// The data folders that the command applies to: that of `--data`, those of the project of
+    /// `--compose`, or else the default one and those of all projects.
     fn select_folders(&self) -> Result<SelectedFolders, CliError> {
         if let Some(folder) = &self.data {
             return Ok(SelectedFolders::only(folder.clone()));

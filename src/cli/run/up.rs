@@ -128,9 +128,8 @@ impl UpArgs {
         let cluster = &hosted.cluster;
         cluster.use_schema_files(schema_files);
 
-        let print_warning = |warning: &String| hosted::print_warning(warning);
         let mut warnings = cluster.start_warnings();
-        warnings.iter().for_each(print_warning);
+        output::print_warnings(&warnings);
         if self.console.is_line_mode()
             && let Some(also) = hosted.format_extra_addresses().strip_prefix(", ")
         {
@@ -150,7 +149,7 @@ impl UpArgs {
         let must_announce = ready.is_some() || hosted.needs_initialization;
         if must_announce && is_ready {
             for warning in hosted.initialize(&shutdown)? {
-                print_warning(&warning);
+                output::print_warning(&warning);
                 warnings.push(warning);
             }
             if let Some(ready) = &ready {
@@ -164,7 +163,7 @@ impl UpArgs {
         let has_demo = !self.empty && !has_commands;
         if has_demo && is_ready {
             if let Some(warning) = cluster.start_demo_load() {
-                print_warning(&warning);
+                output::print_warning(&warning);
                 warnings.push(warning);
             }
         }

@@ -4,16 +4,44 @@
 //!
 //! Not here: how a host collects the values (`execute`, `kafkarium_attached`).
 
-use crate::execute::BrokerListCommandRow;
 use kafkarium_base::format::{format_bytes, format_counted_noun};
 use kafkarium_command::{Reply, racks};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::assessment::{Finding, Problem};
-use kafkarium_view::{AttachedClusterStatus, BrokerState, DiagnosisCause, PartitionHealthCounts};
+use kafkarium_view::{
+    AttachedClusterStatus, BrokerCard, BrokerState, DiagnosisCause, PartitionHealthCounts,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+
+/// A broker as `broker list` shows it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BrokerListCommandRow {
+    pub id: BrokerId,
+    /// Where it listens.
+    pub port: u16,
+    pub state: BrokerState,
+    /// How many partitions it leads.
+    pub leaders: u32,
+    /// How many replicas it has.
+    pub replicas: u32,
+    pub rack: Option<String>,
+}
+
+impl From<&BrokerCard> for BrokerListCommandRow {
+    fn from(card: &BrokerCard) -> BrokerListCommandRow {
+        BrokerListCommandRow {
+            id: card.id,
+            port: card.port,
+            state: card.state.clone(),
+            leaders: card.leaders,
+            replicas: card.replicas,
+            rack: card.rack.clone(),
+        }
+    }
+}
 
 /// The health of a cluster, in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

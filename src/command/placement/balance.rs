@@ -67,7 +67,7 @@ pub(super) struct ReplicaBalancer<'a> {
 }
 
 impl<'a> ReplicaBalancer<'a> {
-    /// The present assignment, sorted by topic.
+    /// A balancer that starts from the `current` assignment, which has to be sorted by topic.
     pub(super) fn new(
         layout: &'a ClusterReplicaPlacement,
         current: &[&CurrentPartitionPlacement],
@@ -83,17 +83,17 @@ impl<'a> ReplicaBalancer<'a> {
             topic_partitions.last_mut().expect("just begun").push(index);
         }
 
-        let shares = || ReplicaCountsPerBroker {
+        let empty_counts = || ReplicaCountsPerBroker {
             by_topic: vec![CountPerBroker::new(); topic_partitions.len()],
             total: CountPerBroker::new(),
         };
-        let replicas = shares();
-        let leaders = shares();
+        let replicas = empty_counts();
+        let leaders = empty_counts();
         let assignments: Vec<Vec<BrokerId>> =
             current.iter().map(|placed| placed.replicas.clone()).collect();
         let replica_counts = assignments.iter().map(Vec::len).collect();
 
-        let mut table = ReplicaBalancer {
+        let mut balancer = ReplicaBalancer {
             layout,
             allowed,
             assignments,
@@ -103,8 +103,8 @@ impl<'a> ReplicaBalancer<'a> {
             replicas,
             leaders,
         };
-        table.recount();
-        table
+        balancer.recount();
+        balancer
     }
 
     fn recount(&mut self) {

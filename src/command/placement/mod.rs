@@ -178,6 +178,8 @@ impl ClusterReplicaPlacement {
         Ok(moves.map(|(current, to)| PartitionMove { current: current.clone(), to }).collect())
     }
 
+    /// The replicas of each partition of `topics` after an even spread over the brokers of `over`.
+    /// No topics means all topics, and no `over` all running brokers.
     fn plan_even_spread(
         &self,
         topics: &[String],
@@ -203,11 +205,13 @@ impl ClusterReplicaPlacement {
 
         let mut balancer = ReplicaBalancer::new(self, &current, allowed);
         if over.is_some() {
-            let most = current.iter().max_by_key(|placed| placed.replicas.len());
-            if let Some(most) = most.filter(|most| most.replicas.len() > balancer.allowed.len()) {
-                let replicas = format_counted_noun(most.replicas.len(), "replica");
+            let widest = current.iter().max_by_key(|placed| placed.replicas.len());
+            if let Some(widest) =
+                widest.filter(|widest| widest.replicas.len() > balancer.allowed.len())
+            {
+                let replicas = format_counted_noun(widest.replicas.len(), "replica");
                 let brokers = format_counted_noun(balancer.allowed.len(), "broker");
-                let topic = &most.partition.topic;
+                let topic = &widest.partition.topic;
                 return Err(PlacementError::Impossible(format!(
                     "{topic} has {replicas} of each partition: {brokers} cannot hold them"
                 )));
@@ -220,8 +224,8 @@ impl ClusterReplicaPlacement {
         Ok(current.into_iter().zip(balancer.assignments).collect())
     }
 
-    /// In-sync replicas take over from drained leaders before data is copied: remaining replicas
-    /// come first.
+    /// The new replicas of each partition on the drained `brokers`. The remaining replicas come
+    /// first, so that one in sync can lead before any data is copied.
     fn plan_drain(
         &self,
         brokers: &[BrokerId],
@@ -249,11 +253,11 @@ impl ClusterReplicaPlacement {
             placed.replicas.iter().any(|replica| brokers.contains(replica))
         };
 
-        let mut leads = BTreeMap::new();
+        let mut leader_counts = BTreeMap::new();
         for leader in
             all.iter().filter(|placed| !is_touched(placed)).filter_map(|placed| placed.leader)
         {
-            *leads.entry(leader).or_default() += 1;
+            *leader_counts.entry(leader).or_default() += 1;
         }
 
         let touched: Vec<usize> = (0..all.len()).filter(|index| is_touched(all[*index])).collect();
@@ -262,7 +266,12 @@ impl ClusterReplicaPlacement {
             .map(|index| {
                 (
                     all[index],
-                    balancer.replicas_after_drain(index, all[index], !only_leaders, &mut leads),
+                    balancer.replicas_after_drain(
+                        index,
+                        all[index],
+                        !only_leaders,
+                        &mut leader_counts,
+                    ),
                 )
             })
             .collect())

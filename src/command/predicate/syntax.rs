@@ -13,6 +13,7 @@ use std::str::FromStr;
 
 impl FromStr for ClusterPredicate {
     type Err = String;
+    /// Parses a subject, a comparison and a value, such as `leader orders-0 = 2`.
     fn from_str(text: &str) -> Result<ClusterPredicate, String> {
         let (subject, comparison, value) = split_comparison(text)?;
         let words: Vec<&str> = subject.split_whitespace().collect();

@@ -45,8 +45,10 @@ impl FilterToken {
     }
 }
 
+/// Splits a condition into operators, quoted texts and words. Fails if a double quote is not
+/// closed.
 fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
-    let mut found = Vec::new();
+    let mut tokens = Vec::new();
     let mut rest = text.trim_start();
     while let Some(first) = rest.chars().next() {
         let (token, length) = if let Some((word, operator)) =
@@ -73,10 +75,10 @@ fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
             (FilterToken::Word(rest[..end].to_owned()), end)
         };
 
-        found.push(token);
+        tokens.push(token);
         rest = rest[length..].trim_start();
     }
-    Ok(found)
+    Ok(tokens)
 }
 
 /// The text in single quotes at the start of `text`. They count only around a whole value, so that
@@ -183,6 +185,8 @@ pub fn parse_record_filter(
     Ok(RecordFilter { alternatives, warnings })
 }
 
+/// Parses the first clause, and returns it with the remaining tokens. After an optional `not`, a
+/// clause is a comparison of a field, or a text to find anywhere in the record.
 fn parse_clause<'t>(
     tokens: &'t [FilterToken],
     now_ms: i64,
@@ -192,6 +196,7 @@ fn parse_clause<'t>(
         [first, rest @ ..] if first.is_word("not") && !rest.is_empty() => (true, rest),
         _ => (false, tokens),
     };
+
     match tokens {
         [FilterToken::Word(name), FilterToken::Operator(word, operator), rest @ ..] => {
             let part = parse_field(name)?;

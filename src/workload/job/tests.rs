@@ -16,6 +16,7 @@ use kafkarium_command::{
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::consumer_protocol::encode_assignment;
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyPartition, FetchReplyTopic};
 use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::records::BatchBuilder;

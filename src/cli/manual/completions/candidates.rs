@@ -4,7 +4,8 @@
 //! Invariant: it only reads, and a cluster that does not answer in time just has no names.
 
 use crate::cli::remote::connection::ConnectionArgs;
-use crate::cli::remote::names::{NameSource, look_up_within};
+use crate::cli::remote::lookup::look_up_within;
+use crate::cli::remote::names::NameSource;
 use clap::{Arg, Args, Command, FromArgMatches};
 use clap_complete::engine::{self, PathCompleter, ValueCompleter};
 use kafkarium_base::config_table;

@@ -165,6 +165,8 @@ impl CopyArgs {
         Ok(())
     }
 
+    /// Plans the copy, creates the missing topics, copies the records from the stored checkpoints
+    /// on, and commits the offsets of the groups. A dry run only prints the plan.
     fn run_once(&self) -> CliResult {
         let text = self.condition.as_deref().unwrap_or_default();
         let filter = record_filter::parse_record_filter(text, wall_ms(), &LocalTimeZone::UTC)
@@ -190,6 +192,7 @@ impl CopyArgs {
         clusters.to.check_writable()?;
         let plan = CrossClusterCopyPlan::build(self, &clusters.from, &clusters.to)?;
         let groups = groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?;
+
         let lock =
             (!self.dry_run).then(|| TopicCopyLock::acquire(&plan, &clusters.to)).transpose()?;
         let stored = fetch_stored_progress(&plan, &clusters.to)?;
@@ -198,6 +201,7 @@ impl CopyArgs {
             plan.check_target_empty(&progress, self, &clusters.to)?;
         }
         let Some(lock) = lock else { return self.print_dry_run(&plan, &progress, &groups) };
+
         create_missing_topics(&plan, &clusters.to)?;
         plan.warn_of_target_settings(&clusters.from, &clusters.to)?;
         store_start_offsets(&plan, &progress, &lock, &clusters.to)?;
@@ -208,7 +212,8 @@ impl CopyArgs {
                 "interrupted before the end: run the same command again to resume",
             ));
         }
-        // While it followed they have gone on.
+
+        // The groups may have committed further offsets while the copy followed the source.
         let groups = if self.follow {
             groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?
         } else {
@@ -410,6 +415,7 @@ impl CopyArgs {
                     )));
                 }
                 CopyOrResendOutcome::Aborted(reason) => {
+                    // Only attempts without progress add up.
                     attempts = if sum_next_offsets(&copier) == before { attempts + 1 } else { 1 };
                     if attempts > ATTEMPTS_MAX {
                         return Err(error_with_resume_hint(&format!(

@@ -56,7 +56,8 @@ pub(crate) struct CrossClusterCopyPlan {
 }
 
 impl CrossClusterCopyPlan {
-    /// Queries both clusters, and changes nothing.
+    /// Decides which topics and offsets are copied, and under which names. It queries both
+    /// clusters, and changes nothing.
     pub(crate) fn build(
         copy: &CopyArgs,
         from: &ConnectionArgs,
@@ -388,12 +389,12 @@ fn fetch_offset_ranges(
     };
     // The order of the requests keeps a record that is written meanwhile from looking like an open
     // transaction.
-    let firsts = list_offsets(OffsetSpec::Earliest)?;
-    let last_ends = list_offsets(OffsetSpec::HighWatermark)?;
+    let log_starts = list_offsets(OffsetSpec::Earliest)?;
+    let high_watermarks = list_offsets(OffsetSpec::HighWatermark)?;
     let ends = list_offsets(OffsetSpec::LastStable)?;
     let open: Vec<String> = ends
         .iter()
-        .filter(|(at, end)| last_ends[*at] > **end)
+        .filter(|(at, end)| high_watermarks[*at] > **end)
         .map(|(at, _)| at.to_string())
         .collect();
     if !open.is_empty() {
@@ -404,7 +405,7 @@ fn fetch_offset_ranges(
         ));
     }
 
-    let moment =
+    let timestamp_of =
         |from: ConsumeStartPosition| from.time().map(|time| time.to_epoch_ms_in_utc(wall_ms()));
     let at = |position: ConsumeStartPosition| match position {
         ConsumeStartPosition::Last(count) => {
@@ -415,11 +416,13 @@ fn fetch_offset_ranges(
             );
             offsets.map(Some).map_err(CliError::failed)
         }
-        _ => moment(position).map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms))).transpose(),
+        _ => timestamp_of(position)
+            .map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms)))
+            .transpose(),
     };
     let mut start_position = copy.since;
     if let ConsumeStartPosition::Offset(number) = copy.since
-        && let Some(time) = NumericTime::beyond(number, last_ends.values().copied())
+        && let Some(time) = NumericTime::beyond(number, high_watermarks.values().copied())
     {
         output::print_warning(&time.warning());
         start_position = time.position();
@@ -428,23 +431,23 @@ fn fetch_offset_ranges(
     let until = copy.until.map(at).transpose()?.flatten();
 
     // If no record is as late as a time, the end offset stands for it.
-    let found = |offsets: &Offsets, at: &TopicPartition, end: i64| match offsets.get(at) {
+    let offset_or_end = |offsets: &Offsets, at: &TopicPartition, end: i64| match offsets.get(at) {
         Some(offset @ 0..) => *offset,
         _ => end,
     };
     let mut clamped = ClampedOffsets::default();
-    let span = |(at, first): (&TopicPartition, &i64)| {
+    let range_of = |(at, first): (&TopicPartition, &i64)| {
         let end = ends[at];
         let start = match (copy.since, &since) {
-            (_, Some(since)) => found(since, at, end),
+            (_, Some(since)) => offset_or_end(since, at, end),
             (ConsumeStartPosition::Latest, _) => end,
             (ConsumeStartPosition::Offset(offset), _) => clamped.clamp(at, offset, *first..end),
             _ => *first,
         };
-        let end = until.as_ref().map_or(end, |until| found(until, at, end).min(end));
+        let end = until.as_ref().map_or(end, |until| offset_or_end(until, at, end).min(end));
         (at.clone(), (start.clamp(*first, ends[at].max(*first)), end))
     };
-    let ranges = firsts.iter().map(span).collect();
+    let ranges = log_starts.iter().map(range_of).collect();
     output::print_warnings(clamped.warning());
     Ok(ranges)
 }

@@ -143,6 +143,8 @@ fn format_column_error(index: usize, reason: impl std::fmt::Display) -> String {
     format!(", column {}: {reason}", index + 1)
 }
 
+/// The role of each column, by its name. With `is_object`, `value` is a field like any other. Fails
+/// if a name is repeated, or if there are fields beside a whole value.
 fn parse_header(row: &ByteRecord, is_object: bool) -> Result<Vec<CsvColumnRole>, String> {
     let mut columns: Vec<CsvColumnRole> = Vec::with_capacity(row.len());
     for (index, cell) in row.iter().enumerate() {
@@ -186,6 +188,8 @@ fn parse_header(row: &ByteRecord, is_object: bool) -> Result<Vec<CsvColumnRole>,
 }
 
 impl<'a> CsvRecordBuilder<'a> {
+    /// Finds the role of each column in the header, and the types that the schemas allow in its
+    /// cells.
     fn new(
         parser: &'a InputRecordParser,
         header_line: u64,

@@ -168,6 +168,8 @@ impl SqlArgs {
         if monitor.is_result_partial() { Err(CliError::failed("")) } else { Ok(()) }
     }
 
+    /// Runs a continuous query, and reports its progress. The default group is derived from the
+    /// SQL, so the same query resumes where it ended.
     fn run_follow(&self, session: &mut SqlSession, sql: &str) -> CliResult {
         self.cluster.check_writable()?;
         let reset = match self.reset {

@@ -92,6 +92,8 @@ impl CheckInputArgs {
         })
     }
 
+    /// The templates of the input values for `topic`, or for all topics if it is `None`. A schema
+    /// is registered, and gives a sample value if neither `--value` nor `--input` has one.
     fn load_templates(
         &self,
         reads: &[String],

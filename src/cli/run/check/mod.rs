@@ -326,6 +326,8 @@ impl CheckArgs {
         Ok(cluster)
     }
 
+    /// Starts a schema registry on a running cluster, initializes the cluster, and runs the
+    /// scenarios, with `--watch` beside the console.
     fn check_on(
         &self,
         cluster: &LiveCluster,
@@ -339,7 +341,7 @@ impl CheckArgs {
             CliError::new(ExitStatus::PortInUse, format!("--registry-port {port}: {error}"))
         })?;
         for warning in cluster.start_warnings().into_iter().chain(listener.warning()) {
-            hosted::print_warning(&warning);
+            output::print_warning(&warning);
         }
         let listeners = listener.into_listeners();
         let server =

@@ -98,6 +98,7 @@ fn format_finding(finding: &Finding, files: &SavedFiles) -> String {
     lines.join("\n")
 }
 
+/// The end of the report: the counts of scenarios, the verdict, and what was not checked.
 fn format_summary(report: &CheckReport) -> String {
     let count =
         |verdict| report.scenarios.iter().filter(|result| result.verdict == verdict).count();
@@ -111,7 +112,7 @@ fn format_summary(report: &CheckReport) -> String {
     let service = &report.service;
     let stuck_s = report.stuck_after_ms / 1_000;
     let mut failures = report.findings.iter().filter(|finding| finding.is_failure);
-    let verdict = match report.verdict {
+    let mut verdict = match report.verdict {
         Verdict::Failed if failures.clone().any(|finding| finding.cause.is_loss()) => {
             format!(
                 "FAILED: {service}{client} loses records, so it does not give {guarantee} \
@@ -133,7 +134,6 @@ fn format_summary(report: &CheckReport) -> String {
         Verdict::NotChecked => format!("Not checked: {service}{client}."),
     };
 
-    let mut verdict = verdict;
     if report.verdict == Verdict::Passed
         && let Some(held_ms) = report.held_for_ms
     {
@@ -239,9 +239,10 @@ fn write_test_case(
             {
                 let message = to_xml_text(&finding.evidence);
                 let text = to_xml_text(&format_finding(finding, files));
-                let element = match finding.is_failure {
-                    true => writer.create_element("failure").with_attribute(("message", &*message)),
-                    false => writer.create_element("system-out"),
+                let element = if finding.is_failure {
+                    writer.create_element("failure").with_attribute(("message", &*message))
+                } else {
+                    writer.create_element("system-out")
                 };
                 element.write_text_content(BytesText::new(&text))?;
             }

@@ -22,6 +22,7 @@ mod status;
 mod undo;
 mod xray;
 
+pub use crate::status::BrokerListCommandRow;
 pub use demo::start_demo;
 pub use error::{CommandError, CommandResult};
 pub use faults::FaultEvent;
@@ -44,8 +45,7 @@ use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::{ClusterReportScope, ReportItemSelection};
 use kafkarium_view::{
-    BrokerCard, BrokerState, PartitionDetailRequest, PartitionDetailView, PipelineGraph,
-    TailUpdate, TopicTailRequest,
+    PartitionDetailRequest, PartitionDetailView, PipelineGraph, TailUpdate, TopicTailRequest,
 };
 use kafkarium_workload::commands::{self, WorkloadLauncher};
 use serde_json::{Value, json};
@@ -73,33 +73,6 @@ pub enum BrokerStopMode {
         /// A simulated disk keeps none of its unsynced writes. A live one never does.
         loses_unsynced: bool,
     },
-}
-
-/// A broker as `broker list` shows it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BrokerListCommandRow {
-    pub id: BrokerId,
-    /// Where it listens.
-    pub port: u16,
-    pub state: BrokerState,
-    /// How many partitions it leads.
-    pub leaders: u32,
-    /// How many replicas it has.
-    pub replicas: u32,
-    pub rack: Option<String>,
-}
-
-impl From<&BrokerCard> for BrokerListCommandRow {
-    fn from(card: &BrokerCard) -> BrokerListCommandRow {
-        BrokerListCommandRow {
-            id: card.id,
-            port: card.port,
-            state: card.state.clone(),
-            leaders: card.leaders,
-            replicas: card.replicas,
-            rack: card.rack.clone(),
-        }
-    }
 }
 
 /// How long a host observes its cluster before a diagnosis.
