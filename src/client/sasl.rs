@@ -228,10 +228,11 @@ fn scram_client_final(
         return Err(SaslError::Rejected(reason.to_owned()));
     }
 
-    let both =
-        field(challenge, "r").filter(|both| both.len() > nonce.len() && both.starts_with(nonce));
-    let both =
-        both.ok_or(SaslError::UnexpectedMessage("its nonce does not begin with the client's"))?;
+    let combined_nonce = field(challenge, "r").filter(|combined_nonce| {
+        combined_nonce.len() > nonce.len() && combined_nonce.starts_with(nonce)
+    });
+    let combined_nonce = combined_nonce
+        .ok_or(SaslError::UnexpectedMessage("its nonce does not begin with the client's"))?;
     let salt = field(challenge, "s").and_then(|text| BASE64_STANDARD.decode(text).ok());
     let salt = salt.ok_or(SaslError::UnexpectedMessage("it has no salt"))?;
     let iterations = field(challenge, "i").and_then(|text| text.parse::<u32>().ok());
@@ -243,7 +244,7 @@ fn scram_client_final(
 
     let salted = hash.salted_password(password.reveal(), &salt, iterations);
     // `biws` is the header `n,,` of the first message.
-    let without_proof = format!("c=biws,r={both}");
+    let without_proof = format!("c=biws,r={combined_nonce}");
     let challenge = std::str::from_utf8(challenge)
         .map_err(|_| SaslError::UnexpectedMessage("it is not text"))?;
     let messages = format!("{first_bare},{challenge},{without_proof}");

@@ -389,14 +389,15 @@ impl Consumer {
     /// Applies new metadata: notices topics that were recreated, reports missing topics and
     /// partitions, and starts to read new partitions.
     fn on_metadata(&mut self, now_ms: u64, response: &Response) {
-        let known: Vec<(String, Option<uuid::Uuid>)> = self
+        let previous_ids: Vec<(String, Option<uuid::Uuid>)> = self
             .topics
             .iter()
             .map(|topic| (topic.clone(), self.metadata.topic_id(topic)))
             .collect();
         let addresses = self.metadata.update(response);
-        for (name, _) in
-            known.iter().filter(|(name, id)| id.is_some() && self.metadata.topic_id(name) != *id)
+        for (name, _) in previous_ids
+            .iter()
+            .filter(|(name, id)| id.is_some() && self.metadata.topic_id(name) != *id)
         {
             // Another topic with the same name: its epochs start again, and its leaders have to
             // confirm the position.
@@ -417,7 +418,8 @@ impl Consumer {
         self.metadata_until_ms = now_ms + self.options.metadata_max_age_ms;
 
         for topic in &self.topics {
-            let is_known = self.positions.keys().any(|partition| partition.topic == *topic);
+            let is_topic_being_read =
+                self.positions.keys().any(|partition| partition.topic == *topic);
             let found = self.metadata.partitions(topic);
             if found.is_empty() {
                 self.needs_metadata = true;
@@ -443,7 +445,11 @@ impl Consumer {
                 if is_selected && !self.is_manually_assigned {
                     // A new partition of a known topic is read from its start, because all its
                     // records are new.
-                    let start = if is_known { StartOffset::Earliest } else { self.options.start };
+                    let start = if is_topic_being_read {
+                        StartOffset::Earliest
+                    } else {
+                        self.options.start
+                    };
                     self.positions
                         .entry(partition)
                         .or_insert(ConsumerPartitionFetchState::new(start, 0));
@@ -762,18 +768,20 @@ impl Consumer {
         part: &FetchReplyPartition,
         error: ErrorCode,
     ) {
-        let hinted = part.current_leader.and_then(|hint| Some((hint.broker?, hint.epoch)));
-        let is_known = match hinted {
+        let leader_hint = part.current_leader.and_then(|hint| Some((hint.broker?, hint.epoch)));
+        let has_new_leader = match leader_hint {
             Some((leader, epoch)) => self.metadata.apply_leader_hint(partition, leader, epoch),
             None => false,
         };
-        self.needs_metadata |= !is_known;
+        self.needs_metadata |= !has_new_leader;
         self.detect_stale_metadata(partition, error);
 
         let Some(position) = self.positions.get_mut(partition) else { return };
         if error == ErrorCode::OffsetOutOfRange {
             // The requested offset was deleted, or does not exist yet.
             match self.options.reset {
+                // A search for the last records has asked for a deleted offset. It continues from
+                // the log start, whatever the reset strategy is.
                 _ if self.searches.contains_key(partition) => {
                     position.reset_position(OffsetResetStrategy::Earliest)
                 }
@@ -781,11 +789,12 @@ impl Consumer {
                     self.errors.push(ConsumerError::from_code(partition, error))
                 }
                 reset => {
-                    let is_first =
+                    let is_at_requested_start =
                         position.next.map(StartOffset::Offset) == Some(self.options.start);
                     position.reset_position(reset);
-                    if reset == OffsetResetStrategy::Earliest && is_first {
-                        // A start position beyond the end returns new records.
+                    if reset == OffsetResetStrategy::Earliest && is_at_requested_start {
+                        // The lookup compares the requested start with the log end: a start beyond
+                        // it reads only new records, and a deleted one reads from the log start.
                         position.start = self.options.start;
                     }
                 }
@@ -871,6 +880,7 @@ impl Consumer {
 }
 
 impl Client for Consumer {
+    /// Returns the requests that are due: offset lookups, validations, fetches and metadata.
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = ClientStateMachineOutput {
             addresses: std::mem::take(&mut self.addresses),
@@ -885,9 +895,10 @@ impl Client for Consumer {
             .iter()
             .find_map(|(partition, position)| position.empty_fetches.wait_reason(partition));
 
-        let is_in_flight = self.calls.any(|pending| *pending == ConsumerRequestKind::Metadata);
+        let has_metadata_request =
+            self.calls.any(|pending| *pending == ConsumerRequestKind::Metadata);
         self.needs_metadata |= now_ms >= self.metadata_until_ms;
-        if self.needs_metadata && !is_in_flight {
+        if self.needs_metadata && !has_metadata_request {
             if now_ms >= self.not_before_ms {
                 self.needs_metadata = false;
                 let request = ClientMetadataCache::build_request(Some(&self.topics), false);

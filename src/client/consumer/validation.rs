@@ -76,11 +76,12 @@ impl Consumer {
     ) {
         let mut by_leader: BTreeMap<BrokerId, BTreeMap<TopicPartition, PositionValidation>> =
             BTreeMap::new();
-        let is_new = |(partition, position): &(&TopicPartition, &ConsumerPartitionFetchState)| {
-            !self.is_position_valid(partition, position)
-        };
+        let needs_validation =
+            |(partition, position): &(&TopicPartition, &ConsumerPartitionFetchState)| {
+                !self.is_position_valid(partition, position)
+            };
         let due: Vec<TopicPartition> =
-            self.positions.iter().filter(is_new).map(|(one, _)| one.clone()).collect();
+            self.positions.iter().filter(needs_validation).map(|(one, _)| one.clone()).collect();
 
         for partition in due {
             let Some(leadership) = self.leader_and_epoch(&partition) else { continue };
@@ -123,7 +124,8 @@ impl Consumer {
         }
     }
 
-    /// The response of a leader about positions; `None` if there was none.
+    /// Completes the validation of each `pending` position with the end of its epoch at the leader,
+    /// unless the position has changed since. `response` is `None` if the request has failed.
     pub(super) fn on_epoch_end_offsets(
         &mut self,
         now_ms: u64,

@@ -72,10 +72,10 @@ impl<'a> CopyBatchPacker<'a> {
     /// If the batch cannot be read: its position and the reason.
     pub(crate) fn add_batch(&mut self, read: &FetchedBatch, end: i64) -> Result<i64, String> {
         let header = &read.batch.header;
-        let wrong =
+        let batch_error =
             |reason: String| format!("{} at {}: {reason}", read.partition, header.base_offset);
         if !read.batch.crc_is_valid() {
-            return Err(wrong("the batch's CRC is wrong".to_owned()));
+            return Err(batch_error("the batch's CRC is wrong".to_owned()));
         }
 
         let count = i64::from(header.record_count);
@@ -84,7 +84,7 @@ impl<'a> CopyBatchPacker<'a> {
             && count.unsigned_abs() <= self.remaining
             && self.can_pass_through(&read.batch)
         {
-            self.close_batch().map_err(|error| wrong(error.to_string()))?;
+            self.close_batch().map_err(|error| batch_error(error.to_string()))?;
             self.packed.push(TopicCopyBatch {
                 batch: read.batch.clone(),
                 sources: vec![(header.base_offset, count)],
@@ -96,7 +96,9 @@ impl<'a> CopyBatchPacker<'a> {
 
         let compression =
             Compression::from_number(header.compression_number()).unwrap_or(Compression::None);
-        for record in records::decode(&read.batch).map_err(|error| wrong(error.to_string()))? {
+        for record in
+            records::decode(&read.batch).map_err(|error| batch_error(error.to_string()))?
+        {
             if record.offset >= end {
                 return Ok(end);
             }
@@ -110,7 +112,7 @@ impl<'a> CopyBatchPacker<'a> {
             };
             if self.filter.is_none_or(|matches| matches(&fetched)) {
                 self.push_record(compression, &fetched.record)
-                    .map_err(|error| wrong(error.to_string()))?;
+                    .map_err(|error| batch_error(error.to_string()))?;
                 if self.remaining == 0 {
                     return Ok(fetched.record.offset + 1);
                 }

@@ -426,6 +426,7 @@ impl GroupMember {
         self.owned = assigned;
 
         if !revoked.is_empty() {
+            // The member owns these partitions until their revocation is complete.
             self.owned.extend(revoked.iter().cloned());
             self.revoke(revoked);
             self.classic.rejoin_reason = "it has revoked partitions for other members";

@@ -471,13 +471,13 @@ impl GroupMember {
         }
 
         // A static member of the classic protocol does not leave, so that it keeps its partitions.
-        let is_known = if self.uses_consumer_protocol() {
+        let must_send_leave = if self.uses_consumer_protocol() {
             self.generation >= 0
         } else {
             !self.member_id.is_empty() && self.options.instance_id.is_none()
         };
         match self.coordinator {
-            Some(coordinator) if is_known && !is_past_deadline => {
+            Some(coordinator) if must_send_leave && !is_past_deadline => {
                 output.wake_at(until_ms);
                 if !self.has_in_flight(|pending| *pending == GroupMemberRequestKind::Leave) {
                     let request = if self.uses_consumer_protocol() {
@@ -535,6 +535,8 @@ impl Client for GroupMember {
         output
     }
 
+    /// Passes a response to the handler for its request. If a request to the coordinator has
+    /// failed, the coordinator is looked up again.
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         if self.has_left_or_failed() {

@@ -261,14 +261,14 @@ impl GroupMember {
         }
         let Some(Response::OffsetCommit(response)) = response else { return };
 
-        let mut worst = CoordinatorResponseStatus::Success;
+        let mut member_status = CoordinatorResponseStatus::Success;
         for topic in &response.topics {
             for part in &topic.partitions {
                 let partition = TopicPartition::new(&topic.name.0, part.partition_index);
                 let error = ErrorCode::from_code(part.error_code);
                 match CoordinatorResponseStatus::from_code(part.error_code) {
                     CoordinatorResponseStatus::Fatal(ErrorCode::FencedInstanceId) => {
-                        worst = CoordinatorResponseStatus::from_code(part.error_code)
+                        member_status = CoordinatorResponseStatus::from_code(part.error_code)
                     }
                     // An error of the partition, not of the member: the topic was deleted, for
                     // example.
@@ -283,13 +283,13 @@ impl GroupMember {
                             self.committed.insert(partition, *position);
                         }
                     }
-                    outcome => worst = outcome,
+                    outcome => member_status = outcome,
                 }
             }
         }
 
-        let is_refused = worst == CoordinatorResponseStatus::Rejoin;
-        self.handle_response_status(now_ms, worst);
+        let is_refused = member_status == CoordinatorResponseStatus::Rejoin;
+        self.handle_response_status(now_ms, member_status);
         if is_refused && self.is_revoking() && !self.uses_consumer_protocol() {
             // The other members have already rejoined: records since the last commit are read
             // again.

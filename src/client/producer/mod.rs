@@ -430,7 +430,7 @@ impl Producer {
             self.deliveries.push(timed_out(queued, None));
         }
 
-        let mut is_sequence_open = false;
+        let mut may_have_sequence_gap = false;
         for (partition, queue) in &mut self.queues {
             if !queue.in_flight
                 && queue.sealed.as_ref().is_some_and(|sealed| now_ms >= sealed.deadline_ms)
@@ -438,7 +438,7 @@ impl Producer {
                 let sealed = queue.sealed.take().expect("just seen");
                 let error = DeliveryError::TimedOut(queue.last_error.take());
                 self.deliveries.push(sealed.into_report(partition, Err(error)));
-                is_sequence_open |= queue.producer == self.producer;
+                may_have_sequence_gap |= queue.producer == self.producer;
                 queue.select_oldest_retry();
             }
             while queue.open.front().is_some_and(|queued| now_ms >= queued.deadline_ms) {
@@ -447,7 +447,7 @@ impl Producer {
             }
         }
 
-        if is_sequence_open {
+        if may_have_sequence_gap {
             self.bump_epoch();
         }
     }
@@ -728,6 +728,8 @@ impl Producer {
 }
 
 impl Client for Producer {
+    /// Expires and routes the waiting records, and returns the requests that are due. An idempotent
+    /// producer sends no batches until it has a producer id.
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = ClientStateMachineOutput {
             addresses: std::mem::take(&mut self.addresses),
@@ -796,6 +798,7 @@ impl Client for Producer {
         }
     }
 
+    /// Applies the response to the request `call`, or prepares a retry after its failure.
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         match (pending, result) {

@@ -762,6 +762,7 @@ impl Client for ShareConsumer {
         output
     }
 
+    /// Applies the response to the request `call`, or prepares a retry after its failure.
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         let response = match result {

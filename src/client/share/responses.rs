@@ -18,7 +18,9 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 impl ShareConsumer {
-    /// Handles a leader's response, or its absence.
+    /// Handles the response to a ShareFetch or ShareAcknowledge: delivers its records, completes
+    /// its acknowledgements, and advances the session. After an error or without a response, a new
+    /// session replaces one that was meant to continue.
     pub(super) fn on_session_response(
         &mut self,
         now_ms: u64,
@@ -53,9 +55,9 @@ impl ShareConsumer {
                 });
                 let codes = codes.collect::<BTreeMap<_, _>>();
                 if response.error_code == 0 {
-                    let had = self.unacknowledged.len();
+                    let count_before = self.unacknowledged.len();
                     self.collect_acquired_records(now_ms, broker, number, requested_ms, &response);
-                    let is_empty = self.unacknowledged.len() == had;
+                    let is_empty = self.unacknowledged.len() == count_before;
                     if let Some(session) = self.sessions.get_mut(&broker) {
                         session.empty_responses =
                             if is_empty { session.empty_responses + 1 } else { 0 };
@@ -94,11 +96,11 @@ impl ShareConsumer {
         self.end_session(now_ms, broker);
         if !ends {
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
-            let redelivered = ShareConsumerSession {
+            let next_session = ShareConsumerSession {
                 not_before_ms: now_ms + RETRY_BACKOFF_MS,
                 ..self.new_session()
             };
-            self.sessions.insert(broker, redelivered);
+            self.sessions.insert(broker, next_session);
         }
     }
 

@@ -523,10 +523,10 @@ impl TransactionalProducer {
         let Response::TxnOffsetCommit(response) = response else { return };
         let codes =
             response.topics.iter().flat_map(|topic| &topic.partitions).map(|part| part.error_code);
-        let worst = codes.map(ErrorCode::from_code).find(|error| *error != ErrorCode::None);
+        let first_error = codes.map(ErrorCode::from_code).find(|error| *error != ErrorCode::None);
         let Some(active) = &mut self.active else { return };
 
-        match worst {
+        match first_error {
             None => active.are_offsets_committed = true,
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
                 self.group_coordinator = None;

@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 /// Adds a group's partition.
 impl BrokerWideRequestHandler for AddOffsetsToTxnRequest {
+    /// Adds the group's partition of the offsets topic to the producer's transaction.
     fn handle(
         broker: &mut Broker,
         cx: &mut Ctx,
@@ -39,7 +40,7 @@ impl BrokerWideRequestHandler for AddOffsetsToTxnRequest {
 
         let partitions = BTreeSet::from([(Arc::from(OFFSETS_TOPIC), partition)]);
         let producer = (request.producer_id.0, request.producer_epoch);
-        let outcome = broker.with_txn_coordinators(cx, |txns, cx, context| {
+        let was_already_added = broker.with_txn_coordinators(cx, |txns, cx, context| {
             if request.transactional_id.is_empty() {
                 return Err(ErrorCode::InvalidRequest);
             }
@@ -66,7 +67,8 @@ impl BrokerWideRequestHandler for AddOffsetsToTxnRequest {
             })
         });
 
-        match outcome.flatten() {
+        // If the partition is new in the transaction, the response follows the write.
+        match was_already_added.flatten() {
             Ok(false) => {}
             Ok(true) => cx.respond(token, add_offsets_response(version, ErrorCode::None)),
             Err(error) => cx.respond(token, add_offsets_response(version, error)),

@@ -25,6 +25,8 @@ const HIGH_WATERMARK: i64 = -1;
 
 /// Raises log start offsets, and responds when the followers have done so too.
 impl ReplicaManagerRequest for DeleteRecordsRequest {
+    /// Advances the log start offset of each partition, and responds when the followers have done
+    /// so too, or at the request's timeout.
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,

@@ -17,6 +17,7 @@ pub(crate) fn error_response(error: ErrorCode, message: &'static str) -> Describ
 
 /// Responds with the ACLs that match the filter, by resource.
 impl MetadataBackedRequestHandler for DescribeAclsRequest {
+    /// Lists the ACLs that match the request's filter, grouped by resource.
     fn handle(
         &BrokerMetadataContext { image, config, .. }: &BrokerMetadataContext,
         _header: &RequestHeader,

@@ -16,6 +16,7 @@ const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
 impl MetadataBackedRequestHandler for DescribeClusterRequest {
+    /// Lists the brokers and names the controller. Fenced brokers are listed only on request.
     fn handle(
         &BrokerMetadataContext { image, config, controller, .. }: &BrokerMetadataContext,
         header: &RequestHeader,

@@ -23,6 +23,7 @@ use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
 impl MetadataBackedRequestHandler for DescribeConfigsRequest {
+    /// Lists the requested settings of each resource, or the error for that resource.
     fn handle(
         &BrokerMetadataContext { image, config, broker, .. }: &BrokerMetadataContext,
         header: &RequestHeader,
@@ -32,10 +33,10 @@ impl MetadataBackedRequestHandler for DescribeConfigsRequest {
 
         // Each resource once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
-        let new = request.resources.iter().filter(|resource| {
+        let distinct_resources = request.resources.iter().filter(|resource| {
             unique.insert((resource.resource_type, resource.resource_name.as_str()))
         });
-        let results = new.map(|resource| {
+        let results = distinct_resources.map(|resource| {
             let result = DescribeConfigsResult::default()
                 .with_resource_type(resource.resource_type)
                 .with_resource_name(resource.resource_name.clone());

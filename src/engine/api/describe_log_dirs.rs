@@ -63,6 +63,7 @@ fn describe_log(id: PartitionId, size: u64, lag: i64) -> DescribeLogDirsPartitio
 
 /// Responds with the requested logs, or all.
 impl ReplicaManagerRequest for DescribeLogDirsRequest {
+    /// Lists this broker's logs of the requested partitions, by log directory and topic.
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,

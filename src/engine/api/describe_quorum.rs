@@ -25,6 +25,7 @@ const DIRECTORIES_FROM: i16 = 2;
 
 /// Responds with the leader's state of the quorum.
 impl QuorumAdminRequestHandler for DescribeQuorumRequest {
+    /// Describes the replicas of the metadata log. Any other partition gets an error.
     fn handle(
         quorum: &Quorum,
         image: &MetadataImage,
@@ -32,17 +33,17 @@ impl QuorumAdminRequestHandler for DescribeQuorumRequest {
         version: i16,
         request: &Self,
     ) -> Response {
-        let is_log = |topic: &RequestedTopic, number: i32| {
+        let is_metadata_log = |topic: &RequestedTopic, number: i32| {
             topic.topic_name.0.as_str() == TOPIC && number == 0
         };
         let is_described = |topic: &RequestedTopic| {
-            topic.partitions.iter().any(|one| is_log(topic, one.partition_index))
+            topic.partitions.iter().any(|one| is_metadata_log(topic, one.partition_index))
         };
         let includes_nodes = version >= DIRECTORIES_FROM && request.topics.iter().any(is_described);
 
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| {
-                if is_log(topic, partition.partition_index) {
+                if is_metadata_log(topic, partition.partition_index) {
                     describe_metadata_partition(quorum, image, cx.now, cx.wall, version)
                 } else {
                     PartitionData::default()

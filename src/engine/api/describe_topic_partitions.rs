@@ -21,6 +21,8 @@ use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
 impl MetadataBackedRequestHandler for DescribeTopicPartitionsRequest {
+    /// Returns one page of partitions from the request's cursor on, and the cursor of the next
+    /// page.
     fn handle(
         &BrokerMetadataContext { image, config, broker, .. }: &BrokerMetadataContext,
         _header: &RequestHeader,

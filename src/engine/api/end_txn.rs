@@ -16,6 +16,8 @@ use kafkarium_protocol::error::ErrorCode;
 const TRANSACTION_V2_FROM: i16 = 5;
 
 impl TxnCoordinatorRequestHandler for EndTxnRequest {
+    /// Begins to commit or abort a transaction, and responds after that decision is written. A
+    /// repeated request for a transaction that has ended is answered at once.
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
@@ -36,8 +38,13 @@ impl TxnCoordinatorRequestHandler for EndTxnRequest {
         } else {
             txns.with_shard(cx, context, &request.transactional_id, |shard, cx, context, id| {
                 let state = shard.require_settled_state(id)?;
-                let late = EndTxnParams { producer_epoch: state.producer_epoch, ..end };
-                let end = if cx.has_mutant(Mutant::DelayedEndEndsNext) { late } else { end };
+                let with_current_epoch =
+                    EndTxnParams { producer_epoch: state.producer_epoch, ..end };
+                let end = if cx.has_mutant(Mutant::DelayedEndEndsNext) {
+                    with_current_epoch
+                } else {
+                    end
+                };
 
                 let decided = state.end_txn(end, cx.wall.0, &mut || context.producer_ids.next_id());
                 if decided == Err(ErrorCode::CoordinatorLoadInProgress) {

@@ -42,6 +42,7 @@ const READ_COMMITTED: i8 = 1;
 
 /// Responds to a fetch, at once or when there are enough records.
 impl ReplicaManagerRequest for FetchRequest {
+    /// Resolves the session and the limits of a fetch, and answers it or lets it wait for records.
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
@@ -406,11 +407,12 @@ fn read_from_replica(
     }
 
     let readable_end =
-        match cx.has_mutant(Mutant::FollowerServesBeyondHighWatermark) && !replica.is_leader() {
-            true => end,
-            false => replica.readable_end(
+        if cx.has_mutant(Mutant::FollowerServesBeyondHighWatermark) && !replica.is_leader() {
+            end
+        } else {
+            replica.readable_end(
                 params.read_committed && !cx.has_mutant(Mutant::StableBeyondOpenTransaction),
-            ),
+            )
         };
     let max_bytes = budget.left.min(usize::try_from(slot.max_bytes).unwrap_or(0));
     if slot.offset >= readable_end || budget.is_spent() {

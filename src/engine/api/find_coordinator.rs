@@ -32,6 +32,7 @@ pub(crate) const BATCHED_KEYS_FROM: i16 = 4;
 
 /// Responds, and requests the creation of a missing internal topic.
 impl BrokerWideRequestHandler for FindCoordinatorRequest {
+    /// Names the coordinator of each key, and requests its internal topic if that is missing.
     fn handle(
         broker: &mut Broker,
         cx: &mut Ctx,

@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 /// Responds at once, after the commit, or when the controller has sent the next block.
 impl TxnCoordinatorRequestHandler for InitProducerIdRequest {
+    /// Gives a producer its id and epoch, from its coordinator if it has a transactional id.
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,

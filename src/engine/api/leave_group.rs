@@ -17,6 +17,7 @@ const BATCHED_MEMBERS_FROM: i16 = 3;
 
 /// Removes members, and responds when the change is committed, if there is one.
 impl GroupRequestHandler for LeaveGroupRequest {
+    /// Removes the named members from their group, and responds with a result for each.
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

@@ -19,6 +19,7 @@ pub(super) const GROUP: i8 = 32;
 const KINDS: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
 impl MetadataBackedRequestHandler for ListConfigResourcesRequest {
+    /// Lists the configurable resources of the requested types, or of all types if none is named.
     fn handle(
         &BrokerMetadataContext { image, .. }: &BrokerMetadataContext,
         header: &RequestHeader,

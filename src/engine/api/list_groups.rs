@@ -20,6 +20,8 @@ const CLASSIC: &str = "classic";
 const CONSUMER: &str = "consumer";
 
 impl GroupRequestHandler for ListGroupsRequest {
+    /// Lists this broker's groups that match the filters. It fails while any coordinator loads,
+    /// because the list would be incomplete.
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

@@ -41,6 +41,7 @@ struct ListedOffset {
 
 /// Responds with the requested offsets.
 impl ReplicaManagerRequest for ListOffsetsRequest {
+    /// Responds with the offset for the requested timestamp in each partition.
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
@@ -129,7 +130,8 @@ fn min_version_for(timestamp: i64) -> Option<i16> {
     }
 }
 
-/// The rules of `Partition.fetchOffsetForTimestamp`.
+/// Finds a partition's offset for a timestamp, or for a special value such as `LATEST`; `None` if
+/// no record matches (`Partition.fetchOffsetForTimestamp`).
 fn list_offset(
     replicas: &ReplicaManager,
     cx: &mut Ctx,
@@ -153,6 +155,8 @@ fn list_offset(
         replica.readable_end(request.isolation_level == 1)
     };
 
+    // A new leader's high watermark may be below one that clients have already seen, until it
+    // reaches the start of the leader's epoch (KIP-207).
     let epoch_start = replica.as_leader().map_or(0, |leader| leader.epoch_start);
     // Not the last stable offset: a transaction may be open since an earlier epoch.
     let is_behind = !is_debugging && epoch_start > replica.high_watermark;

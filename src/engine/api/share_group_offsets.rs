@@ -216,6 +216,8 @@ fn share_lag(end: i64, state: &ShareStateResponse) -> Option<i64> {
 }
 
 impl BrokerWideRequestHandler for m::AlterShareGroupOffsetsRequest {
+    /// Sets a share group's start offsets in the valid partitions, and responds when the share
+    /// coordinators have answered.
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let mut response = m::AlterShareGroupOffsetsResponse::default();
         let mut offsets = Vec::new();
@@ -291,6 +293,8 @@ pub(crate) fn finish_alter_response(
 }
 
 impl BrokerWideRequestHandler for m::DeleteShareGroupOffsetsRequest {
+    /// Deletes an empty share group's state in the requested topics, and responds when the share
+    /// coordinators have answered.
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let mut response = m::DeleteShareGroupOffsetsResponse::default();
         let mut topic_ids = BTreeSet::new();

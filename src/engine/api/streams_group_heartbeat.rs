@@ -24,6 +24,8 @@ use std::sync::Arc;
 
 /// Passes a member's heartbeat to its group.
 impl BrokerWideRequestHandler for StreamsGroupHeartbeatRequest {
+    /// Validates a heartbeat, passes it to its group, and creates the topology's missing internal
+    /// topics.
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let api_error = match broker.metadata_context().image.feature_level(STREAMS_VERSION) {
             ..1 => Some(GroupCoordinatorError::new(ErrorCode::UnsupportedVersion, "")),

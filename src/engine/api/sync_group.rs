@@ -19,6 +19,7 @@ const PROTOCOLS_FROM: i16 = 5;
 
 /// Passes a member's SyncGroup to its group.
 impl GroupRequestHandler for SyncGroupRequest {
+    /// Passes a member's request for its assignment to its classic group or consumer group.
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

@@ -204,10 +204,12 @@ fn validate_partition(
     max_bytes: usize,
 ) -> ErrorCode {
     let size = partition.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
-    match is_known {
-        false => ErrorCode::UnknownTopicOrPartition,
-        true if size > max_bytes => ErrorCode::OffsetMetadataTooLarge,
-        true => ErrorCode::None,
+    if !is_known {
+        ErrorCode::UnknownTopicOrPartition
+    } else if size > max_bytes {
+        ErrorCode::OffsetMetadataTooLarge
+    } else {
+        ErrorCode::None
     }
 }
 

@@ -141,9 +141,10 @@ pub fn decode(bytes: &[u8]) -> Result<MetadataRecord, MetadataDecodeError> {
 
     // With a known type, the JSON is parsed only once.
     let PartitionRecordFields { topic, partition, state } = serde_json::from_slice(bytes)?;
-    Ok(match is_change {
-        true => MetadataRecord::PartitionChange { topic, partition, state },
-        false => MetadataRecord::Partition { topic, partition, state },
+    Ok(if is_change {
+        MetadataRecord::PartitionChange { topic, partition, state }
+    } else {
+        MetadataRecord::Partition { topic, partition, state }
     })
 }
 

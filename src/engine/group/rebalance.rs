@@ -91,7 +91,8 @@ impl ClassicGroup {
         }
     }
 
-    /// A known member joins again.
+    /// Handles the JoinGroup of a known member. It gets the current generation again if nothing has
+    /// to change, and otherwise takes part in a rebalance.
     fn rejoin(
         &mut self,
         env: &ClassicGroupEnv,
@@ -99,7 +100,7 @@ impl ClassicGroup {
         out: &mut GroupOperationResult,
     ) {
         let member = &self.members[&join.member];
-        let is_same = member.protocols == join.protocols;
+        let has_same_protocols = member.protocols == join.protocols;
         let reason = join.reason.as_deref().unwrap_or("not given");
 
         match self.state {
@@ -114,13 +115,13 @@ impl ClassicGroup {
                 self.update_member_and_rebalance(env, join, String::new(), out)
             }
             // It may not have received the response to its first JoinGroup.
-            ClassicGroupState::CompletingRebalance if is_same => {
+            ClassicGroupState::CompletingRebalance if has_same_protocols => {
                 out.respond(
                     join.request.token,
                     self.join_response(join.request, &join.member, false),
                 );
             }
-            ClassicGroupState::Stable if is_same && !self.is_leader(&join.member) => {
+            ClassicGroupState::Stable if has_same_protocols && !self.is_leader(&join.member) => {
                 out.respond(
                     join.request.token,
                     self.join_response(join.request, &join.member, false),

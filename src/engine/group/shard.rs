@@ -747,13 +747,15 @@ impl CoordinatorShard for GroupShard {
             found.map_while(Result::ok).filter_map(decode_record).collect();
 
         let is_in_transaction = batch.header.is_transactional();
-        let change = match is_in_transaction {
-            true => GroupImageChange::InTransaction { producer_id, end, records },
-            false => GroupImageChange::Plain(records),
+        let change = if is_in_transaction {
+            GroupImageChange::InTransaction { producer_id, end, records }
+        } else {
+            GroupImageChange::Plain(records)
         };
         self.apply_uncommitted(end, change);
     }
 
+    /// Builds the in-memory state of each group from the replayed log, and starts its timers.
     fn activate(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         for (id, image) in self.appended.groups() {
             if image.consumer.exists() {
@@ -783,6 +785,8 @@ impl CoordinatorShard for GroupShard {
             }
             self.classic_groups.insert(Arc::clone(id), load_classic_group(id, image, cx.now));
         }
+
+        // A classic group stays visible until its removal is committed.
         for (id, image) in self.committed.groups() {
             if image.is_classic() && !self.classic_groups.contains_key(id) {
                 let group = load_classic_group(id, image, cx.now);
@@ -880,12 +884,13 @@ impl CoordinatorShard for GroupShard {
         shared.finish_group_deletions(cx, std::mem::take(&mut self.deletion_results));
     }
 
+    /// Fails everything that waits for this coordinator with `NOT_COORDINATOR`.
     fn unload(mut self, cx: &mut Ctx, shared: &mut CrossShardGroupState) {
         let id = self.id();
         let error = ErrorCode::NotCoordinator;
         let mut out = GroupOperationResult::default();
-        for after in self.partition.take_all_follow_ups().into_iter().flatten() {
-            match after {
+        for follow_up in self.partition.take_all_follow_ups().into_iter().flatten() {
+            match follow_up {
                 GroupWriteFollowUp::Respond { token, response: deferred } => {
                     out.respond(token, deferred.into_response(Err(error)))
                 }

@@ -115,7 +115,8 @@ impl InjectedError {
         }
     }
 
-    /// The errors of the failed topics, if the broker handles the rest of the request.
+    /// Takes the topics that get the error out of `request`, and returns the response for them. The
+    /// broker handles the rest of the request. `None` if the API does not fail by topic.
     pub(super) fn fail_topics(
         &self,
         request: &mut Request,

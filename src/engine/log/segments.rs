@@ -76,10 +76,11 @@ impl LogSegments {
     /// Takes the limits for new segments from a topic's settings.
     pub(super) fn configure(&mut self, config: &TopicConfig) {
         self.segment_bytes = config.segment_bytes;
-        self.segment_ms = match config.cleanup_compact {
+        self.segment_ms = if config.cleanup_compact {
             // Only closed segments are compacted (`LogConfig.maxSegmentMs`).
-            true => config.segment_ms.min(config.max_compaction_lag_ms),
-            false => config.segment_ms,
+            config.segment_ms.min(config.max_compaction_lag_ms)
+        } else {
+            config.segment_ms
         };
     }
 

@@ -70,7 +70,7 @@ impl RecentVotes {
 }
 
 impl Quorum {
-    /// This broker's report.
+    /// A snapshot of this broker's part in the quorum: its role, log, votes and pending requests.
     pub fn status(&self) -> QuorumNodeStatus {
         let candidate = match &self.role {
             QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => {

@@ -125,9 +125,10 @@ impl HighWatermarkCheckpoint {
                 value.put_i64(*high_watermark);
             }
 
-            cx.write(match value.is_empty() {
-                true => StorageOp::DeleteMeta { key },
-                false => StorageOp::PutMeta { key, value: value.freeze() },
+            cx.write(if value.is_empty() {
+                StorageOp::DeleteMeta { key }
+            } else {
+                StorageOp::PutMeta { key, value: value.freeze() }
             });
         }
     }

@@ -36,10 +36,13 @@ impl ReplicaManager {
                 self.cleaner.in_progress = Some((id, cleaning));
                 STORE_FULL_PAUSE_MS
             }
-            Some((id, cleaning)) => match self.continue_cleaning(cx, id, cleaning) {
-                true => PAUSE_MS,
-                false => env.config.cleaner_backoff_ms,
-            },
+            Some((id, cleaning)) => {
+                if self.continue_cleaning(cx, id, cleaning) {
+                    PAUSE_MS
+                } else {
+                    env.config.cleaner_backoff_ms
+                }
+            }
             None if env.config.cleaner_enabled && self.begin_cleaning(cx) => PAUSE_MS,
             None => env.config.cleaner_backoff_ms,
         };

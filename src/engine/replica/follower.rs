@@ -280,7 +280,8 @@ impl ReplicaManager {
         partitions
     }
 
-    /// The response to a fetch or a probe, or its failure.
+    /// Applies the leader's response to a fetch or a probe. A lost response or an error resets the
+    /// fetch session, whereas after a timeout the follower keeps waiting.
     pub(super) fn handle_fetch_result(
         &mut self,
         cx: &mut Ctx,
@@ -477,9 +478,10 @@ impl ReplicaManager {
         leader_start: i64,
     ) {
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
-        let high_watermark = match cx.has_mutant(Mutant::FollowerHighWatermarkBeyondEnd) {
-            true => leader_high_watermark,
-            false => leader_high_watermark.min(replica.log.end_offset()),
+        let high_watermark = if cx.has_mutant(Mutant::FollowerHighWatermarkBeyondEnd) {
+            leader_high_watermark
+        } else {
+            leader_high_watermark.min(replica.log.end_offset())
         };
         let mut is_changed = false;
         if high_watermark > replica.high_watermark {

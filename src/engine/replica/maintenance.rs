@@ -178,9 +178,10 @@ impl ReplicaManager {
         env: &ReplicaManagerContext,
         is_own: bool,
     ) {
-        let (interval_ms, timer) = match is_own {
-            true => (env.config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention),
-            false => (env.config.retention_check_interval_ms, ReplicaManagerTimer::Retention),
+        let (interval_ms, timer) = if is_own {
+            (env.config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention)
+        } else {
+            (env.config.retention_check_interval_ms, ReplicaManagerTimer::Retention)
         };
 
         self.reschedule_log_maintenance(cx);

@@ -74,12 +74,12 @@ impl ReplicaManager {
         // repetition (KAFKA-19999).
         let is_late = marker.transaction_version >= EPOCH_BUMP_VERSION
             && replica.log.has_open_transaction(marker.producer_id, marker.producer_epoch);
-        let is_known = |known: DescribedProducerState| {
+        let has_reached_marker_epoch = |known: DescribedProducerState| {
             known.producer_id == marker.producer_id && known.producer_epoch >= marker.producer_epoch
         };
         if is_late
             || (cx.has_mutant(Mutant::MarkerRepetitionRefused)
-                && replica.log.producers().any(is_known))
+                && replica.log.producers().any(has_reached_marker_epoch))
         {
             return Err(ErrorCode::InvalidProducerEpoch);
         }

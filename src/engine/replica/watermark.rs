@@ -154,9 +154,10 @@ impl ReplicaManager {
                 session.as_ref().map(|session| session.last_fetch_at),
             );
             let Some(session) = session else { continue };
-            let should_respond = match cx.has_mutant(Mutant::FetchSessionLostUpdate) {
-                true => session.mark_ready_if_parked(id),
-                false => session.mark_records_ready(id),
+            let should_respond = if cx.has_mutant(Mutant::FetchSessionLostUpdate) {
+                session.mark_ready_if_parked(id)
+            } else {
+                session.mark_records_ready(id)
             };
             if should_respond {
                 self.touched_followers.insert(*follower);

@@ -34,6 +34,8 @@ enum ShareLogReadOutcome {
 
 impl SharePartitionManager {
     /// Acquires records for a member, if there are enough; `None` if the request has to wait.
+    /// `number` identifies the pending request, and `must_respond` says that it may not wait any
+    /// longer.
     pub(super) fn try_fetch(
         &mut self,
         cx: &mut Ctx,
@@ -41,7 +43,7 @@ impl SharePartitionManager {
         member: &ShareMemberKey,
         limits: &ShareFetchLimits,
         number: u64,
-        is_last: bool,
+        must_respond: bool,
     ) -> Option<Vec<ShareFetchResult>> {
         let settings = share_group_config(context.env.image, context.env.config, &member.0);
         let order = self
@@ -88,7 +90,7 @@ impl SharePartitionManager {
             found.error != ErrorCode::TopicAuthorizationFailed || results.len() == order.len()
         };
         let is_enough = results.iter().any(is_urgent) || (bytes > 0 && bytes >= limits.min_bytes);
-        if !is_enough && !is_last {
+        if !is_enough && !must_respond {
             for id in order {
                 if let Some(partition) =
                     self.partitions.get_mut(&SharePartitionKey::new(&member.0, id))
@@ -199,9 +201,10 @@ impl SharePartitionManager {
             };
 
             let end = last.header.next_offset();
-            let aborted = match settings.read_committed {
-                true => replica.log.aborted_transactions(from, end),
-                false => Vec::new(),
+            let aborted = if settings.read_committed {
+                replica.log.aborted_transactions(from, end)
+            } else {
+                Vec::new()
             };
             let ranges: Vec<ShareLogBatchOffsets> =
                 results.iter().map(|batch| to_batch_range(batch, &aborted)).collect();

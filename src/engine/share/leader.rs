@@ -116,7 +116,9 @@ impl SharePartitionManager {
         Ok(session)
     }
 
-    /// Handles a request after the check of its session.
+    /// Applies the acknowledgements of a request whose session was checked, and answers it unless
+    /// it has to wait for their write or for records. `acks` has the batches for each partition of
+    /// `request.acks`, in the same order.
     pub fn handle_request(
         &mut self,
         cx: &mut Ctx,
@@ -130,9 +132,9 @@ impl SharePartitionManager {
         let group = Arc::clone(&request.group);
         let member = Arc::clone(&request.member);
         let ids: Vec<PartitionId> = request.acks.iter().map(|(id, _)| *id).collect();
-        let waits =
+        let fetch_deadline =
             matches!(request.kind, ShareRequestKind::Fetch(Some(_))).then_some(request.deadline);
-        self.timers.set(&ShareTimer::Request(number), waits);
+        self.timers.set(&ShareTimer::Request(number), fetch_deadline);
         self.requests.insert(number, request);
 
         for (index, (id, acks)) in ids.into_iter().zip(acks).enumerate() {

@@ -221,7 +221,8 @@ impl ShareCoordinatorShard {
     }
 }
 
-/// The change that a request makes: `None`, a new state, or a tombstone.
+/// The change that a request makes to the state `before`: `None` for no change, `Some(None)` for a
+/// tombstone, or else the new state. A request with an outdated epoch is an error.
 fn state_change_for_request(
     before: Option<&StoredShareState>,
     operation: &ShareStateOperation,

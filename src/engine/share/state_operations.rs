@@ -147,16 +147,17 @@ impl Broker {
                 cx.respond(token, share_group_offsets::finish_alter_response(response, &responses));
             }
             ShareStateOperationPurpose::Delete { token, group, response } => {
-                let is_left = |topic: &TopicId| {
+                let has_failed = |topic: &TopicId| {
                     responses.iter().any(|(request, result)| {
                         request.partition.topic == *topic && !result.error.is_none()
                     })
                 };
                 let topics = responses.iter().map(|(request, _)| request.partition.topic);
-                let ended: BTreeSet<TopicId> = topics.filter(|topic| !is_left(topic)).collect();
+                let deleted_topics: BTreeSet<TopicId> =
+                    topics.filter(|topic| !has_failed(topic)).collect();
                 // A broker that is no longer the group's coordinator has nothing to update.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
-                    shard.on_share_states_deleted(cx, context, id, &ended)
+                    shard.on_share_states_deleted(cx, context, id, &deleted_topics)
                 });
                 cx.respond(
                     token,
@@ -357,7 +358,7 @@ impl Broker {
         let responses = std::mem::take(&mut self.share_coordinators.shared.ready);
         let requests = self.shares.take_state_requests();
         let operations = std::mem::take(&mut self.groups.shared.share_operations);
-        let is_any = !(changed.is_empty()
+        let has_work = !(changed.is_empty()
             && responses.is_empty()
             && requests.is_empty()
             && operations.is_empty());
@@ -381,7 +382,7 @@ impl Broker {
                 Err(error) => self.fail_share_operation(cx, operation, error),
             }
         }
-        is_any
+        has_work
     }
 
     /// Handles expired timers.

@@ -210,6 +210,7 @@ impl TxnCoordinatorShard {
                 let partition_id = PartitionId::new(*topic, partition.1);
                 match context.env.image.partition(partition_id).map(|found| found.leader) {
                     None => {}
+                    // The partition has no leader, so its marker is sent later.
                     Some(None) => {
                         if !markers.has_reported_wait {
                             markers.has_reported_wait = true;

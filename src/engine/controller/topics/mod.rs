@@ -52,7 +52,8 @@ const DELETION_DISABLED_ERROR_FROM: i16 = 3;
 /// The metadata log's name, which no topic may have.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
-/// CreateTopics (key 19).
+/// Handles CreateTopics (key 19): validates and places each topic separately, charges the client's
+/// quota, and writes the topic's records unless the request only validates.
 pub(super) fn create_topics(
     context: &mut ControllerAdminDecisionContext,
     request: &CreateTopicsRequest,
@@ -433,7 +434,8 @@ pub(super) fn validate_replica_assignment(
     }
 }
 
-/// CreatePartitions (key 37).
+/// Handles CreatePartitions (key 37): places the new partitions of each topic, charges the client's
+/// quota, and writes their records unless the request only validates.
 pub(super) fn create_partitions(
     context: &mut ControllerAdminDecisionContext,
     request: &CreatePartitionsRequest,

@@ -175,13 +175,13 @@ pub(crate) fn downgrade_records(
     let consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };
     records.extend(image.tombstones().into_iter().map(consumer));
 
-    let left: Vec<(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)> = image
+    let remaining: Vec<(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)> = image
         .members()
         .filter(|(id, _)| !without.contains(id))
         .filter_map(|(id, member)| Some((id, &**member, member.classic.as_ref()?)))
         .collect();
-    let protocol = common_protocol(&left);
-    let members = left.iter().map(|(id, member, classic)| {
+    let protocol = common_protocol(&remaining);
+    let members = remaining.iter().map(|(id, member, classic)| {
         let supported = classic.protocols.iter().find(|(name, _)| Some(name) == protocol.as_ref());
         ClassicGroupMemberRecord {
             member: Arc::clone(id),
@@ -199,7 +199,7 @@ pub(crate) fn downgrade_records(
         protocol_type: Arc::from(CONSUMER_PROTOCOL_TYPE),
         generation: image.epoch(),
         protocol: protocol.clone(),
-        leader: left.first().map(|(id, _, _)| Arc::clone(id)),
+        leader: remaining.first().map(|(id, _, _)| Arc::clone(id)),
         state_since_ms: Some(env.wall_ms),
         members: members.collect(),
     };

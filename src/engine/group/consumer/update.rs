@@ -194,7 +194,8 @@ impl<'a> ConsumerGroupUpdater<'a> {
         Ok(rises)
     }
 
-    /// Resolves expressions in use, and removes others.
+    /// Records which topics each subscribed regular expression matches, and removes the expressions
+    /// that no member uses. Only topics that the client of `heartbeat` may describe count.
     fn resolve_regexes(
         &mut self,
         heartbeat: Option<&ConsumerHeartbeat>,
@@ -219,6 +220,8 @@ impl<'a> ConsumerGroupUpdater<'a> {
         let version = self.env.metadata.end_offset - 1;
         for expression in used {
             let before = self.image.resolved_regex(&expression);
+
+            // Without a heartbeat there is no client whose rights could be checked.
             let keeps_previous = heartbeat.is_none() && self.env.config.has_authorizer;
             if before.is_some_and(|before| before.version == version || keeps_previous) {
                 continue;

@@ -32,27 +32,28 @@ pub(crate) fn assign(
     let mut assigned: Vec<BTreeSet<TopicIdPartition>> = vec![BTreeSet::new(); members.len()];
     let is_uniform = members.windows(2).all(|pair| pair[0].topics == pair[1].topics);
     // With different subscriptions, each topic is shared separately.
-    let sets: Vec<Vec<TopicIdPartition>> = match is_uniform {
-        true => vec![iter_partitions(partitions).collect()],
-        false => partitions
+    let sets: Vec<Vec<TopicIdPartition>> = if is_uniform {
+        vec![iter_partitions(partitions).collect()]
+    } else {
+        partitions
             .iter()
             .map(|(id, numbers)| numbers.iter().map(|number| (*id, *number)).collect())
-            .collect(),
+            .collect()
     };
 
     for ids in sets {
         let reads = |member: &ShareAssignorMember| {
             ids.iter().all(|(topic, _)| member.topics.contains(topic))
         };
-        let subscribed: Vec<TopicIdPartition> = match is_uniform {
-            true => ids
-                .iter()
+        let subscribed: Vec<TopicIdPartition> = if is_uniform {
+            ids.iter()
                 .copied()
                 .filter(|(topic, _)| {
                     members.first().is_some_and(|first| first.topics.contains(topic))
                 })
-                .collect(),
-            false => ids.clone(),
+                .collect()
+        } else {
+            ids.clone()
         };
         let readers: Vec<usize> =
             (0..members.len()).filter(|index| is_uniform || reads(&members[*index])).collect();
@@ -66,7 +67,8 @@ pub(crate) fn assign(
         .collect()
 }
 
-/// Shares partitions among some members.
+/// Adds the partitions `ids` to `assigned`, spread evenly over `readers`, which are indexes into
+/// `members` and `assigned`. A member's rank is its position in `readers`.
 fn distribute_partitions(
     members: &[ShareAssignorMember],
     readers: &[usize],

@@ -105,9 +105,10 @@ impl GroupShard {
             update.mark_partitions_initializing()
         };
         let after = group_stability_status(update.image());
-        let cause = match is_new {
-            true => format!("{} joined", heartbeat.member),
-            false => "subscriptions or partitions have changed".to_owned(),
+        let cause = if is_new {
+            format!("{} joined", heartbeat.member)
+        } else {
+            "subscriptions or partitions have changed".to_owned()
         };
 
         let heartbeat_ms = i32::try_from(settings.heartbeat_interval_ms).unwrap_or(i32::MAX);

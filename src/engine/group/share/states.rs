@@ -74,8 +74,8 @@ impl GroupShard {
         );
     }
 
-    /// States were initialized, or their coordinators refused: the next heartbeat requests missing
-    /// ones again.
+    /// Records that the `initialized` partitions of the group `id` have a state now. The next
+    /// heartbeat requests the states that are still missing again.
     pub(crate) fn on_share_states_initialized(
         &mut self,
         cx: &mut Ctx,
@@ -92,16 +92,21 @@ impl GroupShard {
 
         let mut update = self.share_group_updater(context, id);
         let mut states = update.image().state_partition_metadata();
-        for id in initialized {
-            let Some(topic) = context.env.image.topics.get(&id.topic) else { continue };
-            if let Some(of) = states.initializing.get_mut(&id.topic) {
-                of.partitions.remove(&id.partition);
+        for partition in initialized {
+            let Some(topic) = context.env.image.topics.get(&partition.topic) else { continue };
+            if let Some(initializing) = states.initializing.get_mut(&partition.topic) {
+                initializing.partitions.remove(&partition.partition);
             }
-            let name = || ShareGroupTopicPartitions {
+            let empty_topic = || ShareGroupTopicPartitions {
                 name: Arc::from(topic.name.as_str()),
                 partitions: BTreeSet::new(),
             };
-            states.initialized.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
+            states
+                .initialized
+                .entry(partition.topic)
+                .or_insert_with(empty_topic)
+                .partitions
+                .insert(partition.partition);
         }
 
         update.set_state_partition_metadata(states);
@@ -164,7 +169,9 @@ impl GroupShard {
         }
     }
 
-    /// Raises the group epoch, with which states are initialized again.
+    /// Sets the start offsets of the share group `id`: marks the partitions as initializing, and
+    /// queues the requests that replace their states at the share coordinators. `kind` says what
+    /// happens with the results.
     pub(crate) fn set_share_offsets(
         &mut self,
         cx: &mut Ctx,
@@ -188,21 +195,24 @@ impl GroupShard {
             update.delete_classic_group();
         }
         let mut states = update.image().state_partition_metadata();
-        for (id, _) in offsets {
-            let Some(topic) = context.env.image.topics.get(&id.topic) else { continue };
-            let name = || ShareGroupTopicPartitions {
+        for (partition, _) in offsets {
+            let Some(topic) = context.env.image.topics.get(&partition.topic) else { continue };
+            let empty_topic = || ShareGroupTopicPartitions {
                 name: Arc::from(topic.name.as_str()),
                 partitions: BTreeSet::new(),
             };
             states
                 .initializing
-                .entry(id.topic)
-                .or_insert_with(name)
+                .entry(partition.topic)
+                .or_insert_with(empty_topic)
                 .partitions
-                .insert(id.partition);
+                .insert(partition.partition);
         }
 
         update.set_state_partition_metadata(states);
+
+        // This removes no member, but raises the group epoch. A share coordinator replaces an
+        // existing state only for a higher epoch.
         update.remove_members(&[]);
 
         let state_epoch = update.image().epoch();

@@ -169,9 +169,9 @@ impl GroupShard {
 
         let metadata_end = context.env.image.end_offset;
         // The topology is resolved again only if the metadata has changed.
-        let known =
+        let cached_topology =
             self.streams.get(id).filter(|group| !group.timers.has_metadata_changed(metadata_end));
-        let known = known.and_then(|group| group.topology.clone());
+        let cached_topology = cached_topology.and_then(|group| group.topology.clone());
         let initial_delay_until = self.streams_initial_delay_end(cx, context, id);
         let mut update = self.streams_group_updater(cx, context, id);
         if self.classic_groups.contains_key(id) {
@@ -182,7 +182,7 @@ impl GroupShard {
         }
 
         let before = group_stability_status(update.image());
-        let result = update.handle_heartbeat(heartbeat, known)?;
+        let result = update.handle_heartbeat(heartbeat, cached_topology)?;
         let after = group_stability_status(update.image());
 
         let settings = group_settings(context, id);
@@ -195,8 +195,8 @@ impl GroupShard {
         self.apply_operation_result(cx, context, GroupOperationResult { events, ..outcome });
 
         let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after.epoch);
-        let session = cx.now.plus_millis(settings.timeouts.session_timeout_ms);
-        let revocation = self
+        let session_deadline = cx.now.plus_millis(settings.timeouts.session_timeout_ms);
+        let revocation_timeout_ms = self
             .streams_group(id)
             .and_then(|image| image.member(&heartbeat.member).map(|one| rebalance_timeout_ms(one)));
         if let Some(group) = self.streams.get_mut(id) {
@@ -207,14 +207,14 @@ impl GroupShard {
             group.initial_delay_until = initial_delay_until;
             group.record_shutdown_request(heartbeat);
             group.endpoint_epoch += i32::from(result.moves_endpoint);
-            group.timers.set_timer(&heartbeat.member, MemberTimer::Session, session);
+            group.timers.set_timer(&heartbeat.member, MemberTimer::Session, session_deadline);
 
             // Each new revocation restarts the rebalance timeout.
             if result.has_new_revocation {
                 group.timers.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
             }
             if result.current.state == MemberReconciliationState::UnrevokedPartitions {
-                let until = cx.now.plus_millis(revocation.unwrap_or(0));
+                let until = cx.now.plus_millis(revocation_timeout_ms.unwrap_or(0));
                 group.timers.set_timer_if_absent(&heartbeat.member, MemberTimer::Revocation, until);
             }
         }

@@ -84,7 +84,9 @@ fn still_owns(owned: Option<&TasksByRole>, tasks: &TasksByRole) -> bool {
     })
 }
 
-/// A member's state after the step; unchanged if it has to wait.
+/// Returns a member's assignment after one step towards `target`: it revokes tasks first, and then
+/// gets those that do not conflict with `others`. `owned` is what the member has reported. The
+/// assignment is unchanged if the member has to wait.
 pub(crate) fn reconcile_step(
     current: &StreamsAssignment,
     target_epoch: i32,

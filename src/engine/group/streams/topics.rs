@@ -114,18 +114,18 @@ pub(crate) fn resolve_topology(
     topology: &Topology,
     metadata: &MetadataImage,
 ) -> Result<ConfiguredTopology, String> {
-    let existing = |topic: &str| {
+    let partition_count_of = |topic: &str| {
         let found = metadata.topic_by_name(topic)?;
         i32::try_from(found.partitions.len()).ok()
     };
-    let metadata_hash = hash_topics(topology, &existing);
-    let all = &topology.subtopologies;
+    let metadata_hash = hash_topics(topology, &partition_count_of);
+    let subtopologies = &topology.subtopologies;
 
-    let absent: BTreeSet<&str> = all
+    let absent: BTreeSet<&str> = subtopologies
         .iter()
-        .flat_map(|one| &one.source_topics)
+        .flat_map(|subtopology| &subtopology.source_topics)
         .map(|name| name.as_str())
-        .filter(|name| existing(name).is_none())
+        .filter(|name| partition_count_of(name).is_none())
         .collect();
     if !absent.is_empty() {
         let names = summarize(&Vec::from_iter(absent), "additional topics");
@@ -135,8 +135,10 @@ pub(crate) fn resolve_topology(
         return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
 
-    let mut decided = repartition_partition_counts(all, &existing)?;
-    if let Err(detail) = enforce_copartitioning(all, &existing, &mut decided) {
+    let mut internal_counts = repartition_partition_counts(subtopologies, &partition_count_of)?;
+    if let Err(detail) =
+        enforce_copartitioning(subtopologies, &partition_count_of, &mut internal_counts)
+    {
         let status = Some(StreamsTopologyProblem::IncorrectlyPartitioned(detail));
         return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
@@ -144,33 +146,34 @@ pub(crate) fn resolve_topology(
     // A subtopology has a task for each partition of its largest source, and so have its
     // changelogs.
     let mut configured = ConfiguredTopology { metadata_hash, ..ConfiguredTopology::default() };
-    for one in all {
-        let sources = one.source_topics.iter().filter_map(|name| existing(name.as_str()));
-        let repartition = one
+    for subtopology in subtopologies {
+        let sources =
+            subtopology.source_topics.iter().filter_map(|name| partition_count_of(name.as_str()));
+        let repartition = subtopology
             .repartition_source_topics
             .iter()
-            .filter_map(|info| decided.get(info.name.as_str()).copied());
-        let id: Arc<str> = Arc::from(one.subtopology_id.as_str());
+            .filter_map(|info| internal_counts.get(info.name.as_str()).copied());
+        let id: Arc<str> = Arc::from(subtopology.subtopology_id.as_str());
         let count = sources
             .chain(repartition)
             .max()
             .ok_or_else(|| format!("No source topics found for subtopology {id}"))?;
-        if !one.state_changelog_topics.is_empty() {
+        if !subtopology.state_changelog_topics.is_empty() {
             configured.stateful.insert(Arc::clone(&id));
         }
-        for changelog in &one.state_changelog_topics {
-            decided.insert(Arc::from(changelog.name.as_str()), count);
+        for changelog in &subtopology.state_changelog_topics {
+            internal_counts.insert(Arc::from(changelog.name.as_str()), count);
         }
         configured.tasks.insert(id, count);
     }
 
     // An internal topic has to have that number of partitions, or else to be created.
-    let internal = all
-        .iter()
-        .flat_map(|one| one.repartition_source_topics.iter().chain(&one.state_changelog_topics));
+    let internal = subtopologies.iter().flat_map(|subtopology| {
+        subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics)
+    });
     for info in internal {
-        let expected = decided.get(info.name.as_str()).copied().unwrap_or(0);
-        match existing(&info.name) {
+        let expected = internal_counts.get(info.name.as_str()).copied().unwrap_or(0);
+        match partition_count_of(&info.name) {
             Some(found) if found == expected => {}
             Some(found) => {
                 let detail = format!(
@@ -198,10 +201,10 @@ pub(crate) fn resolve_topology(
         configured.status = Some(StreamsTopologyProblem::MissingInternal(detail));
     }
 
-    let sources = all.iter().flat_map(|one| &one.source_topics);
-    let sources =
-        sources.filter_map(|name| Some((Arc::from(name.as_str()), existing(name.as_str())?)));
-    configured.partitions = decided.into_iter().chain(sources).collect();
+    let sources = subtopologies.iter().flat_map(|subtopology| &subtopology.source_topics);
+    let sources = sources
+        .filter_map(|name| Some((Arc::from(name.as_str()), partition_count_of(name.as_str())?)));
+    configured.partitions = internal_counts.into_iter().chain(sources).collect();
     Ok(configured)
 }
 
@@ -296,28 +299,33 @@ fn enforce_copartitioning(
     existing: &impl Fn(&str) -> Option<i32>,
     decided: &mut BTreeMap<Arc<str>, i32>,
 ) -> Result<(), String> {
-    let at = |index: &i16| usize::try_from(*index).unwrap_or(usize::MAX);
+    let to_index = |index: &i16| usize::try_from(*index).unwrap_or(usize::MAX);
     for one in all {
         for group in &one.copartition_groups {
-            let sources =
-                group.source_topics.iter().filter_map(|index| one.source_topics.get(at(index)));
+            let sources = group
+                .source_topics
+                .iter()
+                .filter_map(|index| one.source_topics.get(to_index(index)));
             let sources: BTreeMap<&str, i32> = sources
                 .filter_map(|name| Some((name.as_str(), existing(name.as_str())?)))
                 .collect();
             let repartition = group.repartition_source_topics.iter();
             let repartition: Vec<&TopicInfo> = repartition
-                .filter_map(|index| one.repartition_source_topics.get(at(index)))
+                .filter_map(|index| one.repartition_source_topics.get(to_index(index)))
                 .collect();
             let fixed = repartition.iter().filter(|info| info.partitions != 0);
             let fixed: BTreeMap<&str, i32> =
                 fixed.map(|info| (info.name.as_str(), info.partitions)).collect();
 
-            let flexible = repartition
+            // The source topics decide the count, or else the repartition topics with a fixed
+            // count. Without either, the largest derived count applies.
+            let largest_count = repartition
                 .iter()
                 .filter_map(|info| decided.get(info.name.as_str()).copied())
                 .max();
-            let bound = common_partition_count(if sources.is_empty() { &fixed } else { &sources })?;
-            let Some(count) = bound.or(flexible) else { continue };
+            let required_count =
+                common_partition_count(if sources.is_empty() { &fixed } else { &sources })?;
+            let Some(count) = required_count.or(largest_count) else { continue };
 
             if let Some((name, own)) = fixed.iter().find(|(_, own)| **own != count) {
                 return Err(format!(

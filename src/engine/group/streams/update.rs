@@ -176,7 +176,7 @@ impl<'a> StreamsGroupUpdater<'a> {
 
         let before = self.image.current_assignment(&heartbeat.member);
         let is_new = self.image.member(&heartbeat.member).is_none();
-        let mut rises = self.update_member(heartbeat);
+        let mut needs_new_epoch = self.update_member(heartbeat);
         let is_new_topology = self.accept_topology(heartbeat)?;
         let topology = match checked_topology {
             Some(checked_topology) if !is_new_topology => checked_topology,
@@ -190,8 +190,8 @@ impl<'a> StreamsGroupUpdater<'a> {
         };
         self.check_tasks_exist(heartbeat, &topology)?;
 
-        rises |= is_new_topology;
-        self.raise_epoch_if_changed(rises, &topology);
+        needs_new_epoch |= is_new_topology;
+        self.raise_epoch_if_changed(needs_new_epoch, &topology);
         self.update_target_assignment(&topology);
         let current = self.reconcile_member(heartbeat);
 
@@ -431,9 +431,10 @@ impl<'a> StreamsGroupUpdater<'a> {
                 target: self.image.target_assignment(id),
             })
             .collect();
-        let mut targets = match topology.is_ready() {
-            true => assign(&candidates, topology, self.standbys),
-            false => BTreeMap::new(),
+        let mut targets = if topology.is_ready() {
+            assign(&candidates, topology, self.standbys)
+        } else {
+            BTreeMap::new()
         };
         for TaskAssignorMember { member, target, .. } in candidates {
             let new_target = targets.remove(&member).unwrap_or_default();

@@ -333,9 +333,10 @@ impl PartitionLog {
 }
 
 fn require_valid_crc(valid: bool) -> Result<(), AppendError> {
-    match valid {
-        true => Ok(()),
-        false => Err(AppendError::new(ErrorCode::CorruptMessage, "the batch's CRC is wrong")),
+    if valid {
+        Ok(())
+    } else {
+        Err(AppendError::new(ErrorCode::CorruptMessage, "the batch's CRC is wrong"))
     }
 }
 

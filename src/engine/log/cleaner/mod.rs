@@ -219,9 +219,10 @@ impl PartitionLog {
         high_watermark: i64,
         config: &TopicConfig,
     ) -> CleaningPass {
-        let stable_end = match cx.has_mutant(Mutant::CompactionBeyondHighWatermark) {
-            false => self.last_stable_offset(high_watermark),
-            true => self.end_offset,
+        let stable_end = if cx.has_mutant(Mutant::CompactionBeyondHighWatermark) {
+            self.end_offset
+        } else {
+            self.last_stable_offset(high_watermark)
         };
         let end = self.cleanable_end(cx.wall, stable_end, config);
 
@@ -261,9 +262,10 @@ impl PartitionLog {
         }
 
         cleaning.position = cleaning.position.max(self.start_offset);
-        let mut batches = match cleaning.position < cleaning.end {
-            true => cx.log_reader().read(self.id, cleaning.position, SLICE_BYTES)?,
-            false => Vec::new(),
+        let mut batches = if cleaning.position < cleaning.end {
+            cx.log_reader().read(self.id, cleaning.position, SLICE_BYTES)?
+        } else {
+            Vec::new()
         };
         batches
             .truncate(batches.partition_point(|batch| batch.header.next_offset() <= cleaning.end));
@@ -396,10 +398,13 @@ impl PartitionLog {
         let header = &batch.header;
         let is_last_of_producer =
             self.producers.is_last_batch_of_producer(header, cleaning.high_watermark);
-        match is_last_of_producer || header.next_offset() == cleaning.end {
-            true if header.record_count == 0 => BatchRetention::Retain,
-            true => BatchRetention::Replace(batch.without_records()),
-            false => BatchRetention::Delete,
+        let must_keep_header = is_last_of_producer || header.next_offset() == cleaning.end;
+        if !must_keep_header {
+            BatchRetention::Delete
+        } else if header.record_count == 0 {
+            BatchRetention::Retain
+        } else {
+            BatchRetention::Replace(batch.without_records())
         }
     }
 
@@ -530,10 +535,7 @@ impl CleaningPass {
 
     /// The part of a key that the offset map uses: all of it, without the planted bug.
     fn offset_map_key<'a>(&self, key: &'a [u8]) -> &'a [u8] {
-        match self.keys_collide {
-            false => key,
-            true => &key[key.len().saturating_sub(1)..],
-        }
+        if self.keys_collide { &key[key.len().saturating_sub(1)..] } else { key }
     }
 
     /// Whether a record stays (`Cleaner.shouldRetainRecord`).

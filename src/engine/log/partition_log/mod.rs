@@ -479,10 +479,7 @@ impl PartitionLog {
 
     /// Writes to the store, and syncs the write if this log needs that.
     pub(super) fn write_storage_op(&self, cx: &mut Ctx<'_>, op: StorageOp) {
-        match self.syncs_writes {
-            true => cx.write_synced(op),
-            false => cx.write(op),
-        }
+        if self.syncs_writes { cx.write_synced(op) } else { cx.write(op) }
     }
 
     /// The log end offset becomes persisted with this step.

@@ -135,6 +135,8 @@ impl ShareInFlightRecords {
             || self.ranges().filter(|(_, range)| range.state == InFlightState::Available);
         let (throttled, _) = available().find(|(_, range)| range.delivery_count >= threshold)?;
         let (&batch_first, &batch_last) = self.batches.range(..=throttled).next_back()?;
+
+        // The records before the throttled batch are delivered without it.
         if self.next_available_offset() < batch_first {
             return Some(batch_first - 1);
         }
@@ -143,9 +145,12 @@ impl ShareInFlightRecords {
         let mut max_count = None;
         let mut until = None;
         for (first, range) in available().take_while(|(first, _)| *first <= batch_last) {
+            // A record is delivered alone on its last attempt.
             if range.delivery_count >= delivery_limit - 1 {
                 return until.or(Some(first));
             }
+
+            // From the threshold on, each attempt halves the part of the batch that is delivered.
             if let Ok(excess) = u32::try_from(range.delivery_count - threshold) {
                 max_count
                     .get_or_insert((batch_last + 1 - batch_first).unbounded_shr(excess + 1).max(1));

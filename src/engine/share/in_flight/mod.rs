@@ -396,9 +396,10 @@ impl ShareInFlightRecords {
                 if is_written {
                     self.finished.add(*into, range.last + 1 - first);
                 }
-                range.state = match is_written {
-                    true => InFlightState::from_delivery(*into),
-                    false => InFlightState::Acquired(lock.clone()),
+                range.state = if is_written {
+                    InFlightState::from_delivery(*into)
+                } else {
+                    InFlightState::Acquired(lock.clone())
                 };
             }
         }

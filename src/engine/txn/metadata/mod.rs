@@ -201,7 +201,8 @@ impl TransactionMetadata {
             TransactionStatus::Empty
             | TransactionStatus::CompleteAbort
             | TransactionStatus::CompleteCommit => {
-                let is_last = init.expected.is_none_or(|(_, epoch)| epoch == self.producer_epoch);
+                let expects_current_epoch =
+                    init.expected.is_none_or(|(_, epoch)| epoch == self.producer_epoch);
                 let ready = TransactionMetadata {
                     timeout_ms: init.timeout_ms,
                     status: TransactionStatus::Empty,
@@ -212,7 +213,8 @@ impl TransactionMetadata {
                     ..self.clone()
                 };
 
-                if is_epoch_exhausted(self.producer_epoch) && is_last {
+                // A producer whose epoch cannot rise any further gets a new id.
+                if is_epoch_exhausted(self.producer_epoch) && expects_current_epoch {
                     return Ok(InitProducerOutcome::Ready(TransactionMetadata {
                         producer_id: allocate_producer_id(next_id)?,
                         previous_producer_id: self.producer_id,
