@@ -161,11 +161,12 @@ impl UpArgs {
         let mut backend = LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start);
         // A project has topics of its own to show.
         let has_demo = !self.empty && !has_commands;
-        if has_demo && is_ready {
-            if let Some(warning) = cluster.start_demo_load() {
-                output::print_warning(&warning);
-                warnings.push(warning);
-            }
+        if has_demo
+            && is_ready
+            && let Some(warning) = cluster.start_demo_load()
+        {
+            output::print_warning(&warning);
+            warnings.push(warning);
         }
 
         let start_message = start_message(hosted.export_line.as_deref(), &warnings);

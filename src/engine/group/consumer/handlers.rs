@@ -578,11 +578,9 @@ impl GroupShard {
         let (token, response) = build_response(&errors);
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         if removed.is_empty() {
-            return self.apply_operation_result(
-                cx,
-                context,
-                GroupOperationResult { follow_ups, ..GroupOperationResult::default() },
-            );
+            let result = GroupOperationResult { follow_ups, ..GroupOperationResult::default() };
+            self.apply_operation_result(cx, context, result);
+            return;
         }
 
         let cause = format!(
