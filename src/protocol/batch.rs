@@ -222,6 +222,11 @@ impl BatchHeader {
         let last = i64::from(self.base_sequence) + i64::from(self.last_offset_delta);
         i32::try_from(last % (i64::from(i32::MAX) + 1)).expect("a remainder of 2^31")
     }
+
+    /// The base sequence of the producer's next batch for the same partition.
+    pub fn next_sequence(&self) -> i32 {
+        self.last_sequence().checked_add(1).unwrap_or(0)
+    }
 }
 
 /// A batch: the decoded header, and the bytes of header and body. Cheap to clone.
@@ -523,6 +528,7 @@ mod tests {
             (2, true, false)
         );
         assert_eq!(read.header.last_sequence(), 0, "sequence numbers wrap to zero");
+        assert_eq!(read.header.next_sequence(), 1, "the next batch continues after the wrap");
     }
 
     #[test]

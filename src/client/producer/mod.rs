@@ -585,10 +585,9 @@ impl Producer {
                 last_deadline_ms = deadline_ms;
             }
 
-            let count = i32::try_from(records.len()).expect("a batch below 2^31 records");
             match builder.build() {
                 Ok(batch) => {
-                    queue.next_sequence = queue.next_sequence.checked_add(count).unwrap_or(0);
+                    queue.next_sequence = batch.header.next_sequence();
                     queue.sealed = Some(SealedBatch {
                         records,
                         payload_bytes,
