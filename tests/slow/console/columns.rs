@@ -212,3 +212,15 @@ fn clients_pipelines_and_tables_without_a_selection_sort_by_their_numbers() {
     assert!(ascending.len() == 3 && ascending.is_sorted(), "{}", console.text());
     assert!(ascending.iter().rev().eq(&descending));
 }
+
+#[test]
+fn the_list_of_pipelines_sums_the_rates_of_a_producer_of_several_topics() {
+    let mut console = console_of(3);
+    console.execute("demo");
+    console.advance(8_000);
+    console.keys("8ss");
+
+    let rows = rows_below(&console, "RECORDS/S ↓");
+    let rate = rows[0].split_whitespace().find_map(|word| word.parse::<u32>().ok());
+    assert!(rows[0].contains("demo") && matches!(rate, Some(160..=240)), "{}", console.text());
+}

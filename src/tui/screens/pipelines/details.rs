@@ -257,7 +257,7 @@ struct TrafficRow<'a> {
 }
 
 /// The value by which a column of rates sorts an edge.
-pub(super) fn rate_rank(edge: &PipelineEdge) -> Option<i128> {
+fn rate_rank(edge: &PipelineEdge) -> Option<i128> {
     edge.records_per_s.map(|rate| rate.thousandths().into())
 }
 

@@ -20,7 +20,7 @@ use crate::numbers::{LOADING, format_count, format_lag};
 use crate::pen::Pen;
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, stack};
-use kafkarium_view::{ClusterView, Measured, PipelineEdge, PipelineGraph};
+use kafkarium_view::{ClusterView, Measured, PipelineEdge, PipelineGraph, Rate};
 use std::collections::BTreeSet;
 
 /// The rows that the details keep below a long list.
@@ -117,18 +117,18 @@ fn edge_between<'a>(
         .find(|edge| edge.topic == *topic)
 }
 
-/// The traffic from the item above, or else the first that the row writes, and the most important
-/// fact about it.
+/// The traffic from the item above, or else all that the row writes, and the most important fact
+/// about it.
 fn row_summary<'a>(
     pipelines: &'a PipelineGraph,
     row: &PipelineTreeRow,
-) -> (Option<&'a PipelineEdge>, String) {
+) -> (Vec<&'a PipelineEdge>, String) {
     let short = details::node_summary(pipelines, &row.node);
     if let Some(from) = &row.from {
-        return (edge_between(pipelines, from, &row.node), short);
+        return (Vec::from_iter(edge_between(pipelines, from, &row.node)), short);
     }
 
-    let SelectablePipelineNode::Application(name) = &row.node else { return (None, short) };
+    let SelectablePipelineNode::Application(name) = &row.node else { return (Vec::new(), short) };
     let writes: Vec<&PipelineEdge> = pipelines
         .application(name)
         .into_iter()
@@ -137,10 +137,10 @@ fn row_summary<'a>(
         .collect();
     let topics: Vec<&str> = writes.iter().map(|edge| &*edge.topic).collect();
     let topics = if topics.is_empty() { short } else { format!("writes {}", topics.join(", ")) };
-    (writes.first().copied(), topics)
+    (writes, topics)
 }
 
-/// The columns of the list. The numbers are those of the edge that [`row_summary`] chooses.
+/// The columns of the list. The numbers are those of the edges that [`row_summary`] chooses.
 fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
     vec![
         Column::name("NAME", |row: &PipelineTreeRow| {
@@ -151,18 +151,20 @@ fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
         .preferring(50)
         .sortable(),
         Column::number("RECORDS/S", |row: &PipelineTreeRow| {
-            let edge = row_summary(pipelines, row).0;
-            let rate = edge.map(|edge| {
-                edge.records_per_s
-                    .map_or_else(|| LOADING.to_owned(), |rate| rate.format(format_lag))
-            });
-            Cell::new(rate.unwrap_or_default(), ColorRole::Sync)
-                .sorted_as(edge.and_then(details::rate_rank))
+            let edges = row_summary(pipelines, row).0;
+            if edges.is_empty() {
+                return Cell::new(String::new(), ColorRole::Sync).sorted_as(None);
+            }
+
+            let rate: Option<Rate> = edges.iter().map(|edge| edge.records_per_s).sum();
+            let text = rate.map_or_else(|| LOADING.to_owned(), |rate| rate.format(format_lag));
+            Cell::new(text, ColorRole::Sync).sorted_as(rate.map(|rate| rate.thousandths().into()))
         })
         .sortable(),
         Column::number("LAG", |row: &PipelineTreeRow| {
             let lag = row_summary(pipelines, row)
                 .0
+                .first()
                 .map(|edge| edge.waits)
                 .filter(|lag| lag.lower_bound() > Some(0));
             Cell::new(lag.map(|lag| lag.format(format_count)).unwrap_or_default(), ColorRole::Lag)
