@@ -71,7 +71,13 @@ pub fn run_plain_mode(
     let mut session = PlainModeSession {
         backend,
         replay,
-        out: PlainModeOutput { out, asciicast_version, recorder: None, started_at: Instant::now() },
+        out: PlainModeOutput {
+            out,
+            asciicast_version,
+            recorder: None,
+            has_recording_failed: false,
+            started_at: Instant::now(),
+        },
         reporter: PlainModeReporter::default(),
         incident: IncidentPrinter::default(),
         is_checking_repair: false,
@@ -101,7 +107,7 @@ pub fn run_plain_mode(
         let reason = format!("{cause} before the end of the input; commands begun: {begun}");
         return Err(io::Error::new(io::ErrorKind::Interrupted, reason));
     }
-    result.map(|()| session.has_failed)
+    result.map(|()| session.has_failed || session.out.has_recording_failed)
 }
 
 /// Reads lines on its own thread, because the session waits for the cluster too.
@@ -127,6 +133,8 @@ fn spawn_line_reader(mut input: impl BufRead + Send + 'static) -> io::Result<Rec
 struct PlainModeOutput<W> {
     out: W,
     recorder: Option<(PathBuf, AsciicastWriter<File>)>,
+    /// Whether a write error has ended a recording early.
+    has_recording_failed: bool,
     asciicast_version: AsciicastVersion,
     started_at: Instant,
 }
@@ -160,6 +168,7 @@ impl<W: Write> PlainModeOutput<W> {
         if let Err(error) = write(recorder, now_ms) {
             let ended = format!("The recording {} ended: {error}", path.display());
             self.recorder = None;
+            self.has_recording_failed = true;
             writeln!(self.out, "{}", symbols_to_words(&ended))?;
         }
         Ok(())
