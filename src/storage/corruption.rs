@@ -1,6 +1,5 @@
 //! Damages a stored record on purpose, in the journal or in the database: the fault `disk corrupt`.
 
-use crate::files::DataFile;
 use crate::flush::StoredLogMetadata;
 use crate::journal::{JournalSegmentHeader, corrupt_segment_tail};
 use crate::recovery::{DATABASE_FILE, segment_paths};
