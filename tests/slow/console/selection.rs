@@ -147,7 +147,8 @@ fn highlights(screen: Screen, frame: &str) -> String {
     let mut marked = Vec::new();
     for row in frame.lines().skip(3) {
         if let Some((_, rest)) = row.split_once('▍') {
-            // The cards of all voters share a row, and a row of a pipeline names its neighbours too.
+            // The cards of all voters share a row, and a row of a pipeline names its neighbours
+            // too.
             let words = match screen {
                 Screen::Quorum => 3,
                 Screen::Pipelines => 2,
