@@ -142,15 +142,19 @@ impl HandoutPage {
         console.model.is_presenting = true;
         console.model.theme.reduced_motion = true;
 
-        // The scene, and how many of its pages are in the handout.
-        let mut added = (0, 0);
+        // A view has all pages of its scene so far, of which the handout already has some.
+        let mut scene = 0;
+        let mut added_pages = 0;
         let mut last_picture = String::new();
         loop {
-            (0..2).for_each(|_| console.refresh_view(&mut sim));
+            console.refresh_view(&mut sim);
             let view = console.model.view.lesson.clone().expect("the simulation has a lesson");
             if !matches!(view.state, LessonState::Running(_)) {
-                let pages = &view.pages[if added.0 == view.scene { added.1 } else { 0 }..];
-                added = (view.scene, view.pages.len());
+                let first_new = if view.scene == scene { added_pages } else { 0 };
+                let pages = &view.pages[first_new..];
+                scene = view.scene;
+                added_pages = view.pages.len();
+
                 let last_command = pages
                     .iter()
                     .rposition(|page| matches!(page.part, ShownLessonPart::Command { .. }));

@@ -94,7 +94,7 @@ impl LessonRecorder<'_> {
         let mut read_prose = Vec::new();
         let mut shown_scene = None;
         loop {
-            (0..2).for_each(|_| driver.refresh_view(&mut sim));
+            driver.refresh_view(&mut sim);
             // At a slow pace, the frames take the time and not the steps.
             sim_progress::report(sim.timeline().now());
             driver.model.toasts.clear();
