@@ -7,8 +7,8 @@ import subprocess
 import sys
 from collections.abc import Callable
 
-from confluent_kafka import ConsumerGroupTopicPartitions
-from confluent_kafka.admin import AdminClient, ConfigResource
+from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition
+from confluent_kafka.admin import AdminClient, ConfigResource, OffsetSpec
 
 from attached_kit import KAFKARIUM, SOON_S, Stage, begin_transaction, until
 from contract import FIRE_SECONDS, Report, equal
@@ -120,10 +120,14 @@ def recovery(stage: Stage, admin: AdminClient) -> None:
     await_equal("the replicas", [[1], [2], [3]], lambda: sorted(replicas(admin, "piled")))
 
 
-def old_format(stage: Stage, _: AdminClient) -> None:
+def old_format(stage: Stage, admin: AdminClient) -> None:
     """Records in the format of Kafka 0.10 are an error."""
     stage.run("topics", "create", "legacy", "--assignment", "1:2", "--set", "message.format.version=0.10.2")
     stage.run("produce", "legacy", "--acks", "1", "--count", "5")
+    # With acks=1, the topic is empty for consumers until the follower has fetched the records.
+    partition = TopicPartition("legacy", 0)
+    await_equal("the high watermark", 5, lambda: admin.list_offsets({partition: OffsetSpec.latest()})[partition].result(SOON_S).offset)
+
     text = stage.run("consume", "legacy", "--from", "earliest", "--max", "5", code=1)
     equal(text, True, "v1 (Kafka 0.10) at offset 0" in text)
 
