@@ -16,7 +16,7 @@ impl ExpectedOutputs {
     /// Learns from samples with the same number of outputs. Unless several samples agree on the
     /// kinds, all outputs count as one kind.
     fn learn(samples: &[Vec<&Output>]) -> ExpectedOutputs {
-        // A word tells kinds apart if, in every sample, some outputs have it and others do not.
+        // A word distinguishes kinds if, in every sample, some outputs have it and others do not.
         let distinctive = |outputs: &Vec<&Output>| -> BTreeSet<u64> {
             let words = outputs.iter().flat_map(|output| &output.words.0).copied();
             words

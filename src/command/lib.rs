@@ -7,8 +7,8 @@
 //!
 //! `habits.rs` translates the forms of other tools. `placement/` plans moves of replicas, and
 //! `record_filter/` parses and applies conditions on records. `time.rs` parses every time that
-//! people type, `positions.rs` tells an offset from a timestamp, and `limits.rs` has the largest
-//! value of each quantity.
+//! people type, `positions.rs` distinguishes offsets from timestamps, and `limits.rs` has the
+//! largest value of each quantity.
 //!
 //! Invariants: a [`Command`] written with `Display` parses to the same command; each command has a
 //! summary, an effect and an example that parses (tested); the error for an unknown command names

@@ -136,7 +136,7 @@ impl BreakpointWatcher {
     }
 }
 
-/// The moment of a view, which tells whether the next one would differ.
+/// The moment of a view, which decides whether the next one would differ.
 #[derive(Clone, Copy)]
 struct ViewedMoment {
     steps: u64,

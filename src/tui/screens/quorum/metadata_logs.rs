@@ -269,8 +269,8 @@ fn draw_replica_log(
     }
 }
 
-/// Draws the log of one replica, column by column. Without background colours, the brightness tells
-/// neighbouring epochs apart.
+/// Draws the log of one replica, column by column. Without background colours, the brightness
+/// distinguishes neighbouring epochs.
 fn draw_records(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLogAxis, lane: Rect) {
     let theme = pen.theme;
     let separates = axis.cells_per_record() >= SEPARATED_CELLS;
