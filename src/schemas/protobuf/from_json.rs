@@ -95,6 +95,16 @@ pub(super) fn field_for_key(message: &MessageDescriptor, key: &str) -> Option<Fi
     message.get_field_by_json_name(key).or_else(|| message.get_field_by_name(key))
 }
 
+/// Whether a type has a value for null. With any other type, null leaves a field unset, and is an
+/// error in a list or a map.
+fn has_null(kind: &Kind) -> bool {
+    match kind {
+        Kind::Message(kind) => kind.full_name() == "google.protobuf.Value",
+        Kind::Enum(kind) => kind.full_name() == "google.protobuf.NullValue",
+        _ => false,
+    }
+}
+
 /// Sets a field or an extension of the message for each member of an object.
 fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseResult<()> {
     use prost_reflect::ReflectMessage;
@@ -105,6 +115,13 @@ fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> Par
             let Some(extension) = descriptor.get_extension_by_json_name(name) else {
                 return mismatch_error(format!("{} has no field {name}", descriptor.full_name()));
             };
+            if *json == Json::Null && (extension.is_list() || !has_null(&extension.kind())) {
+                continue;
+            }
+            if !seen.insert(extension.number()) {
+                return mismatch_error(format!("the field {name} is there twice"));
+            }
+
             let value = if extension.is_list() {
                 parse_list(&extension.kind(), json)
             } else {
@@ -115,13 +132,7 @@ fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> Par
             continue;
         };
 
-        // Null leaves a field unset, unless its type has a value for null.
-        let has_null = |kind: Kind| match kind {
-            Kind::Message(kind) => kind.full_name() == "google.protobuf.Value",
-            Kind::Enum(kind) => kind.full_name() == "google.protobuf.NullValue",
-            _ => false,
-        };
-        if *json == Json::Null && (found.is_list() || found.is_map() || !has_null(found.kind())) {
+        if *json == Json::Null && (found.is_list() || found.is_map() || !has_null(&found.kind())) {
             continue;
         }
 
@@ -149,9 +160,12 @@ fn parse_any(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseR
     }
 
     let mut types = members.iter().filter(|(name, _)| name == "@type");
-    let Some(url) = types.find_map(|(_, value)| value.as_str()) else {
+    let Some(url) = types.next().and_then(|(_, value)| value.as_str()) else {
         return mismatch_error("an Any names its type in `@type`".to_owned());
     };
+    if types.next().is_some() {
+        return mismatch_error("the field @type is there twice".to_owned());
+    }
 
     let rest: Vec<(String, Json)> =
         members.iter().filter(|(name, _)| name != "@type").cloned().collect();
@@ -294,7 +308,7 @@ fn parse_singular_value(kind: &Kind, json: &Json) -> ParseResult<Value> {
         (Kind::Bool, Json::Bool(value)) => Some(Value::Bool(*value)),
         (Kind::String, Json::Text(text)) => Some(Value::String(text.clone())),
         (Kind::Bytes, Json::Text(text)) => Some(Value::Bytes(decode_base64(text)?)),
-        (Kind::Enum(_), Json::Null) => Some(Value::EnumNumber(0)),
+        (Kind::Enum(_), Json::Null) if has_null(kind) => Some(Value::EnumNumber(0)),
         (Kind::Enum(known), json) => {
             let named = json
                 .as_str()

@@ -470,3 +470,40 @@ fn a_descriptor_can_have_an_edition() {
         Ok(r#"{"a":0}"#)
     );
 }
+
+const EXTENDED: &str = "import 'google/protobuf/any.proto'; import 'google/protobuf/struct.proto';
+    message M { repeated E list = 1; map<string, E> by = 2; optional google.protobuf.Any any = 3;
+        repeated google.protobuf.NullValue nulls = 4; extensions 10 to 11; }
+    enum E { NEW = 0; PAID = 1; } extend M { optional E one = 10; repeated E many = 11; }";
+
+#[test]
+fn a_repeated_extension_or_type_url_is_refused() {
+    let extended = schema(EXTENDED);
+    for (wrong, reason) in [
+        (r#"{"[one]":"NEW","[one]":"PAID"}"#, "the field [one] is there twice"),
+        (r#"{"[many]":["NEW"],"[many]":[]}"#, "the field [many] is there twice"),
+        (r#"{"any":{"@type":"x/M","@type":"x/N"}}"#, "any: the field @type is there twice"),
+    ] {
+        let json = Json::parse_with_duplicates(wrong).expect("JSON");
+        assert_eq!(extended.encode(&json).expect_err(wrong).to_string(), reason);
+    }
+
+    let both = encoded(&extended, r#"{"[one]":"PAID","[many]":["NEW"]}"#);
+    assert_eq!(both, Ok(vec![0, 80, 1, 88, 0]));
+}
+
+#[test]
+fn null_is_not_the_first_value_of_an_enum() {
+    let extended = schema(EXTENDED);
+    for (wrong, path) in [
+        (r#"{"list":["PAID",null]}"#, "list.1"),
+        (r#"{"by":{"a":null}}"#, "by.a"),
+        (r#"{"[many]":[null]}"#, "[many].0"),
+    ] {
+        let error = encoded(&extended, wrong).expect_err(wrong);
+        assert_eq!(error.to_string(), format!("{path}: null is none of NEW, PAID"));
+    }
+
+    assert_eq!(encoded(&extended, r#"{"list":null,"[one]":null,"[many]":null}"#), Ok(vec![0]));
+    assert_eq!(encoded(&extended, r#"{"nulls":[null]}"#), Ok(vec![0, 32, 0]));
+}
