@@ -90,6 +90,15 @@ impl ProtobufMessageType {
     }
 }
 
+/// Whether the bytes are a valid message of this type, without unknown fields.
+pub(super) fn fits_exactly(descriptor: &MessageDescriptor, bytes: &[u8]) -> bool {
+    let Ok(message) = DynamicMessage::decode(descriptor.clone(), bytes) else { return false };
+
+    let mut unknown = BTreeSet::new();
+    collect_unknown_fields(&message, &mut Vec::new(), &mut unknown);
+    unknown.is_empty()
+}
+
 /// Collects the unknown fields of a message and of those in it, as `7` and `customer.7`. `path`
 /// leads to the message.
 fn collect_unknown_fields(

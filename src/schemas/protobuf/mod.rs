@@ -261,23 +261,34 @@ fn read_message_type<'b>(
         indexes.push(read_message_index(&mut bytes)?);
     }
 
-    let mut found: Option<MessageDescriptor> = None;
-    for index in &indexes {
-        let index = usize::try_from(*index).unwrap_or(usize::MAX);
-        let next = match &found {
-            None => file.messages().nth(index),
-            // Java's clients do not count map entries, which are never records themselves.
-            Some(outer) => {
-                outer.child_messages().nth(index).filter(|inner| !inner.is_map_entry()).or_else(
-                    || outer.child_messages().filter(|inner| !inner.is_map_entry()).nth(index),
-                )
-            }
-        };
-        found = Some(next.ok_or_else(|| {
-            SchemaMismatchError::new(format!("its schema has no message {indexes:?}"))
-        })?);
+    // The serializers for Python and Go count the entry types of maps. Java's does not if its
+    // schema has `map<…>` or is normalized. Only a record's fields can show which one wrote it.
+    let with_entries = find_message(file, &indexes, |_| true);
+    let without_entries = find_message(file, &indexes, |inner| !inner.is_map_entry());
+    let fits = |candidate: &MessageDescriptor| message::fits_exactly(candidate, bytes);
+    match (with_entries, without_entries) {
+        (Some(one), Some(other)) if one != other && !fits(&one) && fits(&other) => {
+            Ok((other, bytes))
+        }
+        (Some(found), _) | (None, Some(found)) => Ok((found, bytes)),
+        (None, None) => {
+            Err(SchemaMismatchError::new(format!("its schema has no message {indexes:?}")))
+        }
     }
-    Ok((found.expect("there is a place at least"), bytes))
+}
+
+/// The message at these indexes, where `is_counted` selects the nested messages that have an index.
+/// The entry of a map is never a record.
+fn find_message(
+    file: &FileDescriptor,
+    indexes: &[u64],
+    is_counted: fn(&MessageDescriptor) -> bool,
+) -> Option<MessageDescriptor> {
+    let mut indexes = indexes.iter().map(|index| usize::try_from(*index).unwrap_or(usize::MAX));
+    let top_level = file.messages().nth(indexes.next()?)?;
+    indexes.try_fold(top_level, |outer, index| {
+        outer.child_messages().filter(is_counted).nth(index).filter(|inner| !inner.is_map_entry())
+    })
 }
 
 /// An index in zigzag encoding. It is never negative.

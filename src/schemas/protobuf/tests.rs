@@ -507,3 +507,28 @@ fn null_is_not_the_first_value_of_an_enum() {
     assert_eq!(encoded(&extended, r#"{"list":null,"[one]":null,"[many]":null}"#), Ok(vec![0]));
     assert_eq!(encoded(&extended, r#"{"nulls":[null]}"#), Ok(vec![0, 32, 0]));
 }
+
+#[test]
+fn message_indexes_are_read_with_and_without_map_entries() {
+    let order = schema(&message(
+        "map<string, int32> counts = 1; message A { int32 a = 1; }
+         message B { string b = 1; int32 n = 2; message C { int32 c = 1; } }",
+    ));
+    for (bytes, text) in [
+        // With the entry, A is at [0, 1] and B at [0, 2].
+        (&[4, 0, 2, 8, 5][..], r#"{"a":5}"#),
+        (&[4, 0, 4, 16, 7], r#"{"b":"","n":7}"#),
+        (&[6, 0, 4, 0, 8, 5], r#"{"c":5}"#),
+        // Without it, A is at [0, 0] and B at [0, 1].
+        (&[4, 0, 0, 8, 5], r#"{"a":5}"#),
+        (&[4, 0, 2, 10, 1, b'x'], r#"{"b":"x","n":0}"#),
+        (&[4, 0, 2, 16, 7], r#"{"b":"","n":7}"#),
+        (&[6, 0, 2, 0, 8, 5], r#"{"c":5}"#),
+        // The entry counts if both messages fit, or neither.
+        (&[4, 0, 2], r#"{"a":0}"#),
+        (&[4, 0, 2, 24, 1], r#"{"a":0}"#),
+    ] {
+        assert_eq!(order.decode_to_json(bytes).as_deref(), Ok(text), "{bytes:?}");
+    }
+    assert!(order.decode_to_json(&[4, 0, 6]).is_err());
+}
