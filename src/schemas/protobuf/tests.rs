@@ -532,3 +532,18 @@ fn message_indexes_are_read_with_and_without_map_entries() {
     }
     assert!(order.decode_to_json(&[4, 0, 6]).is_err());
 }
+
+/// protoc refuses this form, but Confluent's serializer for Java sends it for a generated class.
+#[test]
+fn a_map_can_be_declared_by_its_entry() {
+    let entry = "message CountsEntry { option map_entry = true; string key = 1; int32 value = 2; }";
+    let order = schema(&message(&format!("repeated .shop.Order.CountsEntry counts = 1; {entry}")));
+    assert_eq!(order.registration_error(), None);
+    assert_eq!(encoded(&order, r#"{"counts":{"a":1}}"#), Ok(vec![0, 10, 5, 10, 1, b'a', 16, 1]));
+
+    let extended = schema(
+        "message M { extensions 1; } extend M { repeated E e = 1; }
+         message E { option map_entry = true; optional string key = 1; optional int32 value = 2; }",
+    );
+    assert!(extended.registration_error().is_some_and(|reason| reason.contains("cannot be a map")));
+}

@@ -56,10 +56,6 @@ impl ProtoParser<'_> {
             "editions have no option packed, but features.repeated_field_encoding",
         );
         self.note_violation(
-            is_named("map_entry"),
-            "write map<KEY, VALUE> instead of the option map_entry",
-        );
-        self.note_violation(
             is_named("uninterpreted_option") || is_named("php_generic_services"),
             "there is no such option",
         );

@@ -253,6 +253,7 @@ impl ProtoValidator<'_> {
             extension.full_name(),
             [
                 (field.label() == Label::Required, "an extension cannot be required"),
+                (extension.is_map(), "an extension cannot be a map"),
                 (
                     field.json_name() != default_json_name(field.name()),
                     "an extension has no json_name",
