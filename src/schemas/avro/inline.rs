@@ -11,8 +11,8 @@ const DEPTH_MAX: usize = 128;
 
 #[derive(Default)]
 struct ReferencedAvroTypes<'a> {
-    /// Types that other schemas declare, by their full names, each with the enclosing namespace.
-    declarations: BTreeMap<String, (&'a Json, String)>,
+    /// Types that other schemas declare, by their full names.
+    declarations: BTreeMap<String, &'a Json>,
     /// The names that are declared so far.
     declared: BTreeSet<String>,
     /// The names that are used and have no declaration: each with the enclosing namespace, and as
@@ -30,8 +30,8 @@ impl AvroSchema {
         AvroSchema::canonical_text(&declared.inline(schema, ""), normalize)
     }
 
-    /// The types that a document declares, by their full names, each with the enclosing namespace.
-    pub(crate) fn declarations(document: &Json) -> BTreeMap<String, (&Json, String)> {
+    /// The types that a document declares, by their full names.
+    pub(crate) fn declarations(document: &Json) -> BTreeMap<String, &Json> {
         let mut types = ReferencedAvroTypes::default();
         types.collect_declarations(document, "");
         types.declarations
@@ -41,7 +41,7 @@ impl AvroSchema {
     /// undefined: each with the enclosing namespace, and as it is written.
     pub(crate) fn include_types(
         schema: &Json,
-        declarations: BTreeMap<String, (&Json, String)>,
+        declarations: BTreeMap<String, &Json>,
     ) -> (Json, Vec<[String; 2]>) {
         let mut types = ReferencedAvroTypes { declarations, ..ReferencedAvroTypes::default() };
         (types.inline(schema, ""), types.undefined)
@@ -65,7 +65,7 @@ impl<'a> ReferencedAvroTypes<'a> {
     fn collect_declarations(&mut self, json: &'a Json, enclosing: &str) {
         let name = declared_name(json, enclosing);
         if let Some(name) = &name {
-            self.declarations.insert(name.clone(), (json, enclosing.to_owned()));
+            self.declarations.insert(name.clone(), json);
         }
 
         let namespace = name.as_deref().map_or(enclosing, namespace_of).to_owned();
@@ -105,29 +105,35 @@ impl<'a> ReferencedAvroTypes<'a> {
     fn inline_name(&mut self, name: &str, enclosing: &str) -> Json {
         let candidates = [full_name(name, None, enclosing), name.to_owned()];
         for candidate in &candidates {
-            if let Some((declaration, namespace)) = self.declarations.remove(candidate) {
-                return self.inline_declaration(declaration, candidate, &namespace);
+            if self.declared.contains(candidate) {
+                return Json::from(name);
+            }
+            if let Some(declaration) = self.declarations.remove(candidate) {
+                return self.inline_declaration(declaration, candidate, enclosing);
             }
         }
 
-        if !candidates.iter().any(|candidate| self.declared.contains(candidate)) {
-            self.undefined.push(candidates);
-        }
+        self.undefined.push(candidates);
         Json::from(name)
     }
 
     /// A declaration with its full name instead of a `namespace`, and with its own types inlined.
+    /// `enclosing` is the namespace around its new place.
     fn inline_declaration(&mut self, json: &Json, qualified: &str, enclosing: &str) -> Json {
         self.declared.insert(qualified.to_owned());
 
         let fields: Vec<(String, Json)> =
             json.fields().iter().filter(|(name, _)| name != "namespace").cloned().collect();
-        let has_namespace = json.get("namespace").is_some() || qualified.contains('.');
-        let namespace = if has_namespace { namespace_of(qualified) } else { enclosing };
+        let namespace = namespace_of(qualified);
         let mut fields = self.inline_attributes(&fields, namespace);
 
         if let Some((_, value)) = fields.iter_mut().find(|(name, _)| name == "name") {
             *value = qualified.into();
+        }
+
+        // A name without a dot would take the enclosing namespace.
+        if namespace.is_empty() && !enclosing.is_empty() {
+            fields.push(("namespace".to_owned(), Json::from("")));
         }
         Json::Object(fields)
     }

@@ -310,6 +310,28 @@ fn decoding_hostile_records_terminates() {
     assert!(never.decode_to_json(&[]).is_err() && never.encode(&Json::Null).is_err());
 }
 
+#[test]
+fn an_inlined_type_without_a_namespace_stays_without_one() {
+    let order = |first: &str| {
+        let fields = format!(r#"{{"name":"a","type":{first}}},{{"name":"b","type":"Id"}}"#);
+        record(&fields).replace("Order", "shop.Order")
+    };
+    let inheriting = r#"{"type":"fixed","name":"Id","size":1}"#;
+    let without_namespace = r#"{"type":"fixed","name":"Id","namespace":"","size":1}"#;
+    let referenced = Json::parse(inheriting).expect("JSON");
+
+    for (first, expected) in [
+        (r#""Id""#, without_namespace),
+        (without_namespace, without_namespace),
+        // The schema's own type hides the referenced one in the second field.
+        (inheriting, inheriting),
+    ] {
+        let json = Json::parse(&order(first)).expect("JSON");
+        let inlined = AvroSchema::inline_references(&json, &[&referenced], false);
+        assert_eq!(inlined, canonical(&order(expected), false), "{first}");
+    }
+}
+
 fn any_type() -> impl Strategy<Value = String> {
     let simple = prop_oneof![
         Just("\"boolean\""),

@@ -151,16 +151,16 @@ pub(super) fn read_avro(path: &Path, folders: &[PathBuf]) -> Result<Json, Schema
     }
 }
 
-/// A declaration of a type, with the enclosing namespace, and its file.
-type AvroCandidate<'a> = (&'a Json, String, &'a (PathBuf, Json));
+/// A declaration of a type, and its file.
+type AvroCandidate<'a> = (&'a Json, &'a (PathBuf, Json));
 /// The declarations in some files, by the full names of their types.
 type AvroIndex<'a> = BTreeMap<String, Vec<AvroCandidate<'a>>>;
 
 fn index_avro(place: &Documents) -> AvroIndex<'_> {
     let mut index = AvroIndex::new();
     for file in place.all() {
-        for (name, (declaration, namespace)) in AvroSchema::declarations(&file.1) {
-            index.entry(name).or_default().push((declaration, namespace, file));
+        for (name, declaration) in AvroSchema::declarations(&file.1) {
+            index.entry(name).or_default().push((declaration, file));
         }
     }
     index
@@ -192,21 +192,21 @@ fn find_declarations<'a>(
 fn choose_declaration<'a>(
     name: &str,
     mut candidates: Vec<AvroCandidate<'a>>,
-) -> Result<(&'a Json, String), String> {
+) -> Result<&'a Json, String> {
     let is_own_file =
-        |(declaration, _, (_, document)): &AvroCandidate| std::ptr::eq(*declaration, document);
+        |(declaration, (_, document)): &AvroCandidate| std::ptr::eq(*declaration, document);
     if candidates.iter().any(is_own_file) {
         candidates.retain(is_own_file);
     }
 
-    let (declaration, namespace, (path, _)) = candidates.swap_remove(0);
-    match candidates.iter().find(|(other, ..)| *other != declaration) {
-        Some((.., (other, _))) => Err(format!(
+    let (declaration, (path, _)) = candidates.swap_remove(0);
+    match candidates.iter().find(|(other, _)| *other != declaration) {
+        Some((_, (other, _))) => Err(format!(
             "{} and {} declare {name} differently: name the folder of one with --schema-path",
             path.display(),
             other.display()
         )),
-        None => Ok((declaration, namespace)),
+        None => Ok(declaration),
     }
 }
 
