@@ -4,7 +4,7 @@
 //! Not here: the state that an error leaves (`engine/injection`).
 
 use crate::BrokerSelector;
-use crate::display::CommandLine;
+use crate::command_line::CommandLine;
 use crate::documentation::{ExtendedCommandHelp, define_help};
 use crate::limits;
 use crate::values::{Percentage, format_duration_arg};

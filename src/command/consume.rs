@@ -6,13 +6,13 @@
 //!
 //! Not here: the job that reads the records (`workload`).
 
-use super::display::CommandLine;
+use super::command_line::CommandLine;
 use super::limits;
 use super::positions::ConsumeEndPosition;
 use super::record_filter::{self, RecordFilter};
 use super::records::RecordsVerb;
 use super::reply::Reply;
-use super::values::{ConsumeStartPosition, RecordRate};
+use super::values::{ConsumeStartPosition, RecordRate, format_duration_arg};
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand, ValueEnum};
 use serde_json::json;
 use std::time::Duration;
@@ -432,8 +432,8 @@ impl ConsumeCommand {
 
     pub(super) fn to_line(&self) -> CommandLine {
         match self {
-            ConsumeCommand::Records(consume) => super::display::consume_command_line(consume),
-            ConsumeCommand::Join(join) => super::display::consume_command_line(&join.consume)
+            ConsumeCommand::Records(consume) => consume_command_line(consume),
+            ConsumeCommand::Join(join) => consume_command_line(&join.consume)
                 .flag("--name", &join.name)
                 .optional_flag("--rate", join.rate),
             ConsumeCommand::Stop { name } => {
@@ -450,4 +450,58 @@ impl ConsumeCommand {
             }
         }
     }
+}
+
+fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
+    let ConsumeOptions {
+        topic,
+        from,
+        until,
+        partition,
+        condition,
+        max,
+        follow,
+        within,
+        read_committed,
+        rack,
+        membership,
+    } = command;
+    let from = (*from != ConsumeStartPosition::Earliest).then_some(from);
+    let line = CommandLine::new("consume")
+        .arg(topic)
+        .optional_flag("--from", from)
+        .optional_flag("--until", *until)
+        .repeated_flag("--partition", partition)
+        .optional_flag("--where", condition.as_ref())
+        .optional_flag("--max", *max)
+        .flag_if("--follow", *follow)
+        .optional_flag("--within", within.map(format_duration_arg))
+        .flag_if("--read-committed", *read_committed)
+        .optional_flag("--rack", rack.as_ref());
+
+    let GroupMembershipArgs { group: Some(group), reset, instance_id, session_timeout, protocol } =
+        membership
+    else {
+        return line;
+    };
+
+    let reset = match reset {
+        AutoOffsetReset::Earliest => None,
+        AutoOffsetReset::Latest => Some("latest"),
+        AutoOffsetReset::None => Some("none"),
+    };
+    let protocol = match protocol {
+        GroupProtocolArg::Classic => None,
+        GroupProtocolArg::Cooperative => Some("cooperative"),
+        GroupProtocolArg::Consumer => Some("consumer"),
+        GroupProtocolArg::Share => Some("share"),
+    };
+    let session_timeout = (*session_timeout != GroupMembershipArgs::SESSION_TIMEOUT)
+        .then(|| format_duration_arg(*session_timeout));
+
+    line.flag("--group", group)
+        .optional_flag("--reset", reset)
+        .optional_flag("--instance-id", instance_id.as_ref())
+        .optional_flag("--session-timeout", session_timeout)
+        .optional_flag("--protocol", protocol)
 }

@@ -13,7 +13,7 @@ use super::subcommands::{
 };
 use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
 use super::{ClientLibrary, Command, ConsoleCommand, PartitionArg, values};
-use crate::consume::{AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocolArg};
+use crate::command_line::{CommandLine, quote_word};
 use crate::produce::{
     CompressionArg, LoadControlAction, ProduceOrStopCommand, ProduceRecordOptions,
     ProduceRecordsCommandArgs,
@@ -23,75 +23,7 @@ use clap::ValueEnum;
 use std::fmt;
 use std::time::Duration;
 
-/// Builds the text of a command from its verb, arguments and flags.
-pub(super) struct CommandLine {
-    verb: String,
-    /// Words without a flag, not yet quoted.
-    raw_args: Vec<String>,
-    /// Flags and their values, quoted.
-    flags: Vec<String>,
-}
-
-/// Quotes a word if our parser or a shell needs it. The operators of predicates stay unquoted for
-/// readability: a shell is given `'alive >= 2'`.
-pub fn quote_word(text: &str) -> String {
-    let sign = matches!(text, "=" | "!=" | "<" | "<=" | ">" | ">=");
-    let bare = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:,=+@%{}".contains(&byte);
-    if sign || (!text.is_empty() && text.bytes().all(bare)) {
-        return text.to_owned();
-    }
-    let quoted = shlex::Quoter::new().allow_nul(true).quote(text).map(std::borrow::Cow::into_owned);
-    quoted.unwrap_or_else(|_| text.to_owned())
-}
-
 impl CommandLine {
-    pub(super) fn new(verb: &str) -> CommandLine {
-        CommandLine { verb: verb.to_owned(), raw_args: Vec::new(), flags: Vec::new() }
-    }
-
-    /// Words of a value that is written without quotes.
-    pub(super) fn with_words(mut self, words: impl fmt::Display) -> CommandLine {
-        self.raw_args.extend(words.to_string().split_whitespace().map(str::to_owned));
-        self
-    }
-
-    /// One word of any text.
-    pub(super) fn arg(mut self, text: &str) -> CommandLine {
-        self.raw_args.push(text.to_owned());
-        self
-    }
-
-    /// A flag with a value of any text.
-    pub(super) fn flag(mut self, flag: &str, value: impl fmt::Display) -> CommandLine {
-        let value = value.to_string();
-        // What begins with a dash would be taken for another flag.
-        let dashed = value.starts_with('-');
-        self.flags.push(if dashed {
-            quote_word(&format!("{flag}={value}"))
-        } else {
-            format!("{flag} {}", quote_word(&value))
-        });
-        self
-    }
-
-    pub(super) fn optional_flag(self, flag: &str, value: Option<impl fmt::Display>) -> CommandLine {
-        match value {
-            Some(value) => self.flag(flag, value),
-            None => self,
-        }
-    }
-
-    fn repeated_flag<T: fmt::Display>(self, flag: &str, values: &[T]) -> CommandLine {
-        values.iter().fold(self, |line, value| line.flag(flag, value))
-    }
-
-    pub(super) fn flag_if(mut self, flag: &str, on: bool) -> CommandLine {
-        if on {
-            self.flags.push(flag.to_owned());
-        }
-        self
-    }
-
     fn with_names(self, names: &[String]) -> CommandLine {
         names.iter().fold(self, |line, name| line.arg(name))
     }
@@ -531,60 +463,6 @@ fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
         )
         .optional_flag("--within", within.map(values::format_duration_arg))
         .optional_flag("--name", name.as_ref())
-}
-
-pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
-    let ConsumeOptions {
-        topic,
-        from,
-        until,
-        partition,
-        condition,
-        max,
-        follow,
-        within,
-        read_committed,
-        rack,
-        membership,
-    } = command;
-    let from = (*from != values::ConsumeStartPosition::Earliest).then_some(from);
-    let line = CommandLine::new("consume")
-        .arg(topic)
-        .optional_flag("--from", from)
-        .optional_flag("--until", *until)
-        .repeated_flag("--partition", partition)
-        .optional_flag("--where", condition.as_ref())
-        .optional_flag("--max", *max)
-        .flag_if("--follow", *follow)
-        .optional_flag("--within", within.map(format_duration_arg))
-        .flag_if("--read-committed", *read_committed)
-        .optional_flag("--rack", rack.as_ref());
-
-    let GroupMembershipArgs { group: Some(group), reset, instance_id, session_timeout, protocol } =
-        membership
-    else {
-        return line;
-    };
-
-    let reset = match reset {
-        AutoOffsetReset::Earliest => None,
-        AutoOffsetReset::Latest => Some("latest"),
-        AutoOffsetReset::None => Some("none"),
-    };
-    let protocol = match protocol {
-        GroupProtocolArg::Classic => None,
-        GroupProtocolArg::Cooperative => Some("cooperative"),
-        GroupProtocolArg::Consumer => Some("consumer"),
-        GroupProtocolArg::Share => Some("share"),
-    };
-    let session_timeout = (*session_timeout != GroupMembershipArgs::SESSION_TIMEOUT)
-        .then(|| values::format_duration_arg(*session_timeout));
-
-    line.flag("--group", group)
-        .optional_flag("--reset", reset)
-        .optional_flag("--instance-id", instance_id.as_ref())
-        .optional_flag("--session-timeout", session_timeout)
-        .optional_flag("--protocol", protocol)
 }
 
 fn console_command_line(command: &ConsoleCommand) -> CommandLine {

@@ -24,6 +24,7 @@ pub mod access;
 mod advice;
 mod broker_selector;
 pub mod client_faults;
+mod command_line;
 mod common_flags;
 mod completion;
 mod console;
@@ -56,19 +57,20 @@ pub mod retention;
 #[cfg(test)]
 mod round_trip_tests;
 mod security;
+mod selector_resolution;
 pub mod setting_lists;
 mod subcommands;
 #[cfg(test)]
 mod tests;
 pub mod time;
 pub mod timeouts;
+mod units;
 pub mod values;
 
 pub use access::{AclCommand, QuotaCommand, ScramUserCommand};
 pub use advice::advice_for_error;
-pub use broker_selector::{
-    BrokerSelector, CoordinatorLookup, choose_coordinator, resolve_selector,
-};
+pub use broker_selector::BrokerSelector;
+pub use command_line::quote_word;
 pub use common_flags::add_common_flags;
 pub use completion::{
     CommandCompletionSource, CompletionCandidate, LineCompletion, QUOTA_KEYS, argument_candidates,
@@ -79,7 +81,6 @@ pub use consume::{
     AcknowledgeTypeArg, AutoOffsetReset, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions,
     GroupMembershipArgs, GroupProtocolArg,
 };
-pub use display::quote_word;
 pub use documentation::{ArgumentDoc, CommandDoc};
 pub use entrance::{Entrance, EntranceDefaults};
 pub use help::{add_help_texts, build_grammar, command_docs};
@@ -100,6 +101,7 @@ pub use records::{
 };
 pub use reply::{ConsoleCommandOutcome, PartialResult, Reply};
 pub use security::{CertCommand, UserLoginFaultCommand};
+pub use selector_resolution::{CoordinatorLookup, choose_coordinator, resolve_selector};
 pub use subcommands::{
     ApiMessageSelector, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand,
     ConfigResourceArg, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection, ElectCommand,

@@ -7,7 +7,7 @@
 //! Not here: ids, offsets and seeds, whose value costs nothing, and settings, which the brokers
 //! check.
 
-use crate::values::{ByteSize, format_duration_arg, parse_duration};
+use crate::units::{ByteSize, format_duration_arg, parse_duration};
 use crate::{Command, ProduceRecordsCommandArgs, RunCommandDuration};
 use kafkarium_base::format::format_thousands;
 use std::num::IntErrorKind;

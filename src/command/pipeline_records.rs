@@ -1,6 +1,6 @@
 //! The arguments of `pipelines APPLICATION --records`.
 
-use super::display::CommandLine;
+use super::command_line::CommandLine;
 use super::limits;
 use clap::Args;
 

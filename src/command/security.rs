@@ -4,7 +4,7 @@
 
 use super::access::ScramUserCommand;
 use super::broker_selector::BrokerSelector;
-use super::display::CommandLine;
+use super::command_line::CommandLine;
 use clap::Subcommand;
 
 /// The subcommands of `cert`.

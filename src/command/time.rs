@@ -7,7 +7,7 @@
 //!
 //! Not here: timestamps in files (`values::parse_timestamp`).
 
-use crate::values::{format_duration_arg, parse_duration};
+use crate::units::{format_duration_arg, parse_duration};
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};

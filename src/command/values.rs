@@ -1,11 +1,11 @@
 //! The values of the command language, each with a parser (`FromStr`) and a format (`Display`).
 //!
-//! Invariants: `FromStr` parses the output of `Display` to the same value, without rounding.
-//! Durations have the format of humantime without spaces (`1s500ms`), sizes the largest unit that
-//! divides them (`64MiB`).
+//! Invariant: `FromStr` parses the output of `Display` to the same value, without rounding.
 //!
 //! Not here: whether a broker, topic or partition exists (the host knows), and valid topic names
 //! (the broker returns Kafka's error).
+
+pub use crate::units::{ByteSize, format_duration_arg, parse_duration};
 
 use crate::time::TimeArg;
 use crate::{BrokerSelector, limits};
@@ -71,17 +71,6 @@ pub(crate) fn parse_broker_ids(text: &str) -> Result<Vec<BrokerId>, String> {
 /// Writes `1,2,3`.
 pub fn join_ids(ids: &[BrokerId]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
-}
-
-/// Reads a duration as people write it: `500ms`, `2s`, `1m30s`.
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    humantime::parse_duration(text)
-        .map_err(|_| format!("`{text}` is not a duration: write 500ms, 2s or 1m30s"))
-}
-
-/// Writes a duration so that it is one word and is read back exactly.
-pub fn format_duration_arg(duration: Duration) -> String {
-    humantime::format_duration(duration).to_string().replace(' ', "")
 }
 
 /// Parses an ISO 8601 timestamp, such as `2026-01-31T12:00:00+02:00`, into milliseconds since 1970
@@ -300,43 +289,6 @@ impl fmt::Display for LinkSelector {
             side(&self.from, &self.selectors[0]),
             side(&self.to, &self.selectors[1])
         )
-    }
-}
-
-/// A number of bytes: `500`, `1KiB`, `64MiB`, `2MB`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ByteSize(pub u64);
-
-impl FromStr for ByteSize {
-    type Err = String;
-    fn from_str(text: &str) -> Result<ByteSize, String> {
-        let digits = text.trim();
-        if let Ok(bytes) = digits.parse::<u64>() {
-            return Ok(ByteSize(bytes));
-        }
-        digits
-            .parse::<bytesize::ByteSize>()
-            .map(|size| ByteSize(size.as_u64()))
-            .map_err(|_| format!("`{text}` is not a size: write 500, 1KiB or 64MiB"))
-    }
-}
-
-impl fmt::Display for ByteSize {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Beyond 2^53 the units would pass through a float when read back.
-        let units = [
-            ("GiB", bytesize::GIB),
-            ("MiB", bytesize::MIB),
-            ("KiB", bytesize::KIB),
-            ("GB", bytesize::GB),
-            ("MB", bytesize::MB),
-            ("KB", bytesize::KB),
-        ];
-        let exact = |bytes: &u64| self.0 > 0 && self.0.is_multiple_of(*bytes) && self.0 < 1 << 53;
-        match units.iter().find(|(_, bytes)| exact(bytes)) {
-            Some((unit, bytes)) => write!(f, "{}{unit}", self.0 / bytes),
-            None => self.0.fmt(f),
-        }
     }
 }
 

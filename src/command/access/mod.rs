@@ -11,7 +11,7 @@ pub use commands::{AclChangeArgs, AclCommand, QuotaCommand, QuotaTarget, ScramUs
 pub(super) use help::COMMAND_HELP;
 pub use json::{AclJson, QuotaJson, ScramCredentialJson};
 
-use super::display::quote_word as quoted;
+use super::command_line::quote_word as quoted;
 use kafkarium_base::acl::{
     Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
 };

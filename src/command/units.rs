@@ -1,0 +1,56 @@
+//! Parses and formats durations and sizes, on which times, limits and other values build.
+//!
+//! Invariant: a formatted value parses to the same value. Durations have the format of humantime
+//! without spaces (`1s500ms`), sizes the largest unit that divides them (`64MiB`).
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+/// Reads a duration as people write it: `500ms`, `2s`, `1m30s`.
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
+    humantime::parse_duration(text)
+        .map_err(|_| format!("`{text}` is not a duration: write 500ms, 2s or 1m30s"))
+}
+
+/// Writes a duration so that it is one word and is read back exactly.
+pub fn format_duration_arg(duration: Duration) -> String {
+    humantime::format_duration(duration).to_string().replace(' ', "")
+}
+
+/// A number of bytes: `500`, `1KiB`, `64MiB`, `2MB`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ByteSize(pub u64);
+
+impl FromStr for ByteSize {
+    type Err = String;
+    fn from_str(text: &str) -> Result<ByteSize, String> {
+        let digits = text.trim();
+        if let Ok(bytes) = digits.parse::<u64>() {
+            return Ok(ByteSize(bytes));
+        }
+        digits
+            .parse::<bytesize::ByteSize>()
+            .map(|size| ByteSize(size.as_u64()))
+            .map_err(|_| format!("`{text}` is not a size: write 500, 1KiB or 64MiB"))
+    }
+}
+
+impl fmt::Display for ByteSize {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Beyond 2^53 the units would pass through a float when read back.
+        let units = [
+            ("GiB", bytesize::GIB),
+            ("MiB", bytesize::MIB),
+            ("KiB", bytesize::KIB),
+            ("GB", bytesize::GB),
+            ("MB", bytesize::MB),
+            ("KB", bytesize::KB),
+        ];
+        let exact = |bytes: &u64| self.0 > 0 && self.0.is_multiple_of(*bytes) && self.0 < 1 << 53;
+        match units.iter().find(|(_, bytes)| exact(bytes)) {
+            Some((unit, bytes)) => write!(f, "{}{unit}", self.0 / bytes),
+            None => self.0.fmt(f),
+        }
+    }
+}
