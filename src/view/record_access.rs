@@ -1,9 +1,9 @@
 //! What programs pass to [`ClusterApi`] to write and read records, and what they get back.
 //!
 //! Not here: the clients that do it (`workload`), and the form in JSON (`http`).
+//!
+//! [`ClusterApi`]: crate::cluster_api::ClusterApi
 
-#[cfg(doc)]
-use crate::cluster_api::ClusterApi;
 use kafkarium_command::RawRecordFields;
 use serde::Serialize;
 use std::time::Duration;
