@@ -198,7 +198,7 @@ fn run_other_command(command: &Command, transport: &mut dyn Transport) -> Option
             with_retries(transport, quorum::describe).map(Reply::from)
         }
 
-        Command::Group(command) => return Some(groups::run(command, transport)),
+        Command::Group(command) => return Some(groups::command::run(command, transport)),
         Command::Transaction(command) => return Some(transactions::run(command, transport)),
         Command::Acl(command) => return Some(acls::run(command, transport)),
         Command::User(UserLoginFaultCommand::Scram(command)) => {

@@ -5,10 +5,8 @@
 
 use super::super::{Transport, fetch_metadata, send_request, topics};
 use super::description::{CONSUMER, MemberDescription};
-use super::list::ListedGroup;
-use super::{
-    OffsetsByPartition, PLACEHOLDER, describe, fetch_committed, share_groups, to_group_id,
-};
+use super::listed_group::{GroupActivity, ListedGroup, TotalLag};
+use super::{OffsetsByPartition, describe, fetch_committed, share_groups, to_group_id};
 use crate::AdminError;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -27,44 +25,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const GROUPS_PER_REQUEST: usize = 200;
 /// The type of the groups of KIP-848.
 const CONSUMER_GROUP_TYPE: &str = "consumer";
-
-/// The sum of a group's lags.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct TotalLag {
-    /// `None` if no partition has a known lag.
-    pub(super) records: Option<u64>,
-    /// The committed offsets, or the end of a partition, are unknown. Or an assigned partition
-    /// has had records, and has no commit.
-    pub(super) is_incomplete: bool,
-}
-
-impl TotalLag {
-    const UNKNOWN: TotalLag = TotalLag { records: None, is_incomplete: true };
-
-    fn of(lags: impl Iterator<Item = Option<u64>> + Clone) -> TotalLag {
-        let is_incomplete = lags.clone().any(|lag| lag.is_none());
-        let records =
-            lags.flatten().reduce(u64::saturating_add).filter(|sum| *sum > 0 || !is_incomplete);
-        TotalLag { records, is_incomplete }
-    }
-
-    pub(super) fn to_text(self) -> String {
-        match (self.records, self.is_incomplete) {
-            (None, true) => "unknown".to_owned(),
-            (None, false) => PLACEHOLDER.to_owned(),
-            (Some(lag), true) => format!("≥{lag}"),
-            (Some(lag), false) => lag.to_string(),
-        }
-    }
-}
-
-/// The members and the lag of a group.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct GroupActivity {
-    /// `None` if the coordinator has not described the group.
-    pub(super) members: Option<usize>,
-    pub(super) lag: TotalLag,
-}
 
 /// What was found of the groups, by their names.
 #[derive(Default)]

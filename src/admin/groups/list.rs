@@ -2,8 +2,8 @@
 //!
 //! Not here: the requests for their members and lags (`lags`).
 
-use super::lags::{self, GroupActivity};
-use super::{AdminError, PLACEHOLDER};
+use super::listed_group::ListedGroup;
+use super::{AdminError, lags};
 use crate::{
     Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, topics, with_retries,
 };
@@ -11,21 +11,7 @@ use kafka_protocol::messages::ListGroupsRequest;
 use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::{NameListArgs, Reply};
-use kafkarium_protocol::ids::BrokerId;
-use serde_json::{Value, json};
-
-/// A group as its coordinator lists it.
-#[derive(Debug)]
-pub struct ListedGroup {
-    pub name: String,
-    state: String,
-    /// `classic`, `consumer`, `share` or `streams`. Older brokers leave it empty.
-    pub group_type: String,
-    protocol_type: String,
-    pub(super) coordinator: BrokerId,
-    /// `None` unless it was requested.
-    pub(super) activity: Option<GroupActivity>,
-}
+use serde_json::json;
 
 /// The result of `group list`.
 pub(crate) struct GroupList {
@@ -81,40 +67,6 @@ fn fetch_groups(
         .filter(|partition| partition.leader_id.0 < 0)
         .count();
     Ok(GroupList { listed: listed.clone(), groups, leaderless_partitions })
-}
-
-impl ListedGroup {
-    fn to_row(&self) -> Vec<String> {
-        let cell = |text: &str| if text.is_empty() { PLACEHOLDER } else { text }.to_owned();
-        let mut row = vec![
-            self.name.clone(),
-            self.state.clone(),
-            cell(&self.protocol_type),
-            cell(&self.group_type),
-            self.coordinator.to_string(),
-        ];
-        if let Some(GroupActivity { members, lag }) = self.activity {
-            row.push(members.map_or_else(|| PLACEHOLDER.to_owned(), |count| count.to_string()));
-            row.push(lag.to_text());
-        }
-        row
-    }
-
-    fn to_json(&self) -> Value {
-        let mut group = json!({
-            "group": self.name,
-            "state": self.state,
-            "type": self.group_type,
-            "protocol_type": self.protocol_type,
-            "coordinator": self.coordinator,
-        });
-        if let Some(GroupActivity { members, lag }) = self.activity {
-            group["members"] = json!(members);
-            group["lag"] = json!(lag.records);
-            group["lag_is_incomplete"] = json!(lag.is_incomplete);
-        }
-        group
-    }
 }
 
 impl From<GroupList> for Reply {

@@ -2,23 +2,22 @@
 //!
 //! Not here: membership in a group.
 
+pub(crate) mod command;
 mod delete_offsets;
 pub(crate) mod describe;
 mod description;
 mod lags;
 pub(crate) mod list;
+mod listed_group;
 pub mod offsets;
 mod reset;
 mod share_groups;
 pub mod topic_lock;
 
 pub use description::{GroupReport, PartitionProgress};
-pub use list::ListedGroup;
+pub use listed_group::ListedGroup;
 
-use super::{
-    AdminError, Transport, check_error, from_wire_broker_id, send_request, str_bytes, with_retries,
-};
-use crate::deletion;
+use super::{AdminError, Transport, check_error, from_wire_broker_id, send_request, str_bytes};
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -28,7 +27,6 @@ use kafka_protocol::messages::{
 };
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_command::{GroupCommand, Reply};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -39,33 +37,6 @@ const PLACEHOLDER: &str = "–";
 
 /// Offsets by topic and partition.
 type OffsetsByPartition = BTreeMap<(String, i32), i64>;
-
-/// Runs a command about groups.
-pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
-    let outcome = match command {
-        GroupCommand::List { listed, lag } => {
-            list::list_groups(listed, *lag, transport).map(Reply::from)
-        }
-        GroupCommand::Describe { name } => {
-            with_retries(transport, |transport| describe::describe(name, transport))
-                .map(Reply::from)
-        }
-        GroupCommand::Reset { name, topic: None, to, execute, .. } => {
-            reset::reset_all_topics(name, *to, *execute, transport).map(Reply::from)
-        }
-        GroupCommand::Reset { name, topic: Some(topic), partition, to, execute } => {
-            reset::reset_topic(name, topic, *partition, *to, *execute, transport).map(Reply::from)
-        }
-        GroupCommand::Delete { names, if_exists } => {
-            deletion::delete_all(deletion::Kind::Group, names, *if_exists, transport)
-                .map(Reply::from)
-        }
-        GroupCommand::DeleteOffsets { name, topic } => {
-            delete_offsets::delete_offsets(name, topic, transport).map(Reply::from)
-        }
-    };
-    outcome.unwrap_or_else(|error| error.into_reply(transport))
-}
 
 pub(crate) fn find_coordinator(
     group: &str,
