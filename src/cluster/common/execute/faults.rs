@@ -1,9 +1,10 @@
 //! Commands that inject and remove faults. Each edits the host's
 //! [`FaultSet`](kafkarium_faults::FaultSet), lets the host apply the result, and reports an event.
 
+use super::start::start_brokers;
 use super::{
     ClusterCommandHost, CommandError, CommandResult, brokers_json, check_brokers_exist,
-    format_done_on, lifecycle, resolve_partition,
+    format_done_on, resolve_partition,
 };
 use kafkarium_base::format::format_duration;
 use kafkarium_command::LinkFaultCommand;
@@ -336,7 +337,7 @@ pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult 
     });
 
     if let Ok(down) = host.resolve_brokers(&BrokerSelector::Killed) {
-        lifecycle::start_brokers(host, &down)?;
+        start_brokers(host, &down)?;
     }
 
     for edit in login_edits {

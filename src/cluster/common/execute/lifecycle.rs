@@ -1,6 +1,7 @@
 //! Commands that start, stop, kill, add and remove brokers.
 
 use super::faults::remove_faults;
+use super::start::{start_brokers, wait_until_up};
 use super::{
     BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
     CommandResult, brokers_json, format_nodes, format_nodes_are,
@@ -12,7 +13,6 @@ use kafkarium_faults::Fault;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::BrokerState;
-use kafkarium_view::cluster_api::ClusterReportScope;
 use serde_json::json;
 
 /// Executes `start`, `stop`, `kill` and other commands for a broker.
@@ -64,50 +64,6 @@ pub(super) fn execute_lifecycle(
         format!("{} {state}.", format_nodes_are(host, &ids)),
         brokers_json(&ids),
     ))
-}
-
-/// Starts brokers and waits until all of them serve.
-pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]) -> CommandResult {
-    for id in ids {
-        host.start_broker(*id)?;
-    }
-    for id in ids {
-        wait_until_up(host, *id)?;
-    }
-    Ok(Reply::success_with_data(format!("{} up.", format_nodes_are(host, ids)), brokers_json(ids)))
-}
-
-/// Waits until a broker that has started serves clients. The error has what is known about the
-/// reason.
-fn wait_until_up(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), CommandError> {
-    host.wait_serving(id).map_err(|error| match error {
-        CommandError::StillFenced { .. } => {
-            CommandError::TimedOut(format!("{error}: {}", describe_quorum(host)))
-        }
-        other => other,
-    })
-}
-
-/// Whether there is a controller that could unfence a broker, and if not, which voters are missing.
-fn describe_quorum(host: &mut impl ClusterCommandHost) -> String {
-    if let Some(controller) =
-        host.query_state(&ClusterReportScope::BROKERS, |cluster| cluster.controller().flatten())
-    {
-        return format!(
-            "node {controller} is the controller, and `status --why` shows what is wrong between \
-             them"
-        );
-    }
-
-    let mut voters = host.resolve_brokers(&BrokerSelector::Controllers).unwrap_or_default();
-    voters.retain(|id| host.process_state(*id) != Some(BrokerProcessRunState::Running));
-    if voters.is_empty() {
-        return "there is no active controller, although every voter runs".to_owned();
-    }
-    format!(
-        "there is no active controller, and {} down",
-        format_nodes_are(host, &voters).to_lowercase()
-    )
 }
 
 /// Whether a broker is in a state in which the command makes sense.

@@ -18,6 +18,7 @@ mod lifecycle;
 pub mod pipelines;
 mod record_sample;
 mod restart;
+mod start;
 mod status;
 mod undo;
 mod xray;

@@ -1,6 +1,6 @@
 //! `restart`: a rolling restart, which takes one broker at a time out of the ISRs.
 
-use super::lifecycle::start_brokers;
+use super::start::start_brokers;
 use super::{
     BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError, CommandResult,
     brokers_json, format_nodes_are,
