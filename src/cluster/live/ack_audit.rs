@@ -4,17 +4,14 @@
 
 use crate::mailbox::PriorityMailboxMessage;
 use crate::supervisor::Supervisor;
-use kafkarium_cluster::ack_audit::{
-    AckAudit, AckAuditPass, AckAuditRequest, AckAuditResponse, is_leader_change,
-};
+use kafkarium_cluster::ack_audit::{AckAuditPass, AckAuditRequest, AckAuditResponse};
 use kafkarium_engine::broker::Broker;
-use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_storage::BrokerStore;
 use kafkarium_view::cluster_api::TopicLedger;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How long one query may check acknowledged records; the next query checks the rest.
@@ -23,42 +20,6 @@ pub(super) const AUDIT_TIMEOUT: Duration = Duration::from_secs(5);
 const BACKGROUND_TIMEOUT: Duration = Duration::from_millis(20);
 /// A broker that does not answer in this time is busy with something long.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
-/// This many fingerprints are kept, over all partitions, and as many again until the next clean-up:
-/// 48 MiB.
-const TRACKED_MAX: usize = 1 << 20;
-
-/// The audit that all brokers of a cluster add to.
-#[derive(Debug)]
-pub(crate) struct SharedAckAudit {
-    audit: Mutex<AckAudit>,
-    /// A partition has another leader since the last complete pass.
-    has_leader_changed: AtomicBool,
-    /// One pass at a time.
-    checking: Mutex<()>,
-}
-
-impl Default for SharedAckAudit {
-    fn default() -> SharedAckAudit {
-        SharedAckAudit {
-            audit: Mutex::new(AckAudit::new(TRACKED_MAX)),
-            has_leader_changed: AtomicBool::new(false),
-            checking: Mutex::default(),
-        }
-    }
-}
-
-impl SharedAckAudit {
-    /// Handles an event of any broker.
-    pub(crate) fn on_event(&self, event: &EventKind) {
-        if is_leader_change(event) {
-            self.has_leader_changed.store(true, Ordering::Relaxed);
-        }
-    }
-
-    pub(crate) fn lock(&self) -> MutexGuard<'_, AckAudit> {
-        self.audit.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 impl Supervisor {
     /// Looks for lost records for a moment, if there can be new ones.

@@ -7,7 +7,9 @@
 //! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
 
 use crate::history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent};
+use crate::interceptor::RequestInterceptor;
 use crate::jwks;
+use crate::mailbox::BrokerMailboxItem;
 use crate::start_error::ClusterStartError;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::Supervisor;
@@ -296,6 +298,29 @@ impl LiveCluster {
 
         let topics = snapshots.iter().flat_map(|snapshot| snapshot.image.topics.iter());
         topics.map(|(id, topic)| (*id, topic.name.clone())).collect()
+    }
+
+    /// Sets the interceptor for the rest of the cluster's life.
+    ///
+    /// # Panics
+    /// If there is one already.
+    pub fn set_interceptor(&self, interceptor: Arc<dyn RequestInterceptor>) {
+        assert!(
+            self.inner.host.interceptor.set(interceptor).is_ok(),
+            "a cluster has one interceptor"
+        );
+    }
+
+    /// Offers the held requests to the interceptor again.
+    pub fn retry_held_requests(&self) {
+        for slot in self.inner.lock_brokers().values() {
+            slot.mailbox.push(BrokerMailboxItem::RetryHeldRequests);
+        }
+    }
+
+    /// Adds a note to the timeline and the events.
+    pub fn add_note(&self, text: String) {
+        self.inner.host.emit(HostHistoryEvent::Note { text });
     }
 
     /// Milliseconds of cluster time since the start.

@@ -5,16 +5,19 @@
 //! notified if the receiver's process has ended, as with TCP. Without faults a message costs one
 //! lock, of the receiver's mailbox.
 //!
+//! The types are recursive: the host has the mailboxes, a request in a mailbox has its connection,
+//! and the link of a connection reads the host's clock and faults.
+//!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::ack_audit::SharedAckAudit;
 use crate::clock::LiveClock;
 use crate::fd_limit::{self, ClusterConnectionLimit};
 use crate::history::{HostHistoryEvent, LiveClusterEventHistory};
 use crate::interceptor::RequestInterceptor;
 use crate::jwks::JwksCache;
+use crate::live_observer::LiveObserver;
 use crate::mailbox::{BrokerMailbox, BrokerMailboxItem};
-use crate::observer_feed::LiveObserver;
+use crate::shared_ack_audit::SharedAckAudit;
 use crate::slow_elections::{SlowElectionDetector, TimedVote};
 use crate::startup_gate::StartupGate;
 use crate::wire_capture::{WireRecorder, peer_message_key};

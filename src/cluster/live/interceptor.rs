@@ -4,15 +4,11 @@
 //! Invariants: the calls come from a broker's thread, before the broker acts. The requests of a
 //! connection keep their order, also when one is held.
 
-use crate::LiveCluster;
-use crate::history::HostHistoryEvent;
-use crate::mailbox::BrokerMailboxItem;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::RequestToken;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use std::sync::Arc;
 
 /// A client's request that has reached a broker.
 pub struct InterceptedRequest<'a> {
@@ -32,6 +28,8 @@ pub struct InterceptedRequest<'a> {
 pub enum RequestAction {
     Execute,
     /// It waits, and is offered again after [`LiveCluster::retry_held_requests`].
+    ///
+    /// [`LiveCluster::retry_held_requests`]: crate::LiveCluster::retry_held_requests
     Hold,
     Fail(InjectedError),
     /// It has no effect, and its connection is closed.
@@ -52,29 +50,4 @@ pub trait RequestInterceptor: Send + Sync {
     }
     /// A connection has closed. Its last requests may still follow.
     fn on_connection_closed(&self, _at_ms: u64, _connection: ConnectionId) {}
-}
-
-impl LiveCluster {
-    /// Sets the interceptor for the rest of the cluster's life.
-    ///
-    /// # Panics
-    /// If there is one already.
-    pub fn set_interceptor(&self, interceptor: Arc<dyn RequestInterceptor>) {
-        assert!(
-            self.inner.host.interceptor.set(interceptor).is_ok(),
-            "a cluster has one interceptor"
-        );
-    }
-
-    /// Offers the held requests to the interceptor again.
-    pub fn retry_held_requests(&self) {
-        for slot in self.inner.lock_brokers().values() {
-            slot.mailbox.push(BrokerMailboxItem::RetryHeldRequests);
-        }
-    }
-
-    /// Adds a note to the timeline and the events.
-    pub fn add_note(&self, text: String) {
-        self.inner.host.emit(HostHistoryEvent::Note { text });
-    }
 }

@@ -1,15 +1,10 @@
-//! Feeds the observer of a live cluster.
+//! Feeds the observer of a live cluster with snapshots of its brokers, stores and clients.
 //!
-//! Invariants: events reach the observer once, in the order of the history. The observer assigns
-//! the ids of host events, so it knows every cause that brokers pass on.
-//!
-//! Not here: the resulting view (`observation`).
+//! Not here: events (`live_observer.rs`), and the resulting view (`observation`).
 
 use crate::client_processes::ClientProcessResolver;
-use crate::clock::LiveClock;
-use crate::history::{
-    BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveClusterEventHistory,
-};
+use crate::history::HostHistoryEvent;
+use crate::live_observer::LiveObserver;
 use crate::socket_server::SocketServer;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::{Supervisor, is_broker_alive};
@@ -17,43 +12,17 @@ use kafkarium_config::options::Durability;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::StoredLog;
-use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshotScope, EventKind as BrokerEventKind};
+use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
-use kafkarium_observer::observation::file::ClusterStateRecording;
-use kafkarium_observer::observation::recorder::ClusterStateRecorder;
-use kafkarium_observer::observation::{
-    ClusterTime, DiskUsage, HostEventDescription, Observer, active_faults,
-};
+use kafkarium_observer::observation::{DiskUsage, Observer, active_faults};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::inspect_closed_store;
 use kafkarium_view::cluster_api::ClusterReportScope;
-use kafkarium_view::{
-    BrokerState, ClusterView, PartitionDetailRequest, PartitionDetailView, TimelineEventKind,
-    ViewRequest, ViewTimeMode,
-};
+use kafkarium_view::{PartitionDetailRequest, PartitionDetailView};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-
-/// The observer, and how far it has been fed.
-pub(crate) struct LiveObserver {
-    /// Builds every view.
-    pub observer: Observer,
-    /// Its earlier states, once recording has begun.
-    recorder: Option<ClusterStateRecorder>,
-    /// The number of the last event of the history that the observer got.
-    last_event: u64,
-    reported_dead_logs: Vec<ReportedLogs>,
-}
-
-/// The logs of a dead broker that the observer got.
-struct ReportedLogs {
-    logs: Arc<[StoredLog]>,
-    /// The end of the observer's metadata at that time.
-    metadata_end_offset: i64,
-}
 
 /// What the host knows about the brokers' stores without asking the brokers.
 #[derive(Default)]
@@ -64,208 +33,6 @@ struct StoreStates {
     last_images: Vec<Arc<MetadataImage>>,
     /// The disk of each broker whose store is open.
     disks: Vec<(BrokerId, DiskUsage)>,
-}
-
-impl LiveObserver {
-    /// An observer without events.
-    pub(crate) fn new(observer: Observer) -> LiveObserver {
-        LiveObserver { observer, recorder: None, last_event: 0, reported_dead_logs: Vec::new() }
-    }
-
-    /// Records the states of the observer from now on.
-    pub(crate) fn begin_recording(&mut self) {
-        self.recorder.get_or_insert_default();
-    }
-
-    /// The recording up to now.
-    pub(crate) fn recording(&self) -> Option<ClusterStateRecording> {
-        self.recorder.as_ref().map(|recorder| recorder.to_recording(&self.observer))
-    }
-
-    /// The present, or the moment of the recording that is wanted.
-    pub(crate) fn view(&mut self, request: &ViewRequest) -> ClusterView {
-        let LiveObserver { observer, recorder, .. } = self;
-        let past = match (recorder.as_mut(), request.at_ms) {
-            (Some(recorder), Some(at_ms)) => recorder.view_at(observer, request, at_ms),
-            _ => None,
-        };
-        past.unwrap_or_else(|| {
-            let recorded = recorder.as_mut().and_then(ClusterStateRecorder::range_until_now);
-            ClusterView { recorded, ..observer.view(request) }
-        })
-    }
-
-    /// Reports the time and all new broker events to the observer. `newest` is the newest known
-    /// metadata: events about a topic without a name wait for it.
-    pub(crate) fn observe_new_events(
-        &mut self,
-        clock: &LiveClock,
-        history: &LiveClusterEventHistory,
-        newest: Option<&Arc<MetadataImage>>,
-    ) {
-        let mode = if clock.is_paused() {
-            ViewTimeMode::Paused { stale_ms: None }
-        } else {
-            ViewTimeMode::Live { speed_permille: clock.speed_permille() }
-        };
-        let moment = ClusterTime {
-            at_ms: clock.now().as_millis(),
-            wall_ms: clock.wall_time(0).0,
-            clock: mode,
-        };
-        self.observer.set_real_time(moment);
-
-        let (mut events, has_gap) = history.events_after(self.last_event);
-        if let Some(index) = events.iter().position(|event| self.has_unknown_topic(event)) {
-            let known = self.observer.metadata_image();
-            match newest {
-                Some(newest)
-                    if (newest.epoch, newest.end_offset) > (known.epoch, known.end_offset) =>
-                {
-                    self.observer.set_metadata_image(Arc::clone(newest));
-                }
-                Some(_) => {}
-                None => events.truncate(index),
-            }
-        }
-
-        if has_gap {
-            self.observer.record_event_gap();
-        }
-        for event in events {
-            self.last_event = event.number;
-            if let BrokerOrHostEvent::Broker(kind) = event.kind {
-                self.observer.apply_event(&BrokerEvent {
-                    id: event.id,
-                    cause: event.cause,
-                    at: event.at,
-                    kind,
-                });
-            }
-        }
-    }
-
-    /// Whether an event is about a topic that the observer does not know.
-    fn has_unknown_topic(&self, event: &ClusterEvent) -> bool {
-        let BrokerOrHostEvent::Broker(
-            BrokerEventKind::LeaderElected { partition, .. }
-            | BrokerEventKind::IsrChanged { partition, .. },
-        ) = &event.kind
-        else {
-            return false;
-        };
-        !self.observer.metadata_image().topics.contains_key(&partition.topic)
-    }
-
-    /// Passes the logs of dead brokers to the observer. The same logs are passed again only after
-    /// new metadata, which may have more partitions.
-    fn report_dead_logs(&mut self, dead_logs: Vec<(BrokerId, Arc<[StoredLog]>)>) {
-        let metadata_end_offset = self.observer.metadata_image().end_offset;
-        let previous = std::mem::take(&mut self.reported_dead_logs);
-        for (id, logs) in dead_logs {
-            let is_known = previous.iter().any(|reported| {
-                Arc::ptr_eq(&reported.logs, &logs)
-                    && reported.metadata_end_offset == metadata_end_offset
-            });
-            if !is_known {
-                self.observer.apply_stored_logs(id, &logs);
-            }
-            self.reported_dead_logs.push(ReportedLogs { logs, metadata_end_offset });
-        }
-    }
-
-    /// Records an event of the host, and returns its id.
-    pub(crate) fn on_host_event(
-        &mut self,
-        event: &HostHistoryEvent,
-        cause: Option<CausalEventId>,
-    ) -> CausalEventId {
-        let mut state = |broker: BrokerId, state: BrokerState| {
-            self.observer.set_broker_state(broker, state, cause)
-        };
-
-        match event {
-            HostHistoryEvent::BrokerStarting { broker } => state(*broker, BrokerState::Starting),
-            HostHistoryEvent::BrokerRunning { broker } | HostHistoryEvent::Resumed { broker } => {
-                state(*broker, BrokerState::Running)
-            }
-            HostHistoryEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
-            HostHistoryEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
-            HostHistoryEvent::BrokerEnded { broker, reason } => {
-                state(*broker, state_after_exit(reason))
-            }
-
-            HostHistoryEvent::Wiped { broker } => self.observer.record_disk_replacement(*broker),
-            HostHistoryEvent::DiskFull { broker, .. } => {
-                let text = format!("broker {broker}'s disk is full");
-                self.record_host_note(TimelineEventKind::DiskFault, text, Some(*broker), cause)
-            }
-            HostHistoryEvent::DiskHasSpace { broker } => {
-                let text = format!("broker {broker}'s disk has space");
-                self.record_host_note(TimelineEventKind::Healed, text, Some(*broker), cause)
-            }
-            HostHistoryEvent::FaultBegan { category, text, brokers, ids } => {
-                self.observer.record_fault_event(*category, text.clone(), brokers, ids.clone())
-            }
-            HostHistoryEvent::FaultEnded { text, broker } => {
-                // The active faults show which ones are over.
-                self.record_host_note(TimelineEventKind::Healed, text.clone(), *broker, cause)
-            }
-
-            HostHistoryEvent::MachineStalled { by } => {
-                let text = format!("machine stalled {:.1} s", by.as_secs_f64());
-                self.observer.set_machine_notice(Some(text.clone()));
-                self.record_host_note(TimelineEventKind::Clock, text, None, cause)
-            }
-            HostHistoryEvent::Paused { is_paused } => {
-                let text = if *is_paused { "time is paused" } else { "time runs" };
-                self.record_host_note(TimelineEventKind::Clock, text.to_owned(), None, cause)
-            }
-            HostHistoryEvent::Speed { permille } => {
-                let text = format!("speed {}", f64::from(*permille) / 1_000.0);
-                self.record_host_note(TimelineEventKind::Clock, text, None, cause)
-            }
-
-            HostHistoryEvent::ClientRefused { peer, reason } => {
-                let text = format!("client {peer} refused: {reason}");
-                self.record_host_note(TimelineEventKind::Mark, text, None, cause)
-            }
-            HostHistoryEvent::Note { text } => {
-                self.record_host_note(TimelineEventKind::Mark, text.clone(), None, cause)
-            }
-            HostHistoryEvent::Warning { text } => self.record_host_note(
-                TimelineEventKind::Mark,
-                format!("warning: {text}"),
-                None,
-                cause,
-            ),
-        }
-    }
-
-    fn record_host_note(
-        &mut self,
-        kind: TimelineEventKind,
-        text: String,
-        broker: Option<BrokerId>,
-        cause: Option<CausalEventId>,
-    ) -> CausalEventId {
-        self.observer.record_host_event(HostEventDescription {
-            kind,
-            text,
-            broker,
-            cause,
-            is_ongoing: false,
-        })
-    }
-}
-
-fn state_after_exit(reason: &BrokerExitReason) -> BrokerState {
-    match reason {
-        BrokerExitReason::Stopped => BrokerState::Stopped,
-        BrokerExitReason::Killed => BrokerState::Killed,
-        BrokerExitReason::PowerLost => BrokerState::PowerLost,
-        BrokerExitReason::Crashed { message } => BrokerState::Crashed { message: message.clone() },
-    }
 }
 
 impl Supervisor {
