@@ -9,6 +9,7 @@
 
 use super::choice::{self, ChosenCluster, DefaultCluster};
 use super::name_hints::{self, UsedName};
+use super::names::NameSource;
 use super::own_clusters::{self, OwnCluster};
 use crate::cli::common::{output, progress};
 use crate::cli::exit::{CliError, ExitStatus};
@@ -394,6 +395,26 @@ impl ConnectionArgs {
             .send(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false));
         response.map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
         Ok(transport)
+    }
+
+    /// The brokers of the chosen cluster as a source of names.
+    pub(crate) fn names_from_brokers(&self) -> Option<NameSource> {
+        let config = ConnectionConfig { on_stall: None, ..self.connection_config().ok()? };
+        Some(NameSource::Brokers(Box::new(config)))
+    }
+
+    /// Chooses the cluster, as for a fault if `prefers_host`. Only its host knows the dead brokers.
+    pub(crate) fn choose_name_source(&self, prefers_host: bool) -> Option<NameSource> {
+        let default =
+            if prefers_host { DefaultCluster::OwnFirst } else { DefaultCluster::PortFirst };
+        let host = match self.choose(default, false).ok()? {
+            chosen if prefers_host => self.host_of(chosen),
+            ChosenCluster::Named(own) | ChosenCluster::Found(own) if own.is_simulated() => {
+                Some(own.clone())
+            }
+            _ => None,
+        };
+        host.map(|own| NameSource::Host(own.socket)).or_else(|| self.names_from_brokers())
     }
 
     /// Adds the nearest name for a misspelt one, or that a group is a share group.

@@ -2,8 +2,6 @@
 //!
 //! Invariant: a lookup prints nothing, and its failure is no error of the command.
 
-use super::choice::{ChosenCluster, DefaultCluster};
-use super::connection::ConnectionArgs;
 use super::own_clusters;
 use kafkarium_admin::{queries, topic_copy};
 use kafkarium_net::config::ConnectionConfig;
@@ -44,28 +42,6 @@ struct KnownBroker {
 #[derive(Deserialize)]
 struct KnownTransaction {
     transactional_id: String,
-}
-
-impl ConnectionArgs {
-    /// The brokers of the chosen cluster as a source of names.
-    pub(crate) fn names_from_brokers(&self) -> Option<NameSource> {
-        let config = ConnectionConfig { on_stall: None, ..self.connection_config().ok()? };
-        Some(NameSource::Brokers(Box::new(config)))
-    }
-
-    /// Chooses the cluster, as for a fault if `prefers_host`. Only its host knows the dead brokers.
-    pub(crate) fn choose_name_source(&self, prefers_host: bool) -> Option<NameSource> {
-        let default =
-            if prefers_host { DefaultCluster::OwnFirst } else { DefaultCluster::PortFirst };
-        let host = match self.choose(default, false).ok()? {
-            chosen if prefers_host => self.host_of(chosen),
-            ChosenCluster::Named(own) | ChosenCluster::Found(own) if own.is_simulated() => {
-                Some(own.clone())
-            }
-            _ => None,
-        };
-        host.map(|own| NameSource::Host(own.socket)).or_else(|| self.names_from_brokers())
-    }
 }
 
 impl NameSource {
