@@ -97,45 +97,60 @@ pub(crate) fn is_mutating_request(request: &Request) -> bool {
             request.allow_auto_topic_creation
                 && request.topics.as_ref().is_some_and(|topics| !topics.is_empty())
         }
-        request => matches!(
-            request.api(),
-            ApiKey::Produce
-                | ApiKey::OffsetCommit
-                | ApiKey::JoinGroup
-                | ApiKey::CreateTopics
-                | ApiKey::DeleteTopics
-                | ApiKey::DeleteRecords
-                | ApiKey::InitProducerId
-                | ApiKey::AddPartitionsToTxn
-                | ApiKey::AddOffsetsToTxn
-                | ApiKey::EndTxn
-                | ApiKey::WriteTxnMarkers
-                | ApiKey::TxnOffsetCommit
-                | ApiKey::AlterConfigs
-                | ApiKey::CreatePartitions
-                | ApiKey::DeleteGroups
-                | ApiKey::ElectLeaders
-                | ApiKey::IncrementalAlterConfigs
-                | ApiKey::AlterPartitionReassignments
-                | ApiKey::CreateAcls
-                | ApiKey::DeleteAcls
-                | ApiKey::AlterUserScramCredentials
-                | ApiKey::AlterClientQuotas
-                | ApiKey::OffsetDelete
-                | ApiKey::UpdateFeatures
-                | ApiKey::UnregisterBroker
-                | ApiKey::ConsumerGroupHeartbeat
-                | ApiKey::ShareGroupHeartbeat
-                | ApiKey::ShareFetch
-                | ApiKey::ShareAcknowledge
-                | ApiKey::InitializeShareGroupState
-                | ApiKey::ReadShareGroupState
-                | ApiKey::WriteShareGroupState
-                | ApiKey::DeleteShareGroupState
-                | ApiKey::AlterShareGroupOffsets
-                | ApiKey::DeleteShareGroupOffsets
-        ),
+        request => is_mutating_api(request.api()),
     }
+}
+
+/// Whether the requests of an API count as changes, whatever they contain.
+fn is_mutating_api(api: ApiKey) -> bool {
+    matches!(
+        api,
+        ApiKey::Produce
+            | ApiKey::OffsetCommit
+            | ApiKey::JoinGroup
+            | ApiKey::Heartbeat
+            | ApiKey::LeaveGroup
+            | ApiKey::SyncGroup
+            | ApiKey::CreateTopics
+            | ApiKey::DeleteTopics
+            | ApiKey::DeleteRecords
+            | ApiKey::InitProducerId
+            | ApiKey::AddPartitionsToTxn
+            | ApiKey::AddOffsetsToTxn
+            | ApiKey::EndTxn
+            | ApiKey::WriteTxnMarkers
+            | ApiKey::TxnOffsetCommit
+            | ApiKey::AlterConfigs
+            | ApiKey::AlterReplicaLogDirs
+            | ApiKey::CreatePartitions
+            | ApiKey::CreateDelegationToken
+            | ApiKey::RenewDelegationToken
+            | ApiKey::ExpireDelegationToken
+            | ApiKey::DeleteGroups
+            | ApiKey::ElectLeaders
+            | ApiKey::IncrementalAlterConfigs
+            | ApiKey::AlterPartitionReassignments
+            | ApiKey::CreateAcls
+            | ApiKey::DeleteAcls
+            | ApiKey::AlterUserScramCredentials
+            | ApiKey::AlterClientQuotas
+            | ApiKey::OffsetDelete
+            | ApiKey::UpdateFeatures
+            | ApiKey::UnregisterBroker
+            | ApiKey::AddRaftVoter
+            | ApiKey::RemoveRaftVoter
+            | ApiKey::ConsumerGroupHeartbeat
+            | ApiKey::StreamsGroupHeartbeat
+            | ApiKey::ShareGroupHeartbeat
+            | ApiKey::ShareFetch
+            | ApiKey::ShareAcknowledge
+            | ApiKey::InitializeShareGroupState
+            | ApiKey::ReadShareGroupState
+            | ApiKey::WriteShareGroupState
+            | ApiKey::DeleteShareGroupState
+            | ApiKey::AlterShareGroupOffsets
+            | ApiKey::DeleteShareGroupOffsets
+    )
 }
 
 impl ConnectionConfig {
@@ -182,5 +197,33 @@ impl ConnectionConfig {
     /// The addresses, separated by commas.
     pub fn bootstrap_servers(&self) -> String {
         self.addresses.iter().map(BrokerAddress::to_string).collect::<Vec<_>>().join(",")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_api_counts_as_a_change_unless_it_is_known_to_change_nothing() {
+        let harmless = [
+            ApiKey::Fetch,
+            ApiKey::Metadata,
+            ApiKey::OffsetFetch,
+            ApiKey::FindCoordinator,
+            ApiKey::SaslHandshake,
+            ApiKey::ApiVersions,
+            ApiKey::OffsetForLeaderEpoch,
+            ApiKey::SaslAuthenticate,
+            ApiKey::GetTelemetrySubscriptions,
+            ApiKey::PushTelemetry,
+            ApiKey::ReadShareGroupStateSummary,
+        ];
+        for api in ApiKey::ALL {
+            let name = api.name();
+            let is_allowed =
+                name.starts_with("List") || name.contains("Describe") || harmless.contains(api);
+            assert_eq!(is_mutating_api(*api), !is_allowed, "{name}");
+        }
     }
 }
