@@ -117,11 +117,20 @@ impl UserClientFileInputs<'_> {
         settings
     }
 
+    /// The user's certificate and key.
+    fn librdkafka_identity(&self) -> [(&'static str, String); 2] {
+        [
+            ("ssl.certificate.location", self.user_file_path("certificate.pem")),
+            ("ssl.key.location", self.user_file_path("key.pem")),
+        ]
+    }
+
     fn librdkafka_json(&self) -> Value {
-        self.librdkafka_properties()
-            .into_iter()
-            .map(|(name, value)| (name.to_owned(), Value::from(value)))
-            .collect()
+        let mut settings = self.librdkafka_properties();
+        if self.password.is_none() {
+            settings.extend(self.librdkafka_identity());
+        }
+        settings.into_iter().map(|(name, value)| (name.to_owned(), Value::from(value))).collect()
     }
 
     fn servers_json(&self) -> Value {
@@ -129,14 +138,20 @@ impl UserClientFileInputs<'_> {
     }
 
     fn kafka_python_json(&self) -> Value {
-        json!({
+        let mut settings = json!({
             "bootstrap_servers": self.servers_json(),
-            "security_protocol": "SASL_SSL",
-            "sasl_mechanism": MECHANISM,
-            "sasl_plain_username": self.user,
-            "sasl_plain_password": self.password(),
+            "security_protocol": self.protocol(),
             "ssl_cafile": self.shared_file_path(CA_FILE),
-        })
+        });
+        if self.password.is_some() {
+            settings["sasl_mechanism"] = json!(MECHANISM);
+            settings["sasl_plain_username"] = json!(self.user);
+            settings["sasl_plain_password"] = json!(self.password());
+        } else {
+            settings["ssl_certfile"] = json!(self.user_file_path("certificate.pem"));
+            settings["ssl_keyfile"] = json!(self.user_file_path("key.pem"));
+        }
+        settings
     }
 
     fn python_source(&self) -> String {
@@ -221,17 +236,11 @@ impl UserClientFileInputs<'_> {
         match kind {
             ClientLibrary::Java => self.java_properties("PEM", CA_FILE, "identity.pem"),
             ClientLibrary::Librdkafka => {
-                let own = [
-                    ("ssl.certificate.location", "certificate.pem"),
-                    ("ssl.key.location", "key.pem"),
-                ];
-                let own = own.map(|(name, file)| (name, self.user_file_path(file)));
-
                 let title = self.header_line();
                 format!(
                     "# {title}\n{}# Shown to brokers that ask for a certificate:\n{}",
                     format_properties(&self.librdkafka_properties()),
-                    format_properties(&own)
+                    format_properties(&self.librdkafka_identity())
                 )
             }
             ClientLibrary::Python => self.python_source(),
@@ -316,4 +325,45 @@ pub fn write_user_files(
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_settings_have_the_login_or_else_the_certificate() {
+        let inputs = UserClientFileInputs {
+            servers: "localhost:1",
+            user: "app",
+            permissions: "",
+            password: None,
+            root: Path::new("/secure"),
+            authority: "",
+        };
+        let settings = inputs.to_json();
+        let expected = json!({
+            "bootstrap_servers": ["localhost:1"],
+            "security_protocol": "SSL",
+            "ssl_cafile": "/secure/ca.pem",
+            "ssl_certfile": "/secure/app/certificate.pem",
+            "ssl_keyfile": "/secure/app/key.pem",
+        });
+        assert_eq!(settings["kafka_python"], expected);
+        assert_eq!(settings["librdkafka"]["ssl.certificate.location"], expected["ssl_certfile"]);
+        assert_eq!(settings["librdkafka"]["ssl.key.location"], expected["ssl_keyfile"]);
+
+        let password = Secret::from("secret");
+        let settings = UserClientFileInputs { password: Some(&password), ..inputs }.to_json();
+        let expected = json!({
+            "bootstrap_servers": ["localhost:1"],
+            "security_protocol": "SASL_SSL",
+            "ssl_cafile": "/secure/ca.pem",
+            "sasl_mechanism": "SCRAM-SHA-512",
+            "sasl_plain_username": "app",
+            "sasl_plain_password": "secret",
+        });
+        assert_eq!(settings["kafka_python"], expected);
+        assert_eq!(settings["librdkafka"].get("ssl.key.location"), None);
+    }
 }
