@@ -157,13 +157,25 @@ fn undone_reply(command: &Command) -> Reply {
 }
 
 /// Puts a command before its reply.
-fn label_reply(command: &Command, reply: Reply) -> Reply {
-    match reply {
-        Reply::Done { text, data, warnings } => {
-            Reply::Done { text: format!("`{command}`: {text}"), data, warnings }
-        }
-        Reply::Failed { reason, exit_code, .. } => {
-            Reply::failed_with_exit_code(exit_code, format!("`{command}`: {reason}"))
-        }
+fn label_reply(command: &Command, mut reply: Reply) -> Reply {
+    let (Reply::Done { text, .. } | Reply::Failed { reason: text, .. }) = &mut reply;
+    *text = format!("`{command}`: {text}");
+    reply
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::error::ErrorCode;
+
+    #[test]
+    fn a_labelled_failure_keeps_its_codes() {
+        let failure = |reason: &str| Reply::Failed {
+            reason: reason.to_owned(),
+            exit_code: Reply::TIMED_OUT,
+            error_code: Some(ErrorCode::NotEnoughReplicas),
+            partial: None,
+        };
+        assert_eq!(label_reply(&Command::Heal, failure("refused")), failure("`heal`: refused"));
     }
 }
