@@ -143,7 +143,10 @@ impl ClusterStateRecording {
         }
 
         let Some(&version) = rest.first() else { return Err(RecordingFileError::Truncated) };
-        if !(1..=VERSION).contains(&version) {
+        if version == 0 {
+            return Err(RecordingFileError::Damaged("format 0 does not exist".to_owned()));
+        }
+        if version > VERSION {
             return Err(RecordingFileError::NewerFormat(version));
         }
 

@@ -369,6 +369,9 @@ fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason
         );
     }
     assert!(matches!(refused(&[&file[..], b"more"].concat()), RecordingFileError::Damaged(_)));
+    let mut zeroed = file.clone();
+    zeroed[7] = 0;
+    assert_eq!(refused(&zeroed).to_string(), "it is damaged: format 0 does not exist");
     let mut newer = file.clone();
     newer[7] = VERSION + 1;
     assert!(
