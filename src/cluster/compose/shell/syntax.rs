@@ -8,7 +8,7 @@
 
 use std::ops::{ControlFlow, Range};
 use std::rc::Rc;
-use tree_sitter::{Node, ParseOptions, ParseState, Parser};
+use tree_sitter::{Node, ParseOptions, ParseState, Parser, Tree};
 
 /// The most nodes within each other.
 const DEPTH_MAX: usize = 100;
@@ -74,7 +74,21 @@ pub(super) enum Redirect {
 }
 
 pub(super) fn parse(script: &str) -> Statement {
-    let source = script.replace("\r\n", "\n") + "\n";
+    let mut source = script.replace("\r\n", "\n") + "\n";
+    if source.contains("0<")
+        && let Some(tree) = parse_tree(&source)
+    {
+        blank_stdin_descriptors(&mut source, &tree);
+    }
+
+    match parse_tree(&source) {
+        Some(tree) => Converter { source: &source, depth: 0 }.statement(tree.root_node()),
+        None => Statement { line: 1, kind: Kind::Unsupported(Vec::new()) },
+    }
+}
+
+/// Returns `None` if the parser exceeds [`PROGRESS_MAX`].
+fn parse_tree(source: &str) -> Option<Tree> {
     let mut parser = Parser::new();
     parser.set_language(&tree_sitter_bash::LANGUAGE.into()).expect("the grammar fits the library");
 
@@ -84,13 +98,27 @@ pub(super) fn parse(script: &str) -> Statement {
     };
     let options = ParseOptions::new().progress_callback(&mut on_progress);
 
-    match parser.parse_with_options(
+    parser.parse_with_options(
         &mut |at, _| source.as_bytes().get(at..).unwrap_or_default(),
         None,
         Some(options),
-    ) {
-        Some(tree) => Converter { source: &source, depth: 0 }.statement(tree.root_node()),
-        None => Statement { line: 1, kind: Kind::Unsupported(Vec::new()) },
+    )
+}
+
+/// Turns `0< FILE` into `< FILE`, which means the same. The grammar takes the 0 for a word.
+fn blank_stdin_descriptors(source: &mut String, tree: &Tree) {
+    let mut stack = vec![tree.root_node()];
+    while let Some(node) = stack.pop() {
+        stack.extend(children(node));
+
+        if node.kind().ends_with("_redirect")
+            && let Some((before, redirect)) = source.split_at_checked(node.start_byte())
+            && redirect.starts_with('<')
+            && let Some(before) = before.strip_suffix('0')
+            && before.chars().next_back().is_none_or(|letter| " \t\n;&|(".contains(letter))
+        {
+            source.replace_range(before.len()..node.start_byte(), " ");
+        }
     }
 }
 
@@ -153,7 +181,12 @@ impl Converter<'_> {
         let inner = Converter { depth: self.depth + 1, ..self };
         let parts = children(node);
         let mut statement = at(node, inner.kind(node, &parts));
-        for redirect in fields(node, "redirect") {
+        let mut redirects = fields(node, "redirect");
+        if node.kind() == "redirected_statement" && redirects.is_empty() {
+            // The grammar has no field for a here-string after `done` or `fi`.
+            redirects.extend(parts.iter().filter(|part| part.kind() == "herestring_redirect"));
+        }
+        for redirect in redirects {
             statement = inner.redirect(statement, redirect);
         }
 

@@ -149,6 +149,24 @@ fn each_supported_form_has_the_result_of_bash_without_a_remark() {
 }
 
 #[test]
+fn standard_input_is_redirected_with_its_descriptor_and_after_a_compound_statement() {
+    for script in [
+        "x a 0< /dev/null",
+        "0</dev/null x a",
+        "x a 2>/dev/null 0</dev/null",
+        "for t in a b; do x $t; done 0< /dev/null",
+        "IFS=. read t 0<<< a.b; x $t",
+        "while read t; do x $t; done <<< one",
+        "echo outer | { if read t; then x $t; fi <<< inner; }",
+        // These zeros are no descriptors.
+        "x 0 </dev/null",
+        "x ' 0<a' t-0</dev/null",
+    ] {
+        assert_eq!(calls(script), (calls_in_bash(script), Vec::new()), "{script}");
+    }
+}
+
+#[test]
 fn what_is_unknown_is_named_with_its_line() {
     let (found, remarks) = calls(
         "p=delete\nif curl host; then p=compact; fi\nx $p $(jq .n)\nselect s in a; do :; done",
