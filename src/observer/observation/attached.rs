@@ -6,7 +6,7 @@
 //! Not here: the requests (`cluster/attached`).
 
 use super::clients::ClientReader;
-use super::partitions::PartitionDetailReader;
+use super::partitions::detail_view::PartitionDetailReader;
 use super::{ObservedClusterInfo, Observer};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::CausalEventId;
@@ -178,16 +178,4 @@ impl Observer {
     pub fn has_stale_offsets(&self, group: &str) -> bool {
         self.coordinators.groups().has_stale_offsets(group, self.timeline.now_ms())
     }
-}
-
-/// A negative partition number of `__consumer_offsets`, for everything that a broker coordinates.
-/// An attached cluster reports the coordinator, but not always its partition: services hide that
-/// topic.
-pub fn coordinator_pseudo_partition(broker: BrokerId) -> i32 {
-    -1 - broker.0
-}
-
-/// The broker of such a number.
-pub(super) fn pseudo_partition_broker(partition: i32) -> Option<BrokerId> {
-    (partition < 0).then_some(BrokerId(-1 - partition))
 }

@@ -5,7 +5,7 @@
 use super::Observer;
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::brokers::controller::ObservedController;
-use crate::observation::coordinators::CoordinatorSnapshots;
+use crate::observation::clients::coordinator_snapshots::CoordinatorSnapshots;
 use crate::observation::groups::ObservedGroups;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;

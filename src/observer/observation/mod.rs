@@ -61,6 +61,7 @@ mod forecast;
 mod health;
 mod host_info;
 mod inputs;
+mod io_anomalies;
 mod ledger;
 mod links;
 mod metadata;
@@ -78,8 +79,8 @@ mod views;
 
 pub use crate::pipelines::client_traffic;
 pub use active_faults::NetworkLinkReport;
-pub use attached::coordinator_pseudo_partition;
 pub use broker::DiskUsage;
+pub use clients::coordinators::coordinator_pseudo_partition;
 pub use clients::{groups, shares};
 pub use diagnosis::ClusterDiagnosisReport;
 pub use host_info::ObservedClusterInfo;

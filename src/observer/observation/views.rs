@@ -6,7 +6,7 @@ use super::diagnosis::{ClusterDiagnosisReport, Diagnoser};
 use super::explain::Explainer;
 use super::health::HealthReader;
 use super::links::link_view;
-use super::partitions::PartitionDetailReader;
+use super::partitions::detail_view::PartitionDetailReader;
 use super::report::ReportReader;
 use super::{Observer, topics};
 use kafkarium_engine::observe::BrokerSnapshotScope;

@@ -13,17 +13,17 @@ pub(super) use cards::BrokerCardReader;
 pub(super) use quorum_view::QuorumReader;
 
 use super::active_faults::fault_badges;
-use super::diagnosis::BrokerIoAnomalyDetector;
-use super::partition::{BrokerAvailability, LivenessByBroker};
+use super::partition::{BrokerAvailability, LivenessByBroker, ObservedPartition};
 use super::partitions::ObservedPartitions;
 use super::timeline::ObservedTimeline;
 use crate::client_errors::ClientErrorLog;
+use crate::observation::io_anomalies::BrokerIoAnomalyDetector;
 use broker::{DiskUsage, ObservedBroker};
 use disk_loss::ObservedDiskRecordLosses;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumRole};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{ActiveFault, BrokerState, NodeName};
+use kafkarium_view::{ActiveFault, BrokerState, NodeName, PartitionSeverity, PartitionWriteState};
 use std::collections::BTreeMap;
 
 /// All brokers and dedicated controllers, with the measurements and losses of their disks and
@@ -182,6 +182,25 @@ impl ObservedBrokers {
             .filter_map(claimed_epoch)
             .max()
             .map(|(_, id)| id)
+    }
+
+    /// What happens to a write with `acks=all` to a partition.
+    pub(crate) fn write_state_of(&self, partition: &ObservedPartition) -> PartitionWriteState {
+        let ObservedPartition { min_isr, counted, .. } = partition;
+        let Some(leader) = counted.leader else { return PartitionWriteState::NoLeader };
+        if partition.is_below_min_isr() {
+            PartitionWriteState::NotEnoughReplicas
+        } else if self.get(leader).is_some_and(ObservedBroker::has_full_disk) {
+            PartitionWriteState::DiskFull
+        } else if counted.severity == PartitionSeverity::Stalled {
+            PartitionWriteState::Stalled {
+                waits_for: partition.blocking_broker(counted.severity, self.liveness()),
+            }
+        } else if *min_isr == 0 {
+            PartitionWriteState::Unknown
+        } else {
+            PartitionWriteState::Accepted
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use super::broker::ObservedBroker;
 use super::quorum::ObservedMetadataRecord;
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::brokers::controller::ObservedController;
-use crate::observation::diagnosis::BrokerIoAnomalyDetector;
+use crate::observation::io_anomalies::BrokerIoAnomalyDetector;
 use kafkarium_base::format::format_thousands;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{QuorumNodeStatus, QuorumRole};

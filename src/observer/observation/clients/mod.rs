@@ -2,6 +2,7 @@
 //!
 //! Not here: how clients become applications (`observer/pipelines`).
 
+pub(super) mod coordinator_snapshots;
 pub(super) mod coordinators;
 mod follower_fetch;
 pub mod groups;

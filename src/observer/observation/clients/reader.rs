@@ -1,19 +1,22 @@
 //! Reads groups together with the partitions that they use: their lag, and the readers of a topic.
 
 use super::super::Observer;
+use super::coordinator_snapshots::CoordinatorSnapshots;
 use super::coordinators::{GroupObservationInputs, format_member_count};
-use crate::observation::coordinators::{CoordinatorSnapshots, ObservedCoordinators};
+use super::shares::{share_partition_lags, share_partitions, sum_share_stats};
+use crate::observation::coordinators::ObservedCoordinators;
 use crate::observation::groups::{ObservedGroups, TopicReader};
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_base::config::ClusterConfig;
+use kafkarium_command::predicate::ShareRecordCounts;
 use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::{
-    ClusterTime, GroupsScreenData, GroupsViewParameters, Measured, PartitionCommittedOffsetsView,
-    PartitionName, Rate, TopicSort,
+    ClusterTime, GroupPartitionView, GroupsScreenData, GroupsViewParameters, Measured,
+    PartitionCommittedOffsetsView, PartitionName, Rate, TopicSort,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -210,5 +213,45 @@ impl<'a> ClientReader<'a> {
         let (transactions, transactional_ids) =
             self.coordinated.transaction_rows(self.liveness, count, self.time.wall_ms);
         GroupsScreenData { transactions, transactional_ids, ..view }
+    }
+
+    /// Adds the records of share groups to the groups in view.
+    fn fill_share_partitions(&self, view: &mut GroupsScreenData) {
+        let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share_group()) else {
+            return;
+        };
+        detail.shared =
+            share_partitions(self.coordinated, self.partitions, self.liveness, &detail.name);
+
+        for one in
+            share_partition_lags(self.coordinated, self.partitions, self.liveness, &detail.name)
+        {
+            // It may have no reader at the moment.
+            if !detail.partitions.iter().any(|partition| partition.name == one.name) {
+                detail.partitions.push(GroupPartitionView {
+                    committed: Some(one.start),
+                    ..empty_partition_view(one.name)
+                });
+            }
+        }
+        detail.partitions.sort_by(|left, right| left.name.cmp(&right.name));
+    }
+
+    /// The statistics of a share group for predicates; `None` if no leader reports it.
+    pub(crate) fn share_group_stats(&self, group: &str) -> Option<ShareRecordCounts> {
+        sum_share_stats(&share_partitions(self.coordinated, self.partitions, self.liveness, group))
+    }
+}
+
+fn empty_partition_view(name: PartitionName) -> GroupPartitionView {
+    GroupPartitionView {
+        name,
+        committed: None,
+        end: Measured::Unknown,
+        owner: None,
+        follower: None,
+        age_ms: Measured::Unknown,
+        stalled_ms: 0,
+        lag_history: Vec::new(),
     }
 }

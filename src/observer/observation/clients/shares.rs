@@ -4,48 +4,17 @@
 
 use super::super::ObservedPartitions;
 use super::super::partition::{LivenessByBroker, ObservedPartition};
-use super::ClientReader;
-use super::coordinators::CoordinatorSnapshots;
+use super::coordinator_snapshots::CoordinatorSnapshots;
 use crate::observation::partition::{BrokerAvailability, liveness_of};
 use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
 use kafkarium_command::predicate::ShareRecordCounts;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::Measured;
-use kafkarium_view::{GroupPartitionView, GroupsScreenData, PartitionName, SharePartitionView};
+use kafkarium_view::{PartitionName, SharePartitionView};
 use std::collections::BTreeMap;
 
-impl ClientReader<'_> {
-    /// Adds the records of share groups to the groups in view.
-    pub(super) fn fill_share_partitions(&self, view: &mut GroupsScreenData) {
-        let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share_group()) else {
-            return;
-        };
-        detail.shared =
-            share_partitions(self.coordinated, self.partitions, self.liveness, &detail.name);
-
-        for one in
-            share_partition_lags(self.coordinated, self.partitions, self.liveness, &detail.name)
-        {
-            // It may have no reader at the moment.
-            if !detail.partitions.iter().any(|partition| partition.name == one.name) {
-                detail.partitions.push(GroupPartitionView {
-                    committed: Some(one.start),
-                    ..empty_partition_view(one.name)
-                });
-            }
-        }
-        detail.partitions.sort_by(|left, right| left.name.cmp(&right.name));
-    }
-
-    /// The statistics of a share group for predicates; `None` if no leader reports it.
-    pub(crate) fn share_group_stats(&self, group: &str) -> Option<ShareRecordCounts> {
-        sum_share_stats(&share_partitions(self.coordinated, self.partitions, self.liveness, group))
-    }
-}
-
 /// The partitions that a share group reads, by name.
-fn share_partitions(
+pub(super) fn share_partitions(
     coordinated: &CoordinatorSnapshots,
     partitions: &ObservedPartitions,
     liveness: &LivenessByBroker,
@@ -128,19 +97,6 @@ fn leader_reports<'a>(
         let partition = partitions.get(one.partition)?;
         (partition.reachable_leader(liveness) == Some(broker)).then_some((one, partition))
     })
-}
-
-fn empty_partition_view(name: PartitionName) -> GroupPartitionView {
-    GroupPartitionView {
-        name,
-        committed: None,
-        end: Measured::Unknown,
-        owner: None,
-        follower: None,
-        age_ms: Measured::Unknown,
-        stalled_ms: 0,
-        lag_history: Vec::new(),
-    }
 }
 
 /// The number of records in each state over all partitions; `None` if none is known.

@@ -116,7 +116,7 @@ impl Diagnoser<'_> {
         partition: &ObservedPartition,
     ) -> Option<ClusterProblemDiagnosis> {
         let ObservedPartition { name, state, min_isr, .. } = partition;
-        if partition.write_state(self.brokers) != PartitionWriteState::NotEnoughReplicas {
+        if self.brokers.write_state_of(partition) != PartitionWriteState::NotEnoughReplicas {
             return None;
         }
 

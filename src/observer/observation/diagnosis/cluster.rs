@@ -5,7 +5,9 @@ use super::super::broker::ObservedBroker;
 use super::super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use super::Diagnoser;
 use super::certain_diagnosis;
-use super::io_anomalies::{DiskOrNetworkAnomaly, DiskOrNetworkAnomalyKind, MonitoredDiskOrLink};
+use crate::observation::io_anomalies::{
+    DiskOrNetworkAnomaly, DiskOrNetworkAnomalyKind, MonitoredDiskOrLink,
+};
 use kafkarium_base::format::format_duration;
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;

@@ -9,12 +9,9 @@
 
 mod clients;
 mod cluster;
-mod io_anomalies;
 mod lag;
 mod measurements;
 mod symptoms;
-
-pub(super) use io_anomalies::BrokerIoAnomalyDetector;
 
 use super::Observer;
 use crate::client_errors::ClientErrorLog;
@@ -22,8 +19,9 @@ use crate::observation::ObservedClusterInfo;
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::brokers::controller::ObservedController;
 use crate::observation::clients::ClientReader;
-use crate::observation::coordinators::CoordinatorSnapshots;
+use crate::observation::clients::coordinator_snapshots::CoordinatorSnapshots;
 use crate::observation::groups::ObservedGroups;
+use crate::observation::io_anomalies::BrokerIoAnomalyDetector;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use crate::pipelines::client_traffic::ObservedClientTraffic;

@@ -4,7 +4,7 @@
 
 use super::super::partition::ObservedPartition;
 use super::Diagnoser;
-use super::io_anomalies::MonitoredDiskOrLink;
+use crate::observation::io_anomalies::MonitoredDiskOrLink;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{BrokerState, PartitionCount, PartitionHealthCounts, PartitionSeverity};
 

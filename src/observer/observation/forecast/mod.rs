@@ -17,7 +17,7 @@ use crate::observation::active_faults::ObservedFaults;
 use crate::observation::broker_resolver::BrokerResolver;
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::brokers::controller::ObservedController;
-use crate::observation::coordinators::CoordinatorSnapshots;
+use crate::observation::clients::coordinator_snapshots::CoordinatorSnapshots;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use faults::Outage;

@@ -8,7 +8,7 @@ use super::detail::{PastTruncation, ReportedReplicaLogDetail, UNKNOWN_OFFSET};
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::clients::ClientReader;
-use crate::observation::coordinators::CoordinatorSnapshots;
+use crate::observation::clients::coordinator_snapshots::CoordinatorSnapshots;
 use crate::observation::detail::PartitionDetailTracker;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
@@ -88,7 +88,7 @@ impl<'a> PartitionDetailReader<'a> {
             high_watermark: row.high_watermark,
             records_per_s: row.records_per_s,
             stalled_since_ms: row.stalled_since_ms,
-            writes: partition.write_state(self.brokers),
+            writes: self.brokers.write_state_of(partition),
             last_stable_offset: of_leader
                 .map(|detail| detail.last_stable_offset)
                 .filter(|at| *at != UNKNOWN_OFFSET),

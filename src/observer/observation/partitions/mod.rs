@@ -9,7 +9,7 @@
 //! Not here: events and their causes (`events`).
 
 pub(super) mod detail;
-mod detail_view;
+pub(super) mod detail_view;
 pub(super) mod elections;
 mod failover_counts;
 pub(super) mod handovers;
@@ -21,10 +21,8 @@ pub(super) mod replica;
 mod topic_tree;
 pub(super) mod topics;
 
-pub(super) use detail_view::PartitionDetailReader;
-
-use super::diagnosis::BrokerIoAnomalyDetector;
 use super::shared_map::CowMap;
+use crate::observation::io_anomalies::BrokerIoAnomalyDetector;
 use kafkarium_command::PartitionArg;
 use kafkarium_engine::observe::ReplicaStateReport;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};

@@ -6,8 +6,6 @@
 //!
 //! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
 
-use super::super::broker::ObservedBroker;
-use super::super::brokers::ObservedBrokers;
 use super::handovers::{HandoverCause, Handovers};
 use super::rates::PartitionRates;
 use super::replica::ObservedReplica;
@@ -17,8 +15,8 @@ use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
-    CollapsedPartitions, LeaderCandidates, PartitionName, PartitionRow, PartitionSeverity,
-    PartitionWriteState, Rate, ReplicaSyncStatus, ReplicaView,
+    CollapsedPartitions, LeaderCandidates, PartitionName, PartitionRow, PartitionSeverity, Rate,
+    ReplicaSyncStatus, ReplicaView,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -49,7 +47,7 @@ pub(crate) fn liveness_of(liveness: &LivenessByBroker, broker: BrokerId) -> Brok
     liveness.get(&broker).copied().unwrap_or(BrokerAvailability::Dead)
 }
 
-fn is_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
+pub(crate) fn is_broker_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
     matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. })
 }
 
@@ -237,7 +235,7 @@ impl ObservedPartition {
         self.replica_reports.retain(|report| {
             let is_moved = self.state.replicas.contains(&report.broker)
                 != state.replicas.contains(&report.broker);
-            !is_moved || !is_up(liveness, report.broker)
+            !is_moved || !is_broker_up(liveness, report.broker)
         });
         self.state = Arc::new(state);
         deposed
@@ -454,7 +452,7 @@ impl ObservedPartition {
 
     /// The leader that can be reached.
     pub(crate) fn reachable_leader(&self, liveness: &LivenessByBroker) -> Option<BrokerId> {
-        self.state.reachable_leader(|broker| is_up(liveness, broker))
+        self.state.reachable_leader(|broker| is_broker_up(liveness, broker))
     }
 
     /// Whether a broker has reported that it acts as the leader of the newest epoch. It learns of
@@ -537,13 +535,14 @@ impl ObservedPartition {
     ) -> Option<BrokerId> {
         match severity {
             PartitionSeverity::NoLeader => {
-                self.last_complete_replica().filter(|broker| !is_up(liveness, *broker))
+                self.last_complete_replica().filter(|broker| !is_broker_up(liveness, *broker))
             }
             PartitionSeverity::Stalled if self.state.isr.len() < self.min_isr as usize => {
                 self.state.replicas.iter().copied().find(|broker| !self.state.isr.contains(broker))
             }
             PartitionSeverity::Stalled => {
-                let down = self.state.isr.iter().copied().find(|broker| !is_up(liveness, *broker));
+                let down =
+                    self.state.isr.iter().copied().find(|broker| !is_broker_up(liveness, *broker));
                 down.or_else(|| self.isr_members_behind().first().copied())
             }
             PartitionSeverity::MissingCopy => {
@@ -589,7 +588,12 @@ impl ObservedPartition {
                 Some(leader) if self.is_below_min_isr() => Some(self.uncommitted_offsets(leader)),
                 _ => None,
             },
-            down_in_isr: self.state.isr.iter().filter(|broker| !is_up(liveness, **broker)).count(),
+            down_in_isr: self
+                .state
+                .isr
+                .iter()
+                .filter(|broker| !is_broker_up(liveness, **broker))
+                .count(),
             replicas,
         }
     }
@@ -599,7 +603,7 @@ impl ObservedPartition {
         self.state.replicas.iter().copied().filter(|id| !self.state.isr.contains(id)).collect()
     }
 
-    fn is_below_min_isr(&self) -> bool {
+    pub(crate) fn is_below_min_isr(&self) -> bool {
         self.state.isr.len() < self.min_isr as usize
     }
 
@@ -815,25 +819,6 @@ impl ObservedPartition {
                 format!("moves to {}", join_ids(&self.state.adding))
             }
             _ => String::new(),
-        }
-    }
-
-    /// What happens to a write with `acks=all`.
-    pub(crate) fn write_state(&self, brokers: &ObservedBrokers) -> PartitionWriteState {
-        let ObservedPartition { min_isr, counted, .. } = self;
-        let Some(leader) = counted.leader else { return PartitionWriteState::NoLeader };
-        if self.is_below_min_isr() {
-            PartitionWriteState::NotEnoughReplicas
-        } else if brokers.get(leader).is_some_and(ObservedBroker::has_full_disk) {
-            PartitionWriteState::DiskFull
-        } else if counted.severity == PartitionSeverity::Stalled {
-            PartitionWriteState::Stalled {
-                waits_for: self.blocking_broker(counted.severity, brokers.liveness()),
-            }
-        } else if *min_isr == 0 {
-            PartitionWriteState::Unknown
-        } else {
-            PartitionWriteState::Accepted
         }
     }
 }

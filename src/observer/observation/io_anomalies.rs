@@ -4,7 +4,7 @@
 //! that were sent since then. So a dead or suspended broker never looks like a faulty link. A
 //! recording has the anomalies, not the measurements.
 //!
-//! Not here: whether an anomaly has a symptom (`cluster`).
+//! Not here: whether an anomaly has a symptom (`diagnosis/cluster`).
 
 use kafkarium_engine::io_metrics::{BrokerIoMetrics, PeerMessageArrivalMetrics};
 use kafkarium_engine::observe::BrokerSnapshot;
