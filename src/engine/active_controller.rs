@@ -3,7 +3,7 @@
 //! exists only while this broker leads the quorum. When it stops leading, every waiting response
 //! becomes NOT_CONTROLLER, and the sender asks the next controller.
 
-use crate::api::ControllerAdminRequestHandler;
+use crate::api::admin_handler::ControllerAdminRequestHandler;
 use crate::config::BrokerConfig;
 use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::damaged::OrphanLog;

@@ -20,7 +20,7 @@ use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
 use crate::injection::PendingTopicErrors;
 use crate::injection::fencing::PendingFences;
 use crate::io::{Ctx, Effect, Input, LogReadError, LogReader};
-use crate::io_metrics::BrokerIoMeter;
+use crate::io_meter::BrokerIoMeter;
 use crate::lifecycle::BrokerLifecycle;
 use crate::observe::{BrokerSnapshot, BrokerSnapshotScope, EventKind, LeaderLogCleanupProgress};
 use crate::producer_ids::ProducerIdManager;

@@ -3,7 +3,7 @@
 
 use crate::access::jwt::JwtValidator;
 use kafkarium_base::config::ClusterConfig;
-use kafkarium_protocol::ids::{BrokerId, DirectoryId};
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogDirNumber};
 use std::sync::Arc;
 
 /// The configuration of one node.
@@ -31,4 +31,12 @@ pub struct BrokerConfig {
     pub jwt_validator: Option<Arc<JwtValidator>>,
     /// The configuration that all brokers share.
     pub cluster: ClusterConfig,
+}
+
+/// The name of one of a broker's log directories.
+pub fn log_dir_path(broker: BrokerId, dir: LogDirNumber) -> String {
+    match dir {
+        LogDirNumber::FIRST => format!("/kafkarium/broker-{broker}"),
+        LogDirNumber(number) => format!("/kafkarium/broker-{broker}/log-dir-{number}"),
+    }
 }

@@ -17,7 +17,7 @@
 //!    order. A synced step is synced in every directory that it wrote to.
 
 use crate::access::jwt::JwtValidator;
-use crate::injection::InjectedError;
+use crate::injection::error::InjectedError;
 use crate::observe::{BrokerEvent, CausalEventId, EventKind};
 use bytes::Bytes;
 use core::net::IpAddr;

@@ -23,6 +23,7 @@ pub mod data_loss;
 pub mod group;
 pub mod injection;
 pub mod io;
+mod io_meter;
 pub mod io_metrics;
 mod lifecycle;
 pub mod log;

@@ -6,7 +6,6 @@ use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
 use crate::group::snapshot::GroupSnapshot;
 use crate::io_metrics::BrokerIoMetrics;
-use crate::log::CleanerStats;
 use crate::quota::limit::{QuotaLimit, QuotaType};
 use crate::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
 use crate::txn::snapshot::TransactionalIdSnapshot;
@@ -127,6 +126,18 @@ impl FailoverDifference {
             FailoverDifference::OlderBatchRecognized => "older_batch_recognized",
         }
     }
+}
+
+/// The result of a compaction pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct CleanerStats {
+    /// The number of records before the pass, up to its end offset.
+    pub records_before: u64,
+    /// The number of records after the pass.
+    pub records_after: u64,
+    pub bytes_before: u64,
+    /// The size after the pass, in bytes.
+    pub bytes_after: u64,
 }
 
 /// All events. State changes are rare and never dropped; progress may be coalesced.

@@ -9,7 +9,7 @@
 
 use crate::broker::Broker;
 use crate::config::BrokerConfig;
-use crate::injection::InjectedError;
+use crate::injection::error::InjectedError;
 use crate::io::{Effect, Input, LogReader, RequestToken};
 use crate::observe::{BrokerEvent, EventKind};
 use crate::quorum::VoterSet;

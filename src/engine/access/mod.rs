@@ -36,7 +36,7 @@ use crate::access::denials::{AclDenial, DenialEventLimiter};
 use crate::access::login::{AuthContext, AuthSession, ClientPrincipalAndHost, SaslRequestDecision};
 use crate::access::rules::{Authorizer, AuthzResult};
 use crate::access::sasl_exchange::SaslVerificationSources;
-use crate::api::RequestContext;
+use crate::api::request_context::RequestContext;
 use crate::controller::image::MetadataImage;
 use crate::io::{Ctx, Effect, RequestToken};
 pub use crate::io::{ListenerAuth, SecuredConnectionInfo};

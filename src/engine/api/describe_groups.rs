@@ -5,8 +5,9 @@
 use crate::api::{GroupRequestHandler, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
-use crate::group::classic::{ClassicGroup, ClassicGroupState};
+use crate::group::classic::ClassicGroup;
 use crate::group::member::ClassicGroupMember;
+use crate::group::state::ClassicGroupState;
 use crate::io::Ctx;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId};

@@ -3,6 +3,7 @@
 //! engine uses no files. The live host adds the sizes of the disk.
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
+pub use crate::config::log_dir_path;
 use crate::io::Ctx;
 use crate::replica::partition::Replica;
 use crate::replica::{ReplicaManager, ReplicaManagerContext};
@@ -13,18 +14,10 @@ use kafka_protocol::messages::describe_log_dirs_response::{
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
-use kafkarium_protocol::ids::{BrokerId, LogDirNumber, PartitionId};
+use kafkarium_protocol::ids::{LogDirNumber, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 const UNKNOWN_SIZE: i64 = -1;
-
-/// The name of one of a broker's log directories.
-pub fn log_dir_path(broker: BrokerId, dir: LogDirNumber) -> String {
-    match dir {
-        LogDirNumber::FIRST => format!("/kafkarium/broker-{broker}"),
-        LogDirNumber(number) => format!("/kafkarium/broker-{broker}/log-dir-{number}"),
-    }
-}
 
 /// This broker's log directory with a name.
 pub(crate) fn find_log_dir(env: &ReplicaManagerContext, path: &str) -> Option<LogDirNumber> {

@@ -3,8 +3,9 @@
 //! response is REQUEST_TIMED_OUT, which clients retry.
 
 use crate::active_controller::ControllerRequestOrigin;
+use crate::api::RequestContext;
+use crate::api::admin_handler::ToErrorResponse;
 use crate::api::forward_queue::ForwardedRequest;
-use crate::api::{RequestContext, ToErrorResponse};
 use crate::broker::Broker;
 use crate::controller::admin::AdminRequestOrigin;
 use crate::io::{Ctx, RequestToken};

@@ -7,6 +7,7 @@
 
 pub(crate) mod add_offsets_to_txn;
 pub(crate) mod add_partitions_to_txn;
+pub(crate) mod admin_handler;
 pub(crate) mod alter_replica_log_dirs;
 pub(crate) mod api_versions;
 pub(crate) mod auto_create;
@@ -40,6 +41,7 @@ pub(crate) mod list_groups;
 pub(crate) mod list_offsets;
 pub(crate) mod list_transactions;
 pub(crate) mod metadata;
+pub(crate) mod metadata_context;
 pub(crate) mod offset_commit;
 pub(crate) mod offset_delete;
 pub(crate) mod offset_fetch;
@@ -63,8 +65,8 @@ mod verification;
 pub(crate) mod visible;
 pub(crate) mod write_txn_markers;
 
+use crate::api::admin_handler::{ControllerAdminRequestHandler, ToErrorResponse};
 use crate::broker::Broker;
-use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
@@ -74,26 +76,11 @@ use crate::replica::{ReplicaManager, ReplicaManagerContext};
 use crate::rpc::RpcTracker;
 use crate::share::leader::SharePartitionManager;
 use crate::txn::TransactionCoordinators;
-use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::secrets;
 use kafkarium_protocol::api::for_each_api;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
-use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::BrokerId;
+pub(crate) use metadata_context::BrokerMetadataContext;
 pub(crate) use request_context::RequestContext;
-
-/// What every broker knows about the cluster.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct BrokerMetadataContext<'a> {
-    /// The metadata that it has applied.
-    pub image: &'a MetadataImage,
-    /// The configuration that all brokers share.
-    pub config: &'a ClusterConfig,
-    /// The broker itself.
-    pub broker: BrokerId,
-    /// The broker that clients are to take for the controller.
-    pub controller: Option<BrokerId>,
-}
 
 /// A request that every broker handles from its metadata.
 pub(crate) trait MetadataBackedRequestHandler {
@@ -161,27 +148,6 @@ pub(crate) trait SharePartitionRequestHandler {
 /// A request that needs several parts of a broker.
 pub(crate) trait BrokerWideRequestHandler {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self);
-}
-
-/// Builds the error response of an admin request. The controller's broker handles such a request,
-/// whichever broker gets it.
-pub(crate) trait ToErrorResponse {
-    /// The response with an error in every part, for a version.
-    fn error_response(&self, version: i16, error: ErrorCode) -> Response;
-}
-
-/// An admin request that the active controller decides.
-pub(crate) trait ControllerAdminRequestHandler: ToErrorResponse {
-    /// The checks of the receiving broker before it forwards the request.
-    fn validate_on_broker(
-        &self,
-        _view: &BrokerMetadataContext,
-        _caller: &RequestContext,
-    ) -> Option<Response> {
-        None
-    }
-    /// Decides the request. The response waits until the records are committed.
-    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response;
 }
 
 /// An admin request that the leader of the metadata quorum handles at once.

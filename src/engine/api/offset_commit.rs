@@ -5,10 +5,10 @@ use crate::api::visible::resolve_offsets_topic;
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::coordinator::CoordinatorContext;
-use crate::group::classic::ClassicGroupState;
 use crate::group::offsets::CommittingMember;
 use crate::group::record::{CommittedOffset, GroupRecord};
 use crate::group::shard::{GroupShard, validate_commit};
+use crate::group::state::ClassicGroupState;
 use crate::group::{GroupCoordinators, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::{Ctx, RequestToken};
 use kafka_protocol::messages::offset_commit_request::{

@@ -9,7 +9,7 @@
 //! request. In Kafka it leads until the change is committed.
 
 use crate::active_controller::{ControllerRequestOrigin, ReadyControllerReply};
-use crate::api::ToErrorResponse;
+use crate::api::admin_handler::ToErrorResponse;
 use crate::broker::Broker;
 use crate::io::Ctx;
 use crate::quorum::{Quorum, VoterChangeError};

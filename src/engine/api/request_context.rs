@@ -1,7 +1,7 @@
 //! What a handler knows about a client's request, apart from its content.
 
 use crate::access::login::ClientPrincipalAndHost;
-use crate::injection::InjectedError;
+use crate::injection::error::InjectedError;
 use crate::io::RequestToken;
 use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::ids::ConnectionId;

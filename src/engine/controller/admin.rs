@@ -3,7 +3,7 @@
 //! controller in time.
 
 use crate::access::login::ANONYMOUS;
-use crate::api::{ControllerAdminRequestHandler, ToErrorResponse};
+use crate::api::admin_handler::{ControllerAdminRequestHandler, ToErrorResponse};
 use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::{alter_configs, brokers, elections, features, reassign, topics};
 use kafka_protocol::messages as m;

@@ -3,7 +3,7 @@
 //!
 //! Invariant: a secret has no value in any response (`ConfigHelper.createBrokerConfigEntry`).
 
-use crate::api::describe_log_dirs::log_dir_path;
+use crate::config::log_dir_path;
 use crate::controller::configs::{ConfigLayerValue, ConfigSource, resolve_layers};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;

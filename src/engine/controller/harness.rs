@@ -1,7 +1,7 @@
 //! A controller for tests: its records are applied at once, as if a quorum of one broker had
 //! committed them.
 
-use crate::api::ControllerAdminRequestHandler;
+use crate::api::admin_handler::ControllerAdminRequestHandler;
 use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};

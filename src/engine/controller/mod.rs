@@ -20,6 +20,7 @@ pub mod configs;
 pub(crate) mod elections;
 pub(crate) mod features;
 pub mod image;
+mod last_resort;
 pub(crate) mod partition_health;
 pub mod placement;
 pub mod record;
@@ -41,7 +42,7 @@ mod harness;
 #[cfg(test)]
 mod model_tests;
 
-use crate::api::ControllerAdminRequestHandler;
+use crate::api::admin_handler::ControllerAdminRequestHandler;
 use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::admin_context::ControllerAdminDecisionContext;
 pub(crate) use crate::controller::broker_request::BrokerToControllerRequest;

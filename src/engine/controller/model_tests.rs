@@ -1,7 +1,7 @@
 //! Tests random histories of a cluster after every single record: LeaderInIsr, ValidIsrAndElr, no
 //! fenced broker in an ISR, rising epochs, and a replay with the same image.
 
-use crate::api::ControllerAdminRequestHandler;
+use crate::api::admin_handler::ControllerAdminRequestHandler;
 use crate::controller::configs;
 use crate::controller::harness::{ControllerHarness, directory_id};
 use crate::controller::image::{MetadataDelta, MetadataImage};

@@ -10,7 +10,7 @@
 //! It does not decide what to change, and has no access to brokers and topics: the caller passes a
 //! predicate for possible leaders.
 
-use crate::controller::damaged::{leader_after_total_loss, leader_of_last_resort};
+use crate::controller::last_resort::{leader_after_total_loss, leader_of_last_resort};
 use crate::controller::record::{DamagedReplica, PartitionState};
 use crate::observe::PartitionElectionReason;
 use kafkarium_base::mutant::Mutant;

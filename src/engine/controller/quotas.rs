@@ -5,7 +5,7 @@
 //!
 //! Deviation: an address has to be literal. Kafka resolves host names.
 
-use crate::api::{ControllerAdminRequestHandler, ToErrorResponse};
+use crate::api::admin_handler::{ControllerAdminRequestHandler, ToErrorResponse};
 use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::alter_configs::ApiError;
 use crate::controller::record::MetadataRecord;

@@ -9,11 +9,13 @@
 
 mod context;
 pub(crate) mod deferred_response;
+mod driver;
 pub(crate) mod fields;
 pub(crate) mod host;
 mod log;
 pub(crate) mod partition;
 mod timers;
+pub(crate) mod topics;
 
 pub(crate) use context::CoordinatorContext;
 pub(crate) use deferred_response::{DeferredResponse, FallibleResponse};

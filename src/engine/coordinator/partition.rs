@@ -4,6 +4,7 @@
 //! ends once: when it is committed, after a timeout, or when this broker is no longer the leader.
 //! After a timeout it can still be committed later.
 
+use crate::coordinator::topics::OFFSETS_TOPIC;
 use crate::coordinator::{CoordinatorContext, CoordinatorShard};
 use crate::io::Ctx;
 use crate::replica::append::BelowMinIsr;
@@ -160,9 +161,7 @@ pub(super) fn load_next_chunk<C: CoordinatorShard>(
     let mut resume_at = cx.now;
     match context.replicas.read_as_coordinator(cx, id, next, LOAD_CHUNK_BYTES) {
         Ok(mut batches) => {
-            if cx.has_mutant(Mutant::CoordinatorLoadsHalf)
-                && C::TOPIC == crate::group::OFFSETS_TOPIC
-            {
+            if cx.has_mutant(Mutant::CoordinatorLoadsHalf) && C::TOPIC == OFFSETS_TOPIC {
                 batches.truncate(batches.len().div_ceil(2));
                 next = log.log_end;
             }

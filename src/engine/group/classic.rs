@@ -12,12 +12,12 @@
 use crate::group::member::{ClassicGroupMember, JoinGroupParams};
 use crate::group::outcome::ClassicGroupEnv;
 use crate::group::record::{ClassicGroupMemberRecord, ClassicGroupMetadata, GroupRecord};
+pub use crate::group::state::{ClassicGroupState, RebalanceStart};
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -25,41 +25,6 @@ use std::sync::Arc;
 pub const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 /// How many rebalances are remembered, with their causes.
 const MAX_RECENT_REBALANCES: usize = 8;
-
-/// The state of a group (`ClassicGroupState`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum ClassicGroupState {
-    /// It has no members, but may have offsets.
-    Empty,
-    /// It waits for its members to join.
-    PreparingRebalance,
-    /// It waits for the leader's assignment.
-    CompletingRebalance,
-    /// All members have their assignment.
-    Stable,
-}
-
-impl ClassicGroupState {
-    /// Kafka's name for it.
-    pub fn name(self) -> &'static str {
-        match self {
-            ClassicGroupState::Empty => "Empty",
-            ClassicGroupState::PreparingRebalance => "PreparingRebalance",
-            ClassicGroupState::CompletingRebalance => "CompletingRebalance",
-            ClassicGroupState::Stable => "Stable",
-        }
-    }
-}
-
-/// A rebalance that was started.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RebalanceStart {
-    /// When it started, in the coordinator's time.
-    pub at: Instant,
-    /// The generation that it ended.
-    pub generation: i32,
-    pub cause: String,
-}
 
 /// A timer of a group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

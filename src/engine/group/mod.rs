@@ -23,12 +23,14 @@ pub mod offsets;
 pub(crate) mod outcome;
 mod rebalance;
 pub mod record;
+mod report;
 pub(crate) mod responses;
 pub(crate) mod session;
 pub(crate) mod shard;
 pub(crate) mod share;
 pub(crate) mod shared_state;
 pub mod snapshot;
+pub(crate) mod state;
 pub(crate) mod streams;
 
 #[cfg(test)]
@@ -37,6 +39,7 @@ pub(crate) mod tests;
 use crate::controller::configs::{GroupHeartbeatTimeouts, consumer_group_timeouts};
 use crate::controller::image::MetadataImage;
 pub use crate::coordinator::hash_to_partition;
+pub use crate::coordinator::topics::OFFSETS_TOPIC;
 use crate::coordinator::{CoordinatorContext, CoordinatorShards};
 use crate::io::Ctx;
 use crate::txn::markers::TxnMarkerId;
@@ -47,9 +50,6 @@ pub(crate) use outcome::{GroupOperationResult, GroupWriteFollowUp};
 use shard::GroupShard;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// The topic with the state of groups.
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// All coordinators of groups on a broker.
 pub type GroupCoordinators = CoordinatorShards<GroupShard>;

@@ -3,10 +3,11 @@
 //! decisions.
 
 use crate::controller::image::MetadataImage;
-use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicGroupState};
+use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup};
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::image::CoordinatorGroupImage;
 use crate::group::record::{CommittedOffset, GroupRecord};
+use crate::group::state::ClassicGroupState;
 use crate::group::streams::image::StreamsGroupImage;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;

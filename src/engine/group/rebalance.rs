@@ -6,10 +6,11 @@
 //! earlier one is fenced.
 
 use crate::coordinator::DeferredResponse;
-use crate::group::classic::{ClassicGroup, ClassicGroupState, ClassicGroupTimer};
+use crate::group::classic::{ClassicGroup, ClassicGroupTimer};
 use crate::group::member::{JoinGroupParams, WaitingGroupRequest};
 use crate::group::outcome::{ClassicGroupEnv, GroupOperationResult, GroupWriteFollowUp};
 use crate::group::responses::{self, JoinGroupResult, join_error_response};
+use crate::group::state::ClassicGroupState;
 use crate::io::RequestToken;
 use crate::observe::GroupCoordinatorEvent;
 use bytes::Bytes;

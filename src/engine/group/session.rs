@@ -5,10 +5,11 @@
 //! Invariant: an assignment is returned only when it is committed, so a later coordinator has the
 //! same one.
 
-use crate::group::classic::{ClassicGroup, ClassicGroupState, ClassicGroupTimer};
+use crate::group::classic::{ClassicGroup, ClassicGroupTimer};
 use crate::group::member::WaitingGroupRequest;
 use crate::group::outcome::{ClassicGroupEnv, GroupOperationResult, GroupWriteFollowUp};
 use crate::group::responses::{self, join_error_response};
+use crate::group::state::ClassicGroupState;
 use crate::observe::GroupCoordinatorEvent;
 use bytes::Bytes;
 use kafka_protocol::messages::SyncGroupResponse;

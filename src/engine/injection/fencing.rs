@@ -4,7 +4,7 @@
 //! Invariants: only the producer id and epoch of the failed request are fenced, never a successor.
 //! The response waits until the coordinator has committed the new epoch, or until the attempts end.
 
-use crate::api::RequestContext;
+use crate::api::request_context::RequestContext;
 use crate::broker::Broker;
 use crate::io::{Ctx, RequestToken};
 use crate::rpc::RpcPurpose;

@@ -10,27 +10,28 @@
 //!
 //! Not here: which request gets an error. The host decides that.
 
+pub(crate) mod error;
 pub(crate) mod fencing;
 mod responses;
 #[cfg(test)]
 mod tests;
 
 use crate::access::rules::Authorizer;
-use crate::api::{RequestContext, ToErrorResponse, metadata};
+use crate::api::admin_handler::ToErrorResponse;
+use crate::api::metadata;
+use crate::api::request_context::RequestContext;
 use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
 use crate::share::request::InjectedShareErrors;
 use crate::share::session::FINAL_EPOCH;
+pub use error::{InjectedError, resolve_topic_name};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafkarium_base::acl::Operation;
-use kafkarium_base::injectable::ChosenError;
 use kafkarium_protocol::api::{ApiKey, for_each_admin_api};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::messages as wire;
-use kafkarium_protocol::topic_ids::placeholder_to_id;
 pub(crate) use responses::PendingTopicErrors;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -49,26 +50,6 @@ macro_rules! define_admin_errors {
     };
 }
 for_each_admin_api!(define_admin_errors);
-
-/// An error for one request.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct InjectedError {
-    pub error: ErrorCode,
-    /// Only this topic of the request fails; `None`: all.
-    pub topic: Option<String>,
-}
-
-impl From<&ChosenError> for InjectedError {
-    fn from(chosen: &ChosenError) -> InjectedError {
-        InjectedError { error: chosen.error, topic: chosen.topic.clone() }
-    }
-}
-
-/// The name of a topic that a request gives by name, by id, or by an id in place of the name.
-pub fn resolve_topic_name<'a>(image: &'a MetadataImage, name: &'a str, id: Uuid) -> &'a str {
-    let id = if id.is_nil() { placeholder_to_id(name) } else { Some(TopicId(id)) };
-    id.and_then(|id| image.topics.get(&id)).map_or(name, |topic| topic.name.as_str())
-}
 
 impl InjectedError {
     /// Whether a request has a part that gets the error at a broker. The partitions of its fetch
@@ -113,10 +94,6 @@ impl InjectedError {
             }
             _ => true,
         }
-    }
-
-    pub(crate) fn matches_topic(&self, image: &MetadataImage, name: &str, id: Uuid) -> bool {
-        self.topic.as_deref().is_none_or(|topic| topic == resolve_topic_name(image, name, id))
     }
 
     fn matches_metadata_topic(&self, image: &MetadataImage, topic: &MetadataRequestTopic) -> bool {

@@ -2,7 +2,7 @@
 //! group, member or partition. That depends on the error and on the version.
 
 use super::{InjectedError, admin_error_response};
-use crate::api::RequestContext;
+use crate::api::request_context::RequestContext;
 use crate::controller::image::MetadataImage;
 use crate::io::{Ctx, Effect, RequestToken};
 use crate::txn::responses::{

@@ -12,6 +12,7 @@ mod append;
 mod cleaner;
 pub(crate) mod damaged;
 mod epochs;
+pub(crate) mod future_marker;
 mod partition_log;
 mod producer_state;
 mod read;
@@ -27,8 +28,9 @@ mod model_tests;
 #[cfg(test)]
 mod testing;
 
+pub use crate::observe::CleanerStats;
 pub use append::{AppendError, InvalidRecordError, LogAppendInfo};
-pub use cleaner::{CleanerStats, CleaningPass, CleaningPriority, CleaningStepResult};
+pub use cleaner::{CleaningPass, CleaningPriority, CleaningStepResult};
 pub use partition_log::PartitionLog;
 pub use producer_state::is_commit_marker;
 pub use read::TimestampAndOffset;

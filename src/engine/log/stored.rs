@@ -2,8 +2,8 @@
 
 use crate::io::{LogReader, StoreLogSummary};
 use crate::log::epochs::LeaderEpochCache;
+use crate::log::future_marker::current_logs;
 use crate::log::partition_log::epochs_key;
-use crate::replica::moves::current_logs;
 use kafkarium_protocol::ids::{LogId, PartitionId};
 
 /// The offsets and leader epochs of a stored log.

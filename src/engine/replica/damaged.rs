@@ -6,7 +6,7 @@
 //! nothing before the metadata shows that it is out of ISR and ELR. A new leader epoch invalidates
 //! its former positions. A damaged replica that does not lead answers no client.
 //!
-//! Not here: the choice of another leader (`controller/damaged/mod.rs`), and the metadata log
+//! Not here: the choice of another leader (`controller/last_resort.rs`), and the metadata log
 //! (`quorum/recovering_voter.rs`).
 
 use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext};

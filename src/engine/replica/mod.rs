@@ -45,6 +45,7 @@ use crate::controller::image::MetadataImage;
 use crate::data_loss::StoreDataLoss;
 use crate::io::{Ctx, LogReadError, StoreLogSummary};
 use crate::log::PartitionLog;
+use crate::log::future_marker::current_logs;
 use crate::observe::EventKind;
 use crate::rpc::{PeerRequestResult, RpcTracker};
 use crate::txn::markers::TxnMarkerId;
@@ -165,7 +166,7 @@ impl ReplicaManager {
         for info in cx.log_reader().log_summaries().into_iter().filter(is_data) {
             replicas.dirs.add_log(info.log);
         }
-        let current = moves::current_logs(cx.log_reader());
+        let current = current_logs(cx.log_reader());
         replicas.recover_moves(cx, &current);
 
         // The settings of the topics arrive later, with the metadata.

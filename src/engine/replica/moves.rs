@@ -19,8 +19,10 @@
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::controller::configs::broker_config_value;
-use crate::io::{Ctx, DIR_META_PREFIX, LogReadError, LogReader, StorageOp, StoreLogSummary};
+use crate::io::{Ctx, LogReadError, LogReader, StorageOp, StoreLogSummary};
 use crate::log::PartitionLog;
+use crate::log::future_marker::future_log_ids;
+pub use crate::log::future_marker::{current_logs, future_marker_key, parse_future_marker_key};
 use crate::observe::EventKind;
 use bytes::Bytes;
 use kafkarium_base::mutant::Mutant;
@@ -30,8 +32,6 @@ use kafkarium_protocol::ids::{LogDirNumber, LogId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, ControlFlow};
 
-/// The name of a future log's mark in its directory; the log's id follows.
-const FUTURE_PREFIX: &str = "future/";
 /// The most that a step copies, in bytes.
 const SLICE_BYTES: u32 = 128 * 1024;
 /// How much more a step compares than it copies.
@@ -224,40 +224,6 @@ impl LogDirMoves {
     pub(crate) fn future_log(&self, id: PartitionId) -> Option<&FutureLog> {
         self.futures.get(&id)
     }
-}
-
-/// The named value that marks a log as a future one.
-pub fn future_marker_key(log: LogId) -> String {
-    format!("{DIR_META_PREFIX}{}/{FUTURE_PREFIX}{}", log.dir().0, log.0)
-}
-
-/// The log that a named value marks as a future one.
-pub fn parse_future_marker_key(key: &str) -> Option<LogId> {
-    let (_dir, name) = key.strip_prefix(DIR_META_PREFIX)?.split_once('/')?;
-    name.strip_prefix(FUTURE_PREFIX)?.parse().ok().map(LogId)
-}
-
-/// The future logs of a store, with those that were never created.
-fn future_log_ids(read: &dyn LogReader) -> BTreeSet<LogId> {
-    read.meta_keys(DIR_META_PREFIX).iter().filter_map(|key| parse_future_marker_key(key)).collect()
-}
-
-/// The current logs of a store, without future and replaced ones.
-pub fn current_logs(read: &dyn LogReader) -> Vec<StoreLogSummary> {
-    let logs = read.log_summaries();
-    let future_ids = future_log_ids(read);
-
-    // Numbers rise, so of several logs of a partition the one with the highest has replaced the
-    // others.
-    let mut latest: BTreeMap<PartitionId, LogId> = BTreeMap::new();
-    for info in logs.iter().filter(|info| !future_ids.contains(&info.log)) {
-        let log = latest.entry(info.partition).or_insert(info.log);
-        if info.log.number() > log.number() {
-            *log = info.log;
-        }
-    }
-
-    logs.into_iter().filter(|info| latest.get(&info.partition) == Some(&info.log)).collect()
 }
 
 impl ReplicaManager {

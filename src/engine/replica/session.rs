@@ -12,7 +12,7 @@ use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::access::image::SecurityImage;
 use crate::access::login::ClientPrincipalAndHost;
-use crate::injection::InjectedError;
+use crate::injection::error::InjectedError;
 use crate::io::{Ctx, RequestToken};
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchRequest};

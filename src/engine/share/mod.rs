@@ -18,6 +18,7 @@ pub(crate) mod in_flight;
 pub(crate) mod leader;
 pub(crate) mod partition;
 pub(crate) mod record;
+mod report;
 pub(crate) mod request;
 pub(crate) mod session;
 pub(crate) mod settings;
@@ -30,15 +31,13 @@ pub(crate) mod state_operations;
 mod tests;
 
 use crate::coordinator::CoordinatorShards;
+pub use crate::coordinator::topics::SHARE_TOPIC;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::sync::Arc;
 use uuid::Uuid;
-
-/// The topic with the state of share partitions.
-pub const SHARE_TOPIC: &str = "__share_group_state";
 
 /// Whether an error is temporary, so that a retry can succeed.
 fn is_retriable(error: ErrorCode) -> bool {

@@ -10,7 +10,7 @@
 
 pub(crate) mod subscriptions;
 
-use crate::api::RequestContext;
+use crate::api::request_context::RequestContext;
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
 use base64::Engine as _;

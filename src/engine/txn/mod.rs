@@ -24,6 +24,7 @@ pub(crate) mod verification;
 pub(crate) mod tests;
 
 use crate::controller::image::MetadataImage;
+pub use crate::coordinator::topics::TRANSACTIONS_TOPIC;
 use crate::coordinator::{CoordinatorContext, CoordinatorShards, DeferredResponse};
 use crate::io::{Ctx, RequestToken};
 use kafkarium_protocol::error::ErrorCode;
@@ -32,9 +33,6 @@ pub(crate) use requests::{
     AddPartitionsRequestOrigin, AddPartitionsResult, OutgoingTxnCoordinatorMessage,
 };
 use shard::TxnCoordinatorShard;
-
-/// The topic with the state of transactional ids.
-pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// All coordinators of transactions on a broker.
 pub type TransactionCoordinators = CoordinatorShards<TxnCoordinatorShard>;

@@ -7,7 +7,7 @@
 //! request, so a marker in between is noticed. The requests of a connection are executed in their
 //! order.
 
-use crate::api::RequestContext;
+use crate::api::request_context::RequestContext;
 use crate::replica::verification::TxnVerificationRequest;
 use kafka_protocol::messages::{ProduceRequest, TxnOffsetCommitRequest};
 use kafkarium_base::time::{Instant, Wake};

@@ -2,8 +2,9 @@
 
 use super::topics::filter_cluster_operations;
 use super::{AuthorizableRequest, Authorizer, AuthzResult};
+use crate::api::admin_handler::ToErrorResponse;
 use crate::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
-use crate::api::{ToErrorResponse, alter_replica_log_dirs, describe_acls};
+use crate::api::{alter_replica_log_dirs, describe_acls};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::protocol::StrBytes;

@@ -4,7 +4,7 @@
 
 use crate::access::filter::AclBindingFilter;
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential};
-use crate::api::{ControllerAdminRequestHandler, ToErrorResponse};
+use crate::api::admin_handler::{ControllerAdminRequestHandler, ToErrorResponse};
 use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::alter_configs::ApiError;
 use crate::controller::decision_builder::ControllerDecisionBuilder;

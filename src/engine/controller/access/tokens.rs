@@ -6,10 +6,10 @@
 use crate::access::delegation::{DelegationToken, USER_TYPE, find_token_by_hmac, split_principal};
 use crate::access::login::ANONYMOUS;
 use crate::access::rules::Authorizer;
+use crate::api::admin_handler::{ControllerAdminRequestHandler, ToErrorResponse};
 use crate::api::delegation_tokens::{authorizer_for, check_token_requester};
-use crate::api::{
-    BrokerMetadataContext, ControllerAdminRequestHandler, RequestContext, ToErrorResponse,
-};
+use crate::api::metadata_context::BrokerMetadataContext;
+use crate::api::request_context::RequestContext;
 use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;

@@ -2,7 +2,7 @@
 //! to the log, and responses wait until they are committed (KIP-848).
 
 use crate::coordinator::CoordinatorContext;
-use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, RebalanceStart};
+use crate::group::classic::CONSUMER_PROTOCOL_TYPE;
 use crate::group::consumer::heartbeat::{self, ConsumerHeartbeatResult, LEAVE_EPOCH};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
 use crate::group::consumer::record::{
@@ -19,6 +19,7 @@ use crate::group::record::GroupRecord;
 use crate::group::responses::{self, JoinGroupResult, join_error_response};
 use crate::group::session::SyncGroupParams;
 use crate::group::shard::GroupShard;
+use crate::group::state::RebalanceStart;
 use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
 use bytes::Bytes;

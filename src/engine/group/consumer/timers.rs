@@ -2,9 +2,9 @@
 //! and the latest rebalances. It is lost with the coordinator; the next one starts a session for
 //! each member.
 
-use crate::group::classic::RebalanceStart;
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::MemberReconciliationState;
+use crate::group::state::RebalanceStart;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -2,7 +2,6 @@
 //! Responses wait until they are committed (KIP-932).
 
 use crate::coordinator::CoordinatorContext;
-use crate::group::classic::RebalanceStart;
 use crate::group::consumer::heartbeat::LEAVE_EPOCH;
 use crate::group::consumer::record::PartitionSet;
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
@@ -11,6 +10,7 @@ use crate::group::membership::GroupStabilityStatus;
 use crate::group::shard::GroupShard;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::update::{ShareGroupUpdater, ShareHeartbeat};
+use crate::group::state::RebalanceStart;
 use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
 use crate::share::settings::share_group_config;

@@ -3,7 +3,6 @@
 
 use crate::controller::configs::{ResolvedStreamsConfig, streams_group_settings};
 use crate::coordinator::CoordinatorContext;
-use crate::group::classic::ClassicGroupState;
 use crate::group::consumer::image::STATIC_LEAVE_EPOCH;
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
@@ -11,6 +10,7 @@ use crate::group::consumer::update::{GroupCoordinatorError, GroupUpdateEnv};
 use crate::group::membership::GroupStabilityStatus;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
+use crate::group::state::ClassicGroupState;
 use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
 use crate::group::streams::rebalance_timeout_ms;
 use crate::group::streams::record::{StreamsGroupRecord, SubtopologyTasks, TasksByRole};

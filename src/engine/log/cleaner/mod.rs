@@ -18,7 +18,7 @@ use crate::io::{Ctx, LogReadError, StorageOp};
 use crate::log::partition_log::PartitionLog;
 use crate::log::producer_state::EndTxnMarker;
 use crate::log::transactions::AbortedTransaction;
-use crate::observe::EventKind;
+use crate::observe::{CleanerStats, EventKind};
 use bytes::{Buf, Bytes};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_base::mutant::Mutant;
@@ -45,18 +45,6 @@ pub struct CleaningPriority {
     pub is_due: bool,
     /// The dirty part of the log, in millionths.
     pub ratio_millionths: u64,
-}
-
-/// The result of a pass.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct CleanerStats {
-    /// The number of records before the pass, up to its end offset.
-    pub records_before: u64,
-    /// The number of records after the pass.
-    pub records_after: u64,
-    pub bytes_before: u64,
-    /// The size after the pass, in bytes.
-    pub bytes_after: u64,
 }
 
 /// The progress of a pass after a slice.

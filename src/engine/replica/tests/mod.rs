@@ -11,7 +11,8 @@ mod random;
 mod scenarios;
 
 use super::{ReplicaManager, ReplicaManagerContext};
-use crate::api::{RequestContext, produce};
+use crate::api::produce;
+use crate::api::request_context::RequestContext;
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage, TopicImage};
 use crate::controller::record::{ConfigResource, PartitionState};
 use crate::data_loss::StoreDataLoss;

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::access::tests::requests::share_fetch;
-use crate::injection::InjectedError;
+use crate::injection::error::InjectedError;
 use crate::io::Input;
 use kafkarium_protocol::api::ApiKey;
 
