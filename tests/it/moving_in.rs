@@ -2,6 +2,7 @@
 //! compose file, and `--init`.
 
 use crate::support::child_process::{OutputInTime, run_with_input};
+use crate::support::metadata::{wait_for_all_brokers, wait_for_topic};
 use crate::support::{ServerProcess, TIMEOUT, free_ports, kafkarium_command};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
@@ -239,6 +240,9 @@ fn a_compose_file_gives_a_broker_0_that_fails_over_and_a_data_folder_keeps_its_i
     );
     assert!(!server.folder().join("executed").exists());
     let ports_by_id = |server: &ServerProcess| {
+        wait_for_all_brokers(&server.bootstrap());
+        wait_for_topic(&server.bootstrap(), "orders");
+
         let consumer: BaseConsumer = ClientConfig::new()
             .set("bootstrap.servers", server.bootstrap())
             .create()

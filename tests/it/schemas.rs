@@ -3,6 +3,7 @@
 
 use crate::http::assert_responses;
 use crate::support::child_process::OutputInTime;
+use crate::support::metadata::wait_for_topic_setting;
 use crate::support::{ServerProcess, free_ports, kafkarium_command};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use kafkarium_schemas::Json;
@@ -144,6 +145,7 @@ fn a_schema_can_be_larger_than_the_default_record() {
     assert_eq!(register("a").0, 200);
     // As in a topic that another program has created.
     server.ctl("config alter topic _schemas --set max.message.bytes=1000000");
+    wait_for_topic_setting(&server.bootstrap(), "_schemas", "max.message.bytes", "1000000");
     let (status, error) = register("b");
     assert_eq!((status, &error["error_code"]), (422, &json!(42209)), "{error}");
 }

@@ -1,6 +1,7 @@
 //! `--also-advertise`: clients that know the cluster by another name use the same brokers, over
 //! ports of their own.
 
+use crate::support::metadata::wait_for_all_brokers;
 use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
@@ -26,6 +27,7 @@ fn each_port_advertises_its_own_name_across_restarts() {
     let server = ServerProcess::start(&["--also-advertise", &format!("localhost:{first}")]);
     let second: Vec<String> = (first..first + 3).map(|port| format!("localhost:{port}")).collect();
     let own: Vec<String> = server.bootstrap().split(',').map(str::to_owned).collect();
+    wait_for_all_brokers(&server.bootstrap());
     assert_eq!(advertised_brokers(&format!("127.0.0.1:{first}")), Some(second.clone()));
     assert_eq!(advertised_brokers(&server.bootstrap()), Some(own));
 

@@ -126,6 +126,12 @@ fn reassignments_leave_no_throttle_config_behind() {
     server.ctl("produce orders --count 60 --size 10KB");
     let servers = server.bootstrap();
     let before = all_configs(&server, &["orders", "audit"], 3);
+    // Each broker describes its own settings, and applies a change after the controller's response.
+    let wait_for_configs = |expected: &[String], what: &str| {
+        eventually(what, || {
+            (all_configs(&server, &["orders", "audit"], 3) == expected).then_some(())
+        });
+    };
     for args in [
         &["drain", "1", "--leaders", "--throttle", "1MB/s"][..],
         &["drain", "3", "--throttle", "1MB/s"],
@@ -135,24 +141,27 @@ fn reassignments_leave_no_throttle_config_behind() {
     ] {
         let (code, output) = run_binary(&[args, &["-b", &servers]].concat(), "");
         assert_eq!(code, Some(0), "{args:?}: {output}");
-        assert_eq!(all_configs(&server, &["orders", "audit"], 3), before, "{args:?}: {output}");
+        wait_for_configs(&before, &format!("no throttle after {args:?}: {output}"));
     }
 
     // Throttles of an unknown origin are named, and stay until the user removes them.
     server.ctl("config alter topic orders --set follower.replication.throttled.replicas=0:3");
     server.ctl("config alter broker 1 --set leader.replication.throttled.rate=1000");
+    eventually("the throttle of broker 1", || {
+        server.ctl("config describe broker 1").contains("throttled.rate = 1000 ").then_some(())
+    });
     let throttled = all_configs(&server, &["orders", "audit"], 3);
     for args in
         [&["topics", "list"][..], &["reassign", "list"], &["drain", "3", "--throttle", "50MB/s"]]
     {
         let (code, output) = run_binary(&[args, &["-b", &servers]].concat(), "");
         assert!(code == Some(0) && output.contains("topic orders: `reassign cancel`"), "{output}");
-        assert_eq!(all_configs(&server, &["orders", "audit"], 3), throttled, "{args:?}");
+        wait_for_configs(&throttled, &format!("the earlier throttles after {args:?}"));
     }
 
     let (code, output) = run_binary(&["reassign", "cancel", "-b", &servers], "");
     assert!(code == Some(0) && output.contains("they are removed"), "{output}");
-    assert_eq!(all_configs(&server, &["orders", "audit"], 3), before);
+    wait_for_configs(&before, "no throttle after `reassign cancel`");
 }
 
 fn spawn_binary(args: &[&str]) -> ChildProcess {

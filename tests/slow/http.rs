@@ -63,22 +63,28 @@ fn what_was_acknowledged_and_can_no_longer_be_read_is_lost() {
         let body = get_json(&url, &format!("/ledger?topic={topic}"));
         ["acked", "lost", "unchecked"].map(|count| body[count].as_u64().expect("a number"))
     };
+    // Records are unchecked until their leader has learned of its election, and answers in time.
+    let checked_counts = |topic: &str| {
+        eventually("a complete check", || {
+            Some(counts(topic)).filter(|[.., unchecked]| *unchecked == 0)
+        })
+    };
     for (topic, replicas) in [("safe", 3), ("thin", 1)] {
         server.ctl(&format!("topic create {topic} --partitions 1 --replicas {replicas}"));
         server.ctl(&format!("produce {topic} --count 50"));
-        assert_eq!(counts(topic), [50, 0, 0]);
+        assert_eq!(checked_counts(topic), [50, 0, 0]);
     }
     server.ctl("kill leader of safe-0");
     server.ctl("start killed");
     server.ctl("wait isr safe-0 = 1,2,3 --within 60s");
-    assert_eq!(counts("safe"), [50, 0, 0], "another leader has them");
+    assert_eq!(checked_counts("safe"), [50, 0, 0], "another leader has them");
     // There is no other replica, and a user accepts the loss.
     server.ctl("wipe leader of thin-0");
     assert_eq!(counts("thin"), [50, 0, 50], "nobody knows while nobody leads");
     server.ctl("start killed");
     server.ctl("elect unclean thin-0");
     server.ctl("wait leader thin-0 != none --within 60s");
-    assert_eq!(counts("thin"), [50, 50, 0]);
+    assert_eq!(checked_counts("thin"), [50, 50, 0]);
     assert_eq!(
         get_json(&url, "/ledger?topic=thin")["topics"][0]["losses"][0]["last_offset"],
         json!(49)
@@ -105,10 +111,10 @@ fn an_attached_cluster_has_metrics_too() {
     eventually("its lag in seconds is known", || {
         metric(&url, &format!("kafka_consumergroup_lag_seconds{labels}"))
     });
-    assert_eq!(
-        metric(&url, r#"kafka_topic_partition_oldest_offset{partition="1",topic="orders"}"#),
-        Some(0.0)
-    );
+    let oldest_offset = eventually("the log start offsets are known", || {
+        metric(&url, r#"kafka_topic_partition_oldest_offset{partition="1",topic="orders"}"#)
+    });
+    assert_eq!(oldest_offset, 0.0);
     eventually("sizes are known", || {
         metric(&url, r#"kafka_log_log_size{broker="1",partition="1",topic="orders"}"#)
             .filter(|bytes| *bytes > 0.0)

@@ -1,5 +1,6 @@
 //! librdkafka as a client of a `ServerProcess`.
 
+use super::metadata::wait_for_leaders;
 use super::{ServerProcess, TIMEOUT, eventually};
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
@@ -41,12 +42,8 @@ pub fn create_topic(server: &ServerProcess, name: &str, partitions: usize) {
     let created =
         block_on(admin(server).create_topics([&topic], &admin_options())).expect("an answer");
     assert_eq!(created, [Ok(name.to_owned())]);
-    let reader = plain_consumer(server);
-    eventually("a leader for each partition", || {
-        let metadata = reader.fetch_metadata(Some(name), Duration::from_secs(5)).ok()?;
-        let found = metadata.topics().first()?.partitions();
-        (found.len() == partitions && found.iter().all(|partition| partition.leader() > 0))
-            .then_some(())
+    wait_for_leaders(&server.bootstrap(), name, |leaders| {
+        leaders.len() == partitions && leaders.iter().all(Option::is_some)
     });
 }
 

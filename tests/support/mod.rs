@@ -17,6 +17,7 @@ pub mod formats;
 pub mod http;
 pub mod kafka_clients;
 pub mod live;
+pub mod metadata;
 pub mod projects;
 pub mod secure;
 pub mod sql;

@@ -2,6 +2,7 @@
 //! codes promise.
 
 use crate::support::child_process::{ChildProcess, run_with_input};
+use crate::support::metadata::wait_for_topic;
 use crate::support::{ServerProcess, assert_contains, eventually, kafkarium_command};
 use rustix::process::Signal;
 use std::fs::File;
@@ -198,9 +199,13 @@ fn a_closed_output_hides_no_unfinished_work() {
     assert_eq!(shell.run("consume t --group unread -n 1", "").output, "0\n");
 
     shell.0.ctl("topic create again --partitions 1");
+    wait_for_topic(&shell.0.bootstrap(), "again");
     assert_eq!(shell.run_unread("resend t --to again -o json").code, Some(0));
-    assert_eq!(
-        shell.run("consume again --read-committed", "").output,
-        shell.run("consume t", "").output
-    );
+    let sent = shell.run("consume t", "").output;
+    // The coordinator writes the markers of the last transaction after its response.
+    let resent = eventually("the last transaction", || {
+        let read = shell.run("consume again --read-committed", "").output;
+        (read.len() >= sent.len()).then_some(read)
+    });
+    assert_eq!(resent, sent);
 }

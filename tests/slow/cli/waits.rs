@@ -1,9 +1,8 @@
 //! A command that waits says for what, and a timeout names the last error.
 
 use crate::support::child_process::ChildProcess;
+use crate::support::metadata::wait_for_leaders;
 use crate::support::{ServerProcess, eventually, kafkarium_command, timeout_error_with};
-use kafkarium_admin::topic_copy::describe_cluster;
-use kafkarium_net::tcp_transport::TcpTransport;
 use std::fs::{self, File};
 use std::process::Stdio;
 
@@ -14,16 +13,8 @@ fn commands_name_the_partition_without_a_leader() {
         server.ctl(line);
     }
     // Until its session ends, the brokers name the dead leader.
-    for broker in [1, 2] {
-        let mut transport =
-            TcpTransport::new(&format!("127.0.0.1:{}", server.port(broker)), "test")
-                .expect("a runtime");
-        eventually("no leader", || {
-            describe_cluster(&mut transport).ok()?.topics.get("orders")?.leaders[&1]
-                .is_none()
-                .then_some(())
-        });
-    }
+    let running = [1, 2].map(|broker| format!("127.0.0.1:{}", server.port(broker))).join(",");
+    wait_for_leaders(&running, "orders", |leaders| leaders[1].is_none());
     let cases = [
         (&["consume", "orders"][..], "Waiting: orders-1 has no leader"),
         (&["sql", "select value from orders"], "orders-1"),

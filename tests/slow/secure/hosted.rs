@@ -87,13 +87,15 @@ fn an_expired_certificate_keeps_new_clients_out_until_it_is_renewed() {
     secured.server.ctl("cert rotate");
     assert_eq!(topics("app").0, Some(0));
     secured.server.ctl("user lock app");
-    let (code, output) = topics("app");
+    // A broker applies a change of credentials after the controller's response.
+    let (code, output) =
+        eventually("the lock", || Some(topics("app")).filter(|(code, _)| *code != Some(0)));
     assert!(code == Some(1) && output.contains("login refused"), "{code:?} {output}");
     assert_eq!(topics("reader").0, Some(0), "the others are let in");
     secured.server.ctl("user password app");
     assert_eq!(topics("app").0, Some(1));
     secured.server.ctl("heal");
-    assert_eq!(topics("app").0, Some(0));
+    eventually("the restored password", || (topics("app").0 == Some(0)).then_some(()));
     let refused = secured.server.try_ctl("user lock nobody").expect_err("there is no such user");
     assert!(refused.contains("there is no user nobody, but admin, app, reader"), "{refused}");
 }
