@@ -10,7 +10,8 @@ use kafkarium_config::options::ClusterOptions;
 use kafkarium_live::LiveBackend;
 use kafkarium_view::{
     BrokerState, ClusterView, ConsoleBackend, GroupPartitionView, PartitionDetailRequest,
-    PartitionName, ReplicaSyncStatus, TimelineEventKind, TopicConfigSourceView, ViewRequest,
+    PartitionName, PartitionRowOrder, ReplicaSyncStatus, TimelineEventKind, TopicConfigSourceView,
+    ViewRequest,
 };
 
 /// The facts that both can know, a line each.
@@ -118,12 +119,12 @@ impl Drop for DiffOnPanic {
 
 /// Waits until both show the same.
 fn wait_until_equal(live: &mut LiveBackend, attached: &mut AttachedBackend) -> Vec<String> {
+    // The default order depends on the lag of dead replicas, which only the host knows exactly.
+    let request = ViewRequest { sort: PartitionRowOrder::Name, ..view_request() };
+
     let mut last = DiffOnPanic::default();
-    eventually("both tell the same", || {
-        last = DiffOnPanic(
-            summarize(&live.view(&view_request())),
-            summarize(&attached.view(&view_request())),
-        );
+    eventually("both show the same", || {
+        last = DiffOnPanic(summarize(&live.view(&request)), summarize(&attached.view(&request)));
         (last.0 == last.1).then(|| last.0.clone())
     })
 }
@@ -171,6 +172,9 @@ fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
             "{topic}"
         );
     }
+
+    // Broker 2 gets these records, but usually dies before the next poll of its log end offsets.
+    execute_ok(&cluster, "produce orders --partition 2 --count 5");
     execute_ok(&cluster, "kill 2");
     execute_ok(&cluster, "wait leaderless = 0 --within 60s");
     let broken = wait_until_equal(&mut live, &mut attached);
