@@ -25,6 +25,18 @@ fn controllers_have_one_row_and_one_box() {
 }
 
 #[test]
+fn the_wire_screen_does_not_call_a_controller_a_broker() {
+    let mut sim = SimConsoles::with_controllers(3, 1);
+    sim.keys("3");
+    sim.execute("topic create jobs --partitions 1");
+    sim.advance(100);
+
+    let screens = sim.screens();
+    assert_shows(&screens, &["● broker 1", "101 ★"]);
+    assert!(!screens.contains("broker 101"), "{screens}");
+}
+
+#[test]
 fn only_combined_nodes_without_a_majority_get_the_advice() {
     for (controllers, line, has_advice) in
         [(0, "kill 1 2", true), (0, "kill 1", false), (3, "kill 101 102", false)]

@@ -305,7 +305,7 @@ fn describe_traffic(view: &ClusterView, link: &NetworkLinkView) -> String {
     let (from, to) = link.ends;
     let down = [from, to].into_iter().find(|end| is_down(view, *end));
     let now = match down {
-        Some(end) => format!("Nothing passes: broker {end} is down."),
+        Some(end) => format!("Nothing passes: {} is down.", view.node_name(end)),
         None => format!("Passes now: {}.", format_traffic(link)),
     };
     let lost = match (link.lost, link.since_ms) {

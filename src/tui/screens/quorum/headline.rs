@@ -93,12 +93,6 @@ fn isolated_leader_headline(
     };
 
     let QuorumOutage { epoch, needed, .. } = election;
-    let missing = needed.saturating_sub(*votes);
-    let makes = if missing == 1 {
-        "one more makes a majority.".to_owned()
-    } else {
-        format!("{missing} are needed.")
-    };
     let own = match votes {
         0 => "and writes its own vote".to_owned(),
         1 => "with its own vote".to_owned(),
@@ -119,7 +113,7 @@ fn isolated_leader_headline(
             vec![
                 strong_span(format!("The active controller {leader} is cut off. ")),
                 plain_span(format!("Voter {broker} is a candidate in epoch {epoch} {own}; ")),
-                waiting_span(makes),
+                waiting_span(describe_missing_votes(*votes, *needed)),
             ],
         ],
     )
@@ -178,12 +172,6 @@ fn split_vote_headline(
 fn election_headline(election: &QuorumOutage, ago: &str) -> StatusHeadline {
     let QuorumOutage { epoch, needed, .. } = election;
     let (broker, votes, is_pre_vote) = election.candidates[0];
-    let missing = needed.saturating_sub(votes);
-    let makes = if missing == 1 {
-        "one more makes a majority".to_owned()
-    } else {
-        format!("{missing} more are needed")
-    };
     let stands = if is_pre_vote { "asks for pre-votes in" } else { "is a candidate in" };
     let own =
         if votes == 1 { "with its own vote".to_owned() } else { format!("with {votes} votes") };
@@ -203,10 +191,19 @@ fn election_headline(election: &QuorumOutage, ago: &str) -> StatusHeadline {
             vec![
                 strong_span(format!("No controller for {ago}. ")),
                 plain_span(format!("Voter {broker} {stands} epoch {epoch} {own}; ")),
-                waiting_span(format!("{makes}.")),
+                waiting_span(describe_missing_votes(votes, *needed)),
             ],
         ],
     )
+}
+
+/// The end of a sentence about a candidate's votes: how far they are from a majority.
+fn describe_missing_votes(votes: usize, needed: usize) -> String {
+    match needed.saturating_sub(votes) {
+        0 => "that is a majority.".to_owned(),
+        1 => "one more makes a majority.".to_owned(),
+        missing => format!("{missing} more are needed."),
+    }
 }
 
 fn no_controller_headline(ago: &str) -> StatusHeadline {
@@ -320,4 +317,16 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
         ],
     );
     Some(healthy_headline.with_explanation_subject(ExplanationSubject::Quorum))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_votes_are_not_confused_with_the_majority() {
+        assert_eq!(describe_missing_votes(1, 3), "2 more are needed.");
+        assert_eq!(describe_missing_votes(2, 3), "one more makes a majority.");
+        assert_eq!(describe_missing_votes(3, 3), "that is a majority.");
+    }
 }

@@ -4,6 +4,7 @@
 //!
 //! Not here: decoding (the host does it, for one message).
 
+use super::messages::format_route;
 use super::state::selected_message;
 use super::update::FIELDS;
 use crate::list::{Cell, Column, List, ListFocus};
@@ -119,7 +120,7 @@ pub(crate) fn draw_message_detail(
     }
 
     let kind = if message.is_response { "answer" } else { "request" };
-    let ends = format!("{} → {}   {kind}", message.from, message.to);
+    let ends = format!("{}   {kind}", format_route(&model.view, message));
     let text = format!("{ends} {}", message.correlation_id);
     let text = if width(&text) <= area.width { text } else { ends };
     pen.draw_text(

@@ -3,6 +3,7 @@
 //!
 //! Not here: problems of the cluster, which come first unless the user steps through messages.
 
+use super::messages::format_endpoint;
 use super::view::in_flight_messages;
 use crate::headline::sentence::{
     StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
@@ -38,6 +39,7 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
     };
 
     let what = if next.is_response { format!("{} answer", next.api) } else { next.api.to_owned() };
+    let receiver = format_endpoint(view, &next.to);
     if next.state == NetworkMessageState::Held {
         return Some(new_headline(
             "STEP",
@@ -49,7 +51,7 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
                 ],
                 vec![
                     strong_span(format!("Time is paused, and links hold {many}. ")),
-                    plain_span(format!("The first: {what} to {}. ", next.to)),
+                    plain_span(format!("The first: {what} to {receiver}. ")),
                     key_hint_span("x releases it, H heals all."),
                 ],
             ],
@@ -66,12 +68,12 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
             vec![
                 strong_span(format!("Time is paused with {many} in flight. ")),
                 key_hint_span(". delivers the next: "),
-                plain_span(format!("{what} to {}.", next.to)),
+                plain_span(format!("{what} to {receiver}.")),
             ],
             vec![
                 strong_span(format!("Time is paused with {many} in flight. ")),
                 key_hint_span(". delivers the next one: "),
-                plain_span(format!("{} reaches {}.", next.summary, next.to)),
+                plain_span(format!("{} reaches {receiver}.", next.summary)),
             ],
         ],
     ))

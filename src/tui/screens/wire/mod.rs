@@ -5,6 +5,7 @@ mod detail;
 pub(crate) mod headline;
 mod help;
 mod keys;
+mod messages;
 mod sequence_diagram;
 mod state;
 mod update;

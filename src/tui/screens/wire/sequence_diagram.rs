@@ -7,6 +7,7 @@
 //!
 //! Not here: the list of messages (the host), and the details of one (`detail`).
 
+use super::messages::format_route;
 use super::state::selected_message;
 use crate::glyphs;
 use crate::model::Model;
@@ -221,7 +222,7 @@ pub(super) fn draw(
                 if lifelines.has_ends_of(message) {
                     draw_arrow(pen, wire, lifelines, message, cells, None);
                 } else {
-                    draw_as_text(pen, lifelines, message, cells);
+                    draw_as_text(pen, view, lifelines, message, cells);
                 }
             }
             SequenceDiagramRow::Gap(silence_us, hidden) => {
@@ -299,6 +300,7 @@ fn build_rows<'a>(
 /// Draws a message that has no arrow, because one of its ends has no lifeline.
 fn draw_as_text(
     pen: &mut Pen<'_>,
+    view: &ClusterView,
     lifelines: &SequenceLifelines,
     message: &NetworkMessageRow,
     row: Rect,
@@ -306,7 +308,7 @@ fn draw_as_text(
     let time = lifelines.format_time(message.sent_us);
     pen.draw_text(row.x, row.y, TIME_CELLS - 1, &time, pen.theme.fg(ColorRole::Faint));
 
-    let text = format!("{} → {}  {} ", message.from, message.to, message.summary);
+    let text = format!("{}  {} ", format_route(view, message), message.summary);
     let cells = row.width.saturating_sub(TIME_CELLS);
     pen.draw_text(row.x + TIME_CELLS, row.y, cells, &text, pen.theme.fg(ColorRole::Text));
 }
@@ -332,7 +334,11 @@ fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifel
                     (false, true) => ColorRole::Lead,
                     (false, false) => ColorRole::Sync,
                 };
-                (format!("{glyph} broker {id}{star}"), role)
+
+                // A narrow lane has no room for the word "controller".
+                let named = format!("{glyph} {}{star}", view.node_name(*id));
+                let fits = width(&named) < lifelines.step;
+                (if fits { named } else { format!("{glyph} {id}{star}") }, role)
             }
         };
 

@@ -12,6 +12,7 @@
 //! Not here: the diagram (`sequence_diagram`), the details (`detail`), and the list of messages
 //! (the host).
 
+use super::messages::format_route;
 use super::{detail, sequence_diagram};
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
@@ -172,7 +173,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         if outside.height > inside.height {
             Panel::new("In flight").with_note("in the order of arrival").draw(pen, outside);
         }
-        draw_in_flight_list(pen, wire, inside);
+        draw_in_flight_list(pen, view, wire, inside);
     }
 
     if let Some((outside, inside)) = panes.detail {
@@ -196,7 +197,12 @@ pub(super) fn in_flight_messages(wire: &NetworkMessagesView) -> Vec<&NetworkMess
 
 /// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the
 /// right the APIs that pause time.
-fn draw_in_flight_list(pen: &mut Pen<'_>, wire: &NetworkMessagesView, area: Rect) {
+fn draw_in_flight_list(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    wire: &NetworkMessagesView,
+    area: Rect,
+) {
     let theme = pen.theme;
     let messages = in_flight_messages(wire);
     for y in area.y..area.bottom() {
@@ -239,7 +245,7 @@ fn draw_in_flight_list(pen: &mut Pen<'_>, wire: &NetworkMessagesView, area: Rect
                 format!(" {}", message.summary),
                 theme.bold(sequence_diagram::message_color(message)),
             ),
-            styled(format!("  {} → {}", message.from, message.to), theme.fg(ColorRole::Text)),
+            styled(format!("  {}", format_route(view, message)), theme.fg(ColorRole::Text)),
             styled(
                 format!("   {}", format_transit_progress(wire, message)),
                 theme.fg(ColorRole::Dim),

@@ -1,0 +1,17 @@
+//! What the headline and the panes of the Wire screen share: the names of a message's ends, and the
+//! order of the messages in flight.
+
+use kafkarium_view::{CapturedMessageEndpoint, ClusterView, NetworkMessageRow};
+
+/// `orders-app`, `broker 2` or `controller 101`.
+pub(super) fn format_endpoint(view: &ClusterView, end: &CapturedMessageEndpoint) -> String {
+    match end {
+        CapturedMessageEndpoint::Client(name) => name.to_string(),
+        CapturedMessageEndpoint::Broker(id) => view.node_name(*id).to_string(),
+    }
+}
+
+/// The sender and the receiver: `orders-app → broker 2`.
+pub(super) fn format_route(view: &ClusterView, message: &NetworkMessageRow) -> String {
+    format!("{} → {}", format_endpoint(view, &message.from), format_endpoint(view, &message.to))
+}
