@@ -11,7 +11,7 @@ use crate::overlays::confirm::{ConfirmDialog, TypedName};
 use crate::overlays::menu::{ActionMenu, Actions, MenuItem};
 use crate::screen::Screen;
 use crate::screens::cluster::own_clients::{self, ClientAction};
-use crate::screens::{cluster, partition};
+use crate::screens::{cluster, partition, quorum};
 use crate::selection::end_confirmation;
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
@@ -87,10 +87,11 @@ pub(crate) fn open_fault_prompt(model: &mut Model) {
         .push(Dialog::Confirm(ConfirmDialog { typed_name: Some(TypedName::of(name)), ..question }));
 }
 
-/// The broker of the selected column, or on the Partition screen of the highlighted replica.
+/// The broker of the selected column, or of the highlighted replica or voter.
 pub(crate) fn selected_broker_id(model: &Model) -> Option<BrokerId> {
     match model.screen {
         Screen::Partition => partition::selected_replica(model),
+        Screen::Quorum => quorum::selected_voter(model),
         _ => model.cluster.broker,
     }
 }
@@ -262,9 +263,19 @@ fn run_on_selected_broker(
 ) -> Vec<Cmd> {
     match selected_broker(model) {
         Some(card) => preview_or_run(model, key, line(&card), always_preview),
-        None if model.screen == Screen::Partition => show_refusal(model, "No replica is selected."),
-        None => show_refusal(model, "No broker is selected; h and l choose one."),
+        None => refuse_without_broker(model),
     }
+}
+
+/// Shows that a key has no broker to act on.
+fn refuse_without_broker(model: &mut Model) -> Vec<Cmd> {
+    let reason = match model.screen {
+        Screen::Partition => "No replica is selected.",
+        // The cards can appear together with this message.
+        Screen::Quorum => "No voter was highlighted, so the key had no effect.",
+        _ => "No broker is selected; h and l choose one.",
+    };
+    show_refusal(model, reason)
 }
 
 /// Runs the line of a key that needs no preview as long as the user has chosen its target.
@@ -616,7 +627,7 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
 
 /// Opens the list of the selected broker's links, to cut one.
 pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
-    let Some(card) = selected_broker(model) else { return Vec::new() };
+    let Some(card) = selected_broker(model) else { return refuse_without_broker(model) };
     let attached = model.view.host.attached.as_ref();
     if attached.is_some_and(|attached| !attached.cuts_links) {
         return show_refusal(
@@ -642,7 +653,8 @@ pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
         let line = format!("link cut {id} clients");
         items.push(MenuItem::command('c', "its clients", "no answer, until healed", line));
     }
-    open_menu(model, Actions { title: format!("Cut the link of broker {id} to"), items })
+    let title = format!("Cut the link of {} to", model.view.node_name(id));
+    open_menu(model, Actions { title, items })
 }
 
 /// The actions on a broker, on every screen. Their keys have no other meaning on the Faults screen.

@@ -16,7 +16,7 @@ use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::screenshot::to_text;
 use kafkarium_tui::theme::ColorRole;
 use kafkarium_tui::update::update;
-use kafkarium_view::{ClusterView, ConsoleBackend, ViewRequest};
+use kafkarium_view::{BrokerId, ClusterView, ConsoleBackend, ViewRequest};
 use ratatui::buffer::Buffer;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -173,8 +173,6 @@ fn highlights(screen: Screen, frame: &str) -> String {
 /// The kind of item that a command acts on, and the texts of which one has to be highlighted.
 fn target_of<'a>(line: &'a str, shown: &Model) -> Option<(&'a str, Vec<String>)> {
     match Vec::from_iter(line.split(' '))[..] {
-        // Until its first view arrives, the Quorum screen has no cards to highlight.
-        _ if shown.screen == Screen::Quorum && shown.view.quorum.is_none() => None,
         ["kill" | "restart" | "suspend" | "powerloss", id] => {
             Some(("broker", vec![format!("broker {id}"), format!("{id}]")]))
         }
@@ -474,6 +472,24 @@ fn every_command_names_what_the_last_frame_highlighted_or_what_was_clicked() {
     ]) {
         assert!(checked.contains(case), "no command of {case} among {checked:?}");
     }
+}
+
+#[test]
+fn a_key_on_the_quorum_screen_acts_only_on_a_highlighted_voter() {
+    let mut console = console_with(0);
+
+    // No view arrives between these keys.
+    assert_eq!(commands_of(&mut console, "6KKSSRROOX"), [""; 0]);
+    assert!(console.model.overlays.is_empty());
+    assert_shows(&console.text(), &["No voter was highlighted"]);
+
+    // A link opens the screen without selecting a voter, and an observer has no card.
+    console.model.cluster.broker = Some(BrokerId(4));
+    console.refresh();
+    assert_eq!(commands_of(&mut console, "KKSSRROO"), [""; 0]);
+
+    assert_eq!(commands_of(&mut console, "lK"), ["kill 1"]);
+    assert_eq!(commands_of(&mut console, "\n\n"), [""; 0], "a menu shows the effect first");
 }
 
 #[test]

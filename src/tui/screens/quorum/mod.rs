@@ -9,7 +9,7 @@ mod state;
 mod update;
 mod view;
 
-pub(crate) use state::QuorumScreen;
+pub(crate) use state::{QuorumScreen, selected_voter};
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};

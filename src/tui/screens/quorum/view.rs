@@ -16,6 +16,7 @@
 //! Not here: the logs and lists (`metadata_logs`, `lists`).
 
 use super::metadata_logs::replica_glyph;
+use super::state::{has_reports, voters};
 use super::{lists, metadata_logs};
 use crate::glyphs;
 use crate::layout::{HeightBreakpoint, ScreenLayout};
@@ -115,7 +116,7 @@ fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(quorum) = &view.quorum else { return };
-    if quorum.replicas.iter().all(|replica| replica.state == QuorumState::Unknown) {
+    if !has_reports(quorum) {
         draw_empty_state(pen, frame.body);
         return;
     }
@@ -216,10 +217,6 @@ pub(super) fn voter_at(
 fn card_stride(quorum: &QuorumView, area: Rect) -> u16 {
     let count = u16::try_from(voters(quorum).count()).unwrap_or(1).max(1);
     ((area.width + 1) / count).max(1)
-}
-
-fn voters(quorum: &QuorumView) -> impl Iterator<Item = &QuorumMemberView> {
-    quorum.replicas.iter().filter(|replica| replica.is_voter)
 }
 
 /// A card for each voter, side by side.
