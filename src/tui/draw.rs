@@ -57,8 +57,9 @@ pub fn draw_for_file(model: &Model, is_svg: bool) -> Frame {
     Frame { buffer, large_texts }
 }
 
-/// Draws the frame of a model into a buffer that is not shown, and returns its regions.
-pub(crate) fn draw_and_record(model: &Model) -> Regions {
+/// Draws the frame of a model into a buffer that is not shown, and returns its regions. Only an
+/// input needs them, so they cost nothing between two inputs.
+pub fn regions_of(model: &Model) -> Regions {
     let mut buffer = Buffer::empty(model.area);
     let mut pen = Pen { regions: Some(Regions::default()), ..Pen::new(&mut buffer, &model.theme) };
     draw_frame(&mut pen, model, &model.view, model.area);

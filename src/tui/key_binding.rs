@@ -5,7 +5,7 @@
 //!
 //! Not here: the tables (`keymap`, and each screen's `keys`).
 
-use super::keymap::key_for_name;
+use super::key_names::key_for_name;
 use super::model::Model;
 use super::msg::Cmd;
 use kafkarium_view::{ClusterHostView, ClusterView, ViewTimeMode};

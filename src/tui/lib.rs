@@ -25,6 +25,7 @@ pub mod headline;
 pub mod input;
 mod key_bar;
 pub mod key_binding;
+mod key_names;
 pub mod keymap;
 mod layout;
 pub mod list;

@@ -5,12 +5,12 @@
 
 use crate::model::{ClusterPane, Model, PendingKeyConfirm, PressedKeyLabel};
 use crate::numbers::format_count;
-use crate::overlays::palette::severity_color_and_glyph;
 use crate::pen::{Pen, styled, truncate_at_word_boundary, width};
 use crate::screen::Screen;
 use crate::text_input::draw_input;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::update::kill_preview;
+use crate::widgets::command_effect::severity_color_and_glyph;
 use crate::widgets::failover_row;
 use kafkarium_view::{CommandEffectSeverity, FailoverSteps};
 use ratatui::layout::{Margin, Rect};

@@ -168,6 +168,17 @@ pub(crate) fn format_event_time(view: &ClusterView, event: &TimelineEvent) -> St
     date + &format_time_range(second(since_ms), second(event.at_ms))
 }
 
+/// A record's time in the format of the header: in a simulated cluster the time since its start.
+pub(crate) fn format_timestamp(view: &ClusterView, timestamp_ms: i64) -> String {
+    let since = timestamp_ms.saturating_sub(view.wall_ms).checked_add_unsigned(view.at_ms);
+    match since.and_then(|ms| u64::try_from(ms).ok()) {
+        // Kafka's −1 is no timestamp.
+        _ if timestamp_ms < 0 => UNKNOWN.to_owned(),
+        Some(at_ms) if view.host.world.is_some() => format_cluster_time(view, at_ms, 3),
+        _ => format_date_and_time(view, timestamp_ms, 3),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,7 +7,7 @@
 //! Not here: layout.
 
 use super::glyphs::{ENTER, SELECTED};
-use super::keymap::key_event_for_name;
+use super::key_names::key_event_for_name;
 use super::regions::{Regions, Target};
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use ratatui::buffer::Buffer;

@@ -3,13 +3,12 @@
 //!
 //! Invariant: a region covers those that were recorded before it.
 
-use crate::draw::draw_and_record;
 use crate::input::KeyEvent;
-use crate::list::{DrawnList, ListOrder};
-use crate::model::Model;
-use crate::overlays::form::FormPart;
+use crate::list::spec::DrawnList;
+use crate::list::state::ListOrder;
 use kafkarium_view::BrokerId;
 use ratatui::layout::{Position, Rect};
+use std::fmt::Debug;
 
 /// What a click on a region means.
 #[derive(Debug, Clone)]
@@ -37,17 +36,21 @@ pub enum Target {
     Form(FormPart),
 }
 
+/// A part of a form that can be clicked. Fields are named by their index.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FormPart {
+    Field(usize),
+    /// A field, and the index of one of its options.
+    Option(usize, usize),
+    /// A value for the field with the focus.
+    Suggestion(String),
+}
+
 /// The regions of one frame, in the order in which they were drawn.
 #[derive(Debug, Clone, Default)]
 pub struct Regions(pub Vec<(Rect, Target)>);
 
 impl Regions {
-    /// The regions of the frame that a model shows. It is drawn for this, which costs nothing
-    /// between two inputs.
-    pub fn of(model: &Model) -> Regions {
-        draw_and_record(model)
-    }
-
     /// The regions that no dialog covers, the topmost first.
     pub fn reachable(&self) -> impl Iterator<Item = &(Rect, Target)> {
         let backdrop = self.0.iter().rposition(|(_, target)| matches!(target, Target::Backdrop));

@@ -9,8 +9,9 @@
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::Dialog;
-use crate::update::actions::show_refusal;
-use crate::update::changes;
+use crate::screen::Screen;
+use crate::screens::{partition, quorum};
+use crate::update::toasts::show_refusal;
 use kafkarium_command::quote_word;
 use kafkarium_view::BrokerId;
 use std::sync::Arc;
@@ -60,9 +61,18 @@ pub struct SelectionTracker {
     pub(crate) is_displaced: bool,
 }
 
+/// The broker of the selected column, or of the highlighted replica or voter.
+pub(crate) fn selected_broker_id(model: &Model) -> Option<BrokerId> {
+    match model.screen {
+        Screen::Partition => partition::selected_replica(model),
+        Screen::Quorum => quorum::selected_voter(model),
+        _ => model.cluster.broker,
+    }
+}
+
 /// The selected broker, which is the whole selection of a screen without a list to act on.
 pub(crate) fn broker_item(model: &Model) -> Vec<SelectedItem> {
-    Vec::from_iter(changes::selected_broker_id(model).map(SelectedItem::Broker))
+    Vec::from_iter(selected_broker_id(model).map(SelectedItem::Broker))
 }
 
 /// Lets the open screen resolve its selection after a message, and ends what belonged to the items

@@ -2,31 +2,14 @@
 //!
 //! Invariant: sizes and positions come from the list as it was drawn.
 
-use super::{DrawnList, ListCursor, ListOrder, SelectionMove, scroll_offset_for};
+use super::spec::ListSpec;
+use super::{DrawnList, ListOrder, SelectionMove, scroll_offset_for};
+use crate::draw::regions_of;
 use crate::input::{KeyCode, KeyEvent};
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::regions::Regions;
 use crate::text_input::{apply_key, insert_text};
 use tui_input::Input;
-
-/// Connects a list to the model.
-#[derive(Debug)]
-pub(crate) struct ListSpec {
-    /// Its scroll position, filter and order; `None` if it has none, or is closed.
-    pub cursor: fn(&mut Model) -> Option<&mut ListCursor>,
-    /// Gives the list the focus, and selects the item at an index.
-    pub select: fn(&mut Model, usize) -> Vec<Cmd>,
-}
-
-impl ListSpec {
-    /// Connects a table whose cursor has only an order.
-    pub(crate) const fn without_selection(
-        cursor: fn(&mut Model) -> Option<&mut ListCursor>,
-    ) -> ListSpec {
-        ListSpec { cursor, select: |_, _| Vec::new() }
-    }
-}
 
 /// A filter while it is typed.
 #[derive(Debug, Clone)]
@@ -58,7 +41,7 @@ pub(crate) fn move_in(model: &mut Model, list: &DrawnList, to: SelectionMove) ->
 
 /// Moves the selection of the list that has the focus.
 pub(crate) fn move_in_focused(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    match Regions::of(model).focused_list() {
+    match regions_of(model).focused_list() {
         Some(list) => move_in(model, list, to),
         None => Vec::new(),
     }
@@ -83,7 +66,7 @@ pub(crate) fn sort_by(model: &mut Model, list: &DrawnList, order: ListOrder) {
 
 /// Sorts the list that has the focus, or else a table, by its next column, from right to left.
 pub(crate) fn sort_by_next_column(model: &mut Model) -> Vec<Cmd> {
-    let regions = Regions::of(model);
+    let regions = regions_of(model);
     let Some(list) = regions.list_to_sort() else { return Vec::new() };
     let present = (list.spec.cursor)(model).and_then(|cursor| cursor.order.clone());
 
@@ -99,7 +82,7 @@ pub(crate) fn sort_by_next_column(model: &mut Model) -> Vec<Cmd> {
 
 /// Reverses the order of the list that has the focus, or else of a table.
 pub(crate) fn reverse_order(model: &mut Model) -> Vec<Cmd> {
-    let regions = Regions::of(model);
+    let regions = regions_of(model);
     let Some(list) = regions.list_to_sort() else { return Vec::new() };
     let present = (list.spec.cursor)(model).and_then(|cursor| cursor.order.clone());
 
@@ -119,7 +102,7 @@ pub(crate) fn start_filter(model: &mut Model, list: &'static ListSpec) -> Vec<Cm
 /// Starts to type the filter of the list that has the focus, or else of the screen's main one. Even
 /// while no list is shown, the letters after `/` must not become commands.
 pub(crate) fn filter_focused(model: &mut Model, main: &'static ListSpec) -> Vec<Cmd> {
-    let focused = Regions::of(model).focused_list().map(|list| list.spec);
+    let focused = regions_of(model).focused_list().map(|list| list.spec);
     start_filter(model, focused.unwrap_or(main))
 }
 

@@ -15,13 +15,14 @@
 mod column;
 pub(crate) mod input;
 mod names;
-mod state;
+pub(crate) mod spec;
+pub(crate) mod state;
 mod view;
 
 pub(crate) use column::{Cell, Column};
-pub(crate) use input::ListSpec;
 pub(crate) use names::{FittedNames, NameWidths, shorten_names};
+pub use spec::DrawnList;
+pub(crate) use spec::ListSpec;
 pub use state::{ListCursor, ListOrder, ListState, SelectionMove};
 pub(crate) use state::{scroll_offset_for, visible_rows};
-pub use view::DrawnList;
 pub(crate) use view::{List, ListFocus, draw_scrollbar, format_position};

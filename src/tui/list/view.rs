@@ -1,6 +1,7 @@
 //! Builds a list from columns and rows, and draws it with ratatui's `Table` and `Scrollbar`.
 
 use super::column::{Cell, Column, ColumnKind, GAP, column_widths};
+use super::spec::DrawnList;
 use super::{FittedNames, ListCursor, ListOrder, ListSpec, ListState, NameWidths, visible_rows};
 use crate::glyphs;
 use crate::numbers::{format_count, pluralize};
@@ -36,21 +37,6 @@ impl ListFocus {
     pub(crate) fn focused_or(is_focused: bool, otherwise: ListFocus) -> ListFocus {
         if is_focused { ListFocus::Focused } else { otherwise }
     }
-}
-
-/// A list as it was drawn, for keys and the mouse.
-#[derive(Debug, Clone)]
-pub struct DrawnList {
-    pub(super) spec: &'static ListSpec,
-    pub is_focused: bool,
-    /// The area of its rows.
-    pub rows: Rect,
-    /// The index of the first visible row.
-    pub first: usize,
-    pub selected: usize,
-    pub total: usize,
-    /// The order that each sortable column starts with, from left to right.
-    pub(super) orders: Vec<ListOrder>,
 }
 
 impl DrawnList {

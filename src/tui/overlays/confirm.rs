@@ -6,6 +6,7 @@
 use super::{Button, FRAME_COLUMNS, FRAME_ROWS, dialog_rect, draw_buttons, draw_dialog_frame};
 use crate::glyphs::ENTER;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
+use crate::key_names::key_name;
 use crate::msg::{Cmd, DialogResponse};
 use crate::pen::{KeyLabel, Pen, styled, width, wrap};
 use crate::text_input::{apply_key, draw_input, insert_text};
@@ -135,7 +136,7 @@ impl ConfirmDialog {
     pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let is_control_c =
             key.code == KeyCode::Char('c') && key.modifiers.contains(KeyModifiers::CONTROL);
-        let is_confirming = crate::keymap::key_name(key).as_deref() == Some(self.confirming_key());
+        let is_confirming = key_name(key).as_deref() == Some(self.confirming_key());
         if (is_confirming && self.can_confirm()) || (is_control_c && self.is_leaving()) {
             return DialogResponse::close_with(self.cmd.clone());
         }

@@ -9,9 +9,9 @@ use crate::input::{KeyCode, KeyEvent};
 use crate::list::{Cell, Column, List, ListCursor, ListFocus, ListSpec};
 use crate::model::Model;
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
-use crate::overlays::palette::effect_lines;
 use crate::pen::{KeyLabel, Pen, styled};
 use crate::theme::ColorRole;
+use crate::widgets::command_effect::effect_lines;
 use kafkarium_command::parse_line;
 use ratatui::layout::Rect;
 

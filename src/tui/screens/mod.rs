@@ -34,7 +34,7 @@ use super::overlays::menu::Actions;
 use super::pen::{KeyLabel, Pen};
 use super::screen::Screen;
 use super::selection::SelectedItem;
-use super::update::actions::dismiss_notices;
+use super::update::toasts::dismiss_notices;
 use crate::input::KeyEvent;
 use kafkarium_view::{ClusterView, ViewRequest};
 

@@ -24,7 +24,7 @@ use crate::screens::error_pages::{self, PortInUseChoice, PortInUseErrorPage};
 use crate::screens::learn::LessonScores;
 use crate::terminal::{self, TerminalFeatures, UnixSignal, clipboard};
 use crate::theme::{self, Theme, ThemeName};
-use crate::update::actions::show_toast;
+use crate::update::toasts::show_toast;
 use crate::update::update;
 use kafkarium_text::{FileSizeLimit, read_utf8_file, saved_queries};
 use kafkarium_view::{ConsoleBackend, write_recording_file};

@@ -1,16 +1,14 @@
-//! The actions of shared keys that change only the console: messages, dialogs, the clipboard,
-//! screenshots.
+//! The actions of shared keys that change only the console: dialogs, the clipboard, screenshots.
 //!
 //! Not here: actions that change the cluster (`changes`) or the time (`time`).
 
-use crate::attached;
+use super::toasts::{reject_if_read_only, show_refusal, show_toast};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::confirm::ConfirmDialog;
 use crate::overlays::form::Form;
 use crate::overlays::forms::{consume, produce, topic};
-use crate::overlays::toast::Toast;
 use crate::overlays::{Dialog, help, palette};
 use crate::screen::Screen;
 use crate::screens::{cluster, groups};
@@ -19,47 +17,6 @@ use kafkarium_command::ClientLibrary;
 use kafkarium_view::ExplanationSubject;
 use std::path::PathBuf;
 use std::sync::Arc;
-
-/// Shows a message.
-pub(crate) fn show_toast(model: &mut Model, level: HeadlineSeverity, title: String, body: String) {
-    let toast = Toast {
-        level,
-        title,
-        body,
-        partition: None,
-        broker: None,
-        event: None,
-        shown_at_ms: model.now_ms,
-    };
-    push_toast(model, toast);
-}
-
-/// Shows why a key has no effect.
-pub(crate) fn show_refusal(model: &mut Model, reason: &str) -> Vec<Cmd> {
-    show_toast(model, HeadlineSeverity::Notice, reason.to_owned(), String::new());
-    Vec::new()
-}
-
-/// Replaces the earlier messages, which may no longer be true. Up to three unread errors wait
-/// behind the new one.
-pub(super) fn push_toast(model: &mut Model, toast: Toast) {
-    model.toasts.retain(|old| old.title != toast.title && old.is_unread_error(toast.shown_at_ms));
-    model.toasts.push(toast);
-    if model.toasts.len() > 4 {
-        model.toasts.remove(0);
-    }
-}
-
-/// Removes the effect above the key bar, or else the messages. Returns whether that has used up
-/// `Esc`, which a message that goes away by itself does not.
-pub(crate) fn dismiss_notices(model: &mut Model) -> bool {
-    if model.pending_confirm.take().is_some() {
-        return true;
-    }
-    let takes_escape = model.toasts.iter().any(Toast::takes_escape);
-    model.toasts.clear();
-    takes_escape
-}
 
 /// Opens the help of this screen.
 pub(crate) fn open_help(model: &mut Model) -> Vec<Cmd> {
@@ -146,15 +103,6 @@ pub(crate) fn open_consume_form(model: &mut Model) -> Vec<Cmd> {
 /// Opens the form of a new topic.
 pub(crate) fn open_new_topic_form(model: &mut Model) -> Vec<Cmd> {
     open_form(model, topic::new_topic_form(&model.view))
-}
-
-/// Whether the cluster cannot be changed from here. Then a message gives the reason.
-pub(crate) fn reject_if_read_only(model: &mut Model) -> bool {
-    let rejection = attached::action_unavailable_reason(&model.view, true);
-    if let Some((title, reason)) = &rejection {
-        show_toast(model, HeadlineSeverity::Notice, title.clone(), (*reason).to_owned());
-    }
-    rejection.is_some()
 }
 
 /// The topic that the screen is about, else the first of a user; empty if there is none.

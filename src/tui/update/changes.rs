@@ -1,8 +1,9 @@
 //! Keys that change the cluster: each shows its effect, and then becomes a line of the command
 //! language.
 
-use super::actions::show_refusal;
 use super::kill_preview;
+use super::kill_preview::kill_or_start_command;
+use super::toasts::{reject_if_read_only, show_refusal};
 use crate::key_binding::KeyBinding;
 use crate::model::{Model, PendingChange, PendingKeyConfirm};
 use crate::msg::{Cmd, CommandEffectPreview, UncheckedChange};
@@ -10,9 +11,11 @@ use crate::overlays::Dialog;
 use crate::overlays::confirm::{ConfirmDialog, TypedName};
 use crate::overlays::menu::{ActionMenu, Actions, MenuItem};
 use crate::screen::Screen;
-use crate::screens::cluster::own_clients::{self, ClientAction};
-use crate::screens::{cluster, partition, quorum};
-use crate::selection::end_confirmation;
+use crate::screens::cluster;
+use crate::screens::cluster::client_commands::{
+    ClientAction, client_command_line, is_client_suspended, selected_client,
+};
+use crate::selection::{end_confirmation, selected_broker_id};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
 use kafkarium_command::placement::format_kafka_reassign_flags;
@@ -23,8 +26,7 @@ use kafkarium_command::{
     TopicCommand, parse_line, quote_word,
 };
 use kafkarium_view::{
-    BrokerCard, BrokerId, BrokerState, ClusterView, CommandEffectSeverity, TailStart,
-    TopicTailRequest,
+    BrokerCard, BrokerState, ClusterView, CommandEffectSeverity, TailStart, TopicTailRequest,
 };
 
 /// How long the effect of a key is shown.
@@ -87,15 +89,6 @@ pub(crate) fn open_fault_prompt(model: &mut Model) {
         .push(Dialog::Confirm(ConfirmDialog { typed_name: Some(TypedName::of(name)), ..question }));
 }
 
-/// The broker of the selected column, or of the highlighted replica or voter.
-pub(crate) fn selected_broker_id(model: &Model) -> Option<BrokerId> {
-    match model.screen {
-        Screen::Partition => partition::selected_replica(model),
-        Screen::Quorum => quorum::selected_voter(model),
-        _ => model.cluster.broker,
-    }
-}
-
 pub(crate) fn selected_broker(model: &Model) -> Option<BrokerCard> {
     model.view.node(selected_broker_id(model)?).cloned()
 }
@@ -106,8 +99,8 @@ pub(crate) fn is_selected_broker_dead(model: &Model) -> bool {
 
 /// The label of `S` in the key bar.
 pub(crate) fn suspend_hint(model: &Model) -> &'static str {
-    if let Some(client) = own_clients::selected(model) {
-        return if own_clients::is_suspended(&model.view, client) { "resume" } else { "suspend" };
+    if let Some(client) = selected_client(model) {
+        return if is_client_suspended(&model.view, client) { "resume" } else { "suspend" };
     }
     match selected_broker(model) {
         Some(card) if card.state == BrokerState::Suspended => "resume",
@@ -146,10 +139,6 @@ pub(crate) fn request_broker_forecast(model: &mut Model) -> Vec<Cmd> {
     }
 }
 
-pub(crate) fn kill_or_start_command(card: &BrokerCard) -> String {
-    if card.state.is_dead() { format!("start {}", card.id) } else { format!("kill {}", card.id) }
-}
-
 /// Kills the selected client or broker: at once if the row above the key bar shows the effect of
 /// that.
 pub(crate) fn kill_selected_broker(model: &mut Model) -> Vec<Cmd> {
@@ -157,8 +146,8 @@ pub(crate) fn kill_selected_broker(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     let Some(shown) = kill_preview::effect(model).filter(|shown| shown.key == "K").cloned() else {
-        return match own_clients::selected(model)
-            .map(|client| own_clients::command_line(client, ClientAction::Kill))
+        return match selected_client(model)
+            .map(|client| client_command_line(client, ClientAction::Kill))
         {
             Some(line) => preview_or_run(model, "K", line, true),
             None => run_on_selected_broker(model, "K", true, |card| format!("kill {}", card.id)),
@@ -188,10 +177,10 @@ pub(crate) fn cut_broker_power(model: &mut Model) -> Vec<Cmd> {
 
 /// Suspends or resumes the selected client or broker.
 pub(crate) fn toggle_suspend(model: &mut Model) -> Vec<Cmd> {
-    if let Some(client) = own_clients::selected(model) {
-        let is_suspended = own_clients::is_suspended(&model.view, client);
+    if let Some(client) = selected_client(model) {
+        let is_suspended = is_client_suspended(&model.view, client);
         let action = if is_suspended { ClientAction::Resume } else { ClientAction::Suspend };
-        return run_unless_displaced(model, "S", own_clients::command_line(client, action));
+        return run_unless_displaced(model, "S", client_command_line(client, action));
     }
     run_on_selected_broker(model, "S", false, |card| match card.state {
         BrokerState::Suspended => format!("resume {}", card.id),
@@ -407,6 +396,11 @@ fn on_key_forecast(model: &mut Model, forecast: CommandEffectPreview) -> Vec<Cmd
     Vec::new()
 }
 
+/// Whether changes have to be checked for side effects on other users.
+fn is_operating(model: &Model) -> bool {
+    model.view.host.attached.as_ref().is_some_and(|attached| attached.may_change)
+}
+
 /// Sends a line, after a confirmation if it is destructive.
 pub(crate) fn submit_or_confirm(model: &mut Model, line: &str) -> Vec<Cmd> {
     // The parsed command decides, not its spelling: `topic rm` deletes too.
@@ -417,9 +411,7 @@ pub(crate) fn submit_or_confirm(model: &mut Model, line: &str) -> Vec<Cmd> {
         return vec![open];
     }
 
-    if super::side_effects::is_operating(model)
-        && command.is_some_and(|command| !command.is_read_only())
-    {
+    if is_operating(model) && command.is_some_and(|command| !command.is_read_only()) {
         return vec![Cmd::CheckSideEffect(UncheckedChange {
             line: line.to_owned(),
             records: None,
@@ -449,7 +441,7 @@ fn needs_reassignment_plan(command: &Command) -> bool {
 
 /// Shows the planned moves in a confirmation dialog.
 fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
-    if super::actions::reject_if_read_only(model) {
+    if reject_if_read_only(model) {
         return Vec::new();
     }
 
@@ -536,7 +528,7 @@ fn invalid_setting_reason(command: &Command, is_attached: bool) -> Option<String
 /// Opens the confirmation of a command that cannot be undone, and shows its effect. On an attached
 /// cluster the user confirms a destructive command with the name.
 fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
-    if super::actions::reject_if_read_only(model) {
+    if reject_if_read_only(model) {
         return Vec::new();
     }
     if let Some(reason) = invalid_setting_reason(command, model.view.host.attached.is_some()) {

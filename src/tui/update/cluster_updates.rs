@@ -1,6 +1,6 @@
 //! Messages from the cluster: a new view, or the reply to a command.
 
-use super::actions::{push_toast, show_toast};
+use super::toasts::{push_toast, show_toast};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::model::Model;
 use crate::msg::Cmd;

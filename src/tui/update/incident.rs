@@ -1,7 +1,7 @@
 //! The reply to a key that an unsolved incident has turned off.
 
-use super::actions::show_toast;
 use super::changes::selected_broker;
+use super::toasts::show_toast;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::key_binding::{KeyBinding, KeyBindingRequirement};
 use crate::model::Model;

@@ -4,11 +4,14 @@
 //! Invariant: `K` runs at once only the line whose effect that row shows, and the effect is at most
 //! a second old.
 
-use super::changes::{kill_or_start_command, selected_broker_id};
 use crate::model::{ClusterPane, Model, PendingKeyConfirm};
 use crate::msg::{Cmd, CommandEffectPreview};
 use crate::screen::Screen;
-use crate::screens::cluster::own_clients::{self, ClientAction};
+use crate::screens::cluster::client_commands::{
+    ClientAction, client_command_line, selected_client,
+};
+use crate::selection::selected_broker_id;
+use kafkarium_view::BrokerCard;
 
 /// A second `K` within this time, in milliseconds, is taken as the confirmation that the first one
 /// no longer needs.
@@ -46,13 +49,17 @@ pub(crate) fn is_shown(model: &Model) -> bool {
         && has_key()
 }
 
+pub(crate) fn kill_or_start_command(card: &BrokerCard) -> String {
+    if card.state.is_dead() { format!("start {}", card.id) } else { format!("kill {}", card.id) }
+}
+
 /// The key and the line of the row: a dead broker has `R`.
 fn key_and_line(model: &Model) -> Option<(&'static str, String)> {
     if !is_shown(model) {
         return None;
     }
-    if let Some(client) = own_clients::selected(model) {
-        return Some(("K", own_clients::command_line(client, ClientAction::Kill)));
+    if let Some(client) = selected_client(model) {
+        return Some(("K", client_command_line(client, ClientAction::Kill)));
     }
 
     let card = model.view.node(selected_broker_id(model)?)?;

@@ -16,11 +16,13 @@ pub(super) mod kill_preview;
 mod mouse;
 pub(crate) mod side_effects;
 pub(super) mod time;
+pub(super) mod toasts;
 
 use super::attached;
 use super::commands::{self, ConsoleOnlyCommand};
 use super::headline::sentence::HeadlineSeverity;
 use super::key_binding::{KeyBinding, KeyBindingRequirement};
+use super::key_names::key_name;
 use super::keymap;
 use super::list::input as list_input;
 use super::model::{Model, PressedKeyLabel};
@@ -32,10 +34,9 @@ use super::screens::{access, broker, cluster, learn, partition, pipelines, query
 use super::selection;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::text_input::{INPUT_CHARS_MAX, is_alt_key};
-use actions::{
-    change_theme, copy_bootstrap_servers, copy_client_config, open_help, quit, show_toast,
-};
+use actions::{change_theme, copy_bootstrap_servers, copy_client_config, open_help, quit};
 use kafkarium_command::{Command, Reply, redact_line};
+use toasts::show_toast;
 
 /// How long an audience sees a key, in real time.
 const KEY_ECHO_MS: u64 = 3_000;
@@ -245,7 +246,7 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
         }
     }
 
-    let name = keymap::key_name(key);
+    let name = key_name(key);
     let Some(frame) = model.layout() else {
         // Nothing is visible, so other keys cannot be intended.
         let row = name

@@ -4,8 +4,10 @@
 //! Not here: the items of a picture (the `update` of its screen).
 
 use super::{apply_dialog_response, on_key, press_key};
+use crate::draw::regions_of;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use crate::keymap::{key_name, list_move_for_key};
+use crate::key_names::key_name;
+use crate::keymap::list_move_for_key;
 use crate::list::input as list_input;
 use crate::model::{ClusterPane, Model};
 use crate::msg::Cmd;
@@ -34,7 +36,7 @@ pub(super) fn on_mouse(model: &mut Model, mouse: MouseEvent) -> Vec<Cmd> {
         }
         MouseEventKind::Down(MouseButton::Left) => {
             let click = register_click(model, at);
-            on_click(model, &Regions::of(model), click)
+            on_click(model, &regions_of(model), click)
         }
         MouseEventKind::Drag(MouseButton::Left) => on_drag(model, at),
         MouseEventKind::Down(MouseButton::Right) => on_right_click(model, at),
@@ -59,7 +61,7 @@ fn on_wheel(model: &mut Model, wheel: MouseWheel) -> Vec<Cmd> {
         None => {}
     }
 
-    match (Regions::of(model).list_at(wheel.at.into()), model.layout()) {
+    match (regions_of(model).list_at(wheel.at.into()), model.layout()) {
         (Some(list), _) => list_input::move_in(model, list, wheel.to_selection_move()),
         (None, Some(frame)) => (model.screen_spec().on_wheel)(model, frame, wheel),
         (None, None) => Vec::new(),
@@ -75,7 +77,7 @@ fn on_drag(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
 
     // The pointer may leave the scrollbar on which it was pressed.
     let Some((_, x, y)) = model.last_click else { return Vec::new() };
-    let regions = Regions::of(model);
+    let regions = regions_of(model);
     match (regions.target_at(Position { x, y }), regions.list_at(Position { x, y })) {
         (Some(Target::Scrollbar), Some(list)) => {
             list_input::jump_to_scrollbar_row(model, list, at.1)
@@ -86,7 +88,7 @@ fn on_drag(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
 
 /// Selects the item below the pointer, and lists its actions.
 fn on_right_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
-    let regions = Regions::of(model);
+    let regions = regions_of(model);
     let is_on_item = matches!(
         regions.target_at(at.into()),
         None | Some(Target::List(_) | Target::Table(_) | Target::Row(_))

@@ -8,22 +8,7 @@ use crate::model::Model;
 use crate::msg::{Cmd, UncheckedChange};
 use crate::overlays::Dialog;
 use crate::overlays::confirm::{ConfirmDialog, TypedName};
-use kafkarium_command::{
-    Command, ProduceFormInput, ProduceOrStopCommand, ProduceRecordsCommandArgs,
-};
 use kafkarium_view::{CommandEffectSeverity, DeleteCommandPreview, PredictedCommandEffect};
-
-/// Whether changes have to be checked.
-pub(super) fn is_operating(model: &Model) -> bool {
-    model.view.host.attached.as_ref().is_some_and(|attached| attached.may_change)
-}
-
-/// The request that writes the records of a form, after the check.
-pub(crate) fn check_records(records: ProduceFormInput) -> Cmd {
-    let produce = ProduceRecordsCommandArgs::from_form(&records);
-    let line = Command::Produce(ProduceOrStopCommand::Records(produce)).to_string();
-    Cmd::CheckSideEffect(UncheckedChange { line, records: Some(Box::new(records)) })
-}
 
 /// Continues with a change that the cluster has checked.
 pub(super) fn on_checked(

@@ -5,7 +5,7 @@
 //!
 //! Simulated clusters rewind themselves: they get the time of an event, of a mark, or at the mouse.
 
-use super::actions::show_toast;
+use super::toasts::show_toast;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::list::SelectionMove;
 use crate::model::{ClusterPane, Model, PlaybackPosition};

@@ -6,7 +6,7 @@ use crate::glyphs;
 use crate::numbers::{format_count, pluralize};
 use crate::theme::ColorRole;
 use kafkarium_view::{
-    BrokerCard, BrokerState, CollapsedPartitions, FaultGlyphKind, PartitionSeverity,
+    BrokerCard, BrokerState, CollapsedPartitions, FaultGlyphKind, GroupState, PartitionSeverity,
     QuorumRoleView, ReplicaSyncStatus, TimelineEventKind,
 };
 
@@ -162,5 +162,18 @@ pub(crate) fn event_indicator(kind: TimelineEventKind) -> StatusIndicator {
         K::KafkaDiffers => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "Kafka differs"),
         K::Access => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "access"),
         K::Mark => new_indicator(ColorRole::Focus, glyphs::SELECTED, "mark"),
+    }
+}
+
+/// The symbol, role and word of a group's state.
+pub(crate) fn group_state_glyph(state: GroupState) -> (&'static str, ColorRole, &'static str) {
+    match state {
+        GroupState::Empty => (glyphs::OUT_OF_SYNC, ColorRole::Dim, "empty"),
+        GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "joining"),
+        GroupState::Completing => (glyphs::STARTING, ColorRole::Lag, "syncing"),
+        GroupState::Assigning => (glyphs::STARTING, ColorRole::Lag, "assigning"),
+        GroupState::Reconciling => (glyphs::STARTING, ColorRole::Lag, "moving"),
+        GroupState::Stable => (glyphs::ALIVE, ColorRole::Sync, "stable"),
+        GroupState::NoCoordinator => (glyphs::DEAD, ColorRole::Dead, "waits"),
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod broker_card;
 pub mod chart;
+pub(crate) mod command_effect;
 pub(crate) mod controller_row;
 pub(crate) mod event_list;
 pub(crate) mod failover_row;

@@ -8,7 +8,7 @@ use crate::support::sample;
 use kafkarium_base::prng::Prng;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
-use kafkarium_tui::draw::draw_console;
+use kafkarium_tui::draw::{draw_console, regions_of};
 use kafkarium_tui::input::{
     KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
 };
@@ -16,7 +16,7 @@ use kafkarium_tui::list::DrawnList;
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::overlays::Dialog;
-use kafkarium_tui::regions::{Regions, Target};
+use kafkarium_tui::regions::Target;
 use kafkarium_tui::screenshot::to_text;
 use kafkarium_tui::update::update;
 use ratatui::buffer::Buffer;
@@ -133,7 +133,7 @@ fn letters(text: &str) -> String {
 }
 
 fn lists(model: &Model) -> Vec<DrawnList> {
-    let regions = Regions::of(model);
+    let regions = regions_of(model);
     let list = |(_, target): &(Rect, Target)| {
         if let Target::List(list) = target { Some(list.clone()) } else { None }
     };
@@ -143,7 +143,7 @@ fn lists(model: &Model) -> Vec<DrawnList> {
 /// The keys in the last row, each with its area. The area of an entry's first key is the whole
 /// entry.
 fn key_bar(model: &Model) -> Vec<(Rect, KeyEvent)> {
-    let keys = Regions::of(model).0.into_iter().filter(|(area, _)| area.y + 1 == model.area.height);
+    let keys = regions_of(model).0.into_iter().filter(|(area, _)| area.y + 1 == model.area.height);
     keys.filter_map(
         |(area, target)| if let Target::Key(key) = target { Some((area, key)) } else { None },
     )

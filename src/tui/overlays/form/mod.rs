@@ -23,6 +23,7 @@ use crate::glyphs::ENTER;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::pen::KeyLabel;
+use crate::regions::FormPart;
 use crate::theme::Theme;
 use crate::widgets::styled_text::StyledLine;
 use field::FieldValue;
@@ -99,16 +100,6 @@ pub(crate) trait FormContent: Debug + Send + Sync {
     fn changes_cluster(&self, _form: &Form) -> bool {
         true
     }
-}
-
-/// A part of a form that can be clicked. Fields are named by their index.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FormPart {
-    Field(usize),
-    /// A field, and the index of one of its options.
-    Option(usize, usize),
-    /// A value for the field with the focus.
-    Suggestion(String),
 }
 
 /// The state of a form.

@@ -5,15 +5,15 @@
 //! fit are counted. The fields keep their place while the rows below them change.
 
 use super::field::FieldValue;
-use super::{Form, FormPart, Validation};
+use super::{Form, Validation};
 use crate::glyphs;
 use crate::list::{shorten_names, visible_rows};
-use crate::overlays::palette::effect_lines;
 use crate::overlays::{Button, dialog_rect, draw_buttons, draw_dialog_frame};
 use crate::pen::{Pen, split_to_width, styled, to_single_line, width, wrap};
-use crate::regions::Target;
+use crate::regions::{FormPart, Target};
 use crate::text_input::draw_input;
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
+use crate::widgets::command_effect::effect_lines;
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_base::format::capitalize;
 use kafkarium_view::ClusterView;

@@ -5,12 +5,11 @@
 
 use super::resend::{EditableResendKeyOrValue, ResendFormRecord};
 use super::{TOPIC, topic_field, topic_requests, topic_suggestions, validate_existing_topic};
-use crate::msg::{Cmd, DialogResponse};
+use crate::msg::{Cmd, DialogResponse, UncheckedChange};
 use crate::overlays::form::{Field, Form, FormContent, Validation};
 use crate::pen::{styled, to_single_line, wrap};
 use crate::theme::{ColorRole, Theme};
 use crate::typed_values::{parse_rate, without_separators};
-use crate::update::side_effects::check_records;
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_client::metadata::partition_for_key;
 use kafkarium_command::{
@@ -354,4 +353,11 @@ impl FormContent for ProduceForm {
         // It stays open for the next record, unless it has sent a copy.
         DialogResponse { close: self.resend.is_some(), cmds: vec![check_records(self.input(form))] }
     }
+}
+
+/// The request that writes the records of a form, after a check for side effects.
+fn check_records(records: ProduceFormInput) -> Cmd {
+    let produce = ProduceRecordsCommandArgs::from_form(&records);
+    let line = Command::Produce(ProduceOrStopCommand::Records(produce)).to_string();
+    Cmd::CheckSideEffect(UncheckedChange { line, records: Some(Box::new(records)) })
 }

@@ -17,7 +17,8 @@ use super::{
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::key_binding::{HelpSection, KeyBinding};
-use crate::keymap::{KEYMAP, find_binding, key_event_for_name};
+use crate::key_names::key_event_for_name;
+use crate::keymap::{KEYMAP, find_binding};
 use crate::model::Model;
 use crate::msg::DialogResponse;
 use crate::pen::{KeyLabel, Pen, StyledText, styled, width, wrap};

@@ -27,12 +27,11 @@ use crate::model::Model;
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::pen::{KeyLabel, Pen, StyledText, styled, wrap};
 use crate::text_input::{apply_key, draw_input, insert_text};
-use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::widgets::command_effect::effect_lines;
 use crate::widgets::panel::Panel;
-use crate::widgets::styled_text::StyledLine;
 use crate::{commands, glyphs};
 use kafkarium_command::{CommandDoc, CommandParseError, LineCompletion, parse_line};
-use kafkarium_view::CommandEffectSeverity;
 use ratatui::layout::Rect;
 use std::sync::Arc;
 use tui_input::Input;
@@ -479,34 +478,6 @@ impl CommandPalette {
         if !doc.example.is_empty() {
             line(pen, &[label("EXAMPLE"), styled(doc.example.as_str(), theme.fg(ColorRole::Text))]);
         }
-    }
-}
-
-/// The effect of a line with its symbol, in rows of at most `cells` cells.
-pub(crate) fn effect_lines(
-    theme: &Theme,
-    forecast: &CommandEffectPreview,
-    cells: u16,
-) -> Vec<StyledLine> {
-    let Some(effect) = &forecast.effect else { return Vec::new() };
-    let (role, glyph) = severity_color_and_glyph(effect.severity);
-    let rows = wrap(&effect.text, cells.saturating_sub(2)).into_iter().enumerate();
-    rows.map(|(index, text)| {
-        let margin = if index == 0 { glyph } else { " " };
-        vec![styled(format!("{margin} {text}"), theme.fg(role))]
-    })
-    .collect()
-}
-
-/// The role and symbol of an effect.
-pub(crate) fn severity_color_and_glyph(
-    severity: CommandEffectSeverity,
-) -> (ColorRole, &'static str) {
-    match severity {
-        CommandEffectSeverity::Harmless => (ColorRole::Sync, glyphs::ALIVE),
-        CommandEffectSeverity::Notice => (ColorRole::Lag, glyphs::ATTENTION),
-        CommandEffectSeverity::Severe => (ColorRole::Dead, glyphs::ATTENTION),
-        CommandEffectSeverity::Refused => (ColorRole::Dead, glyphs::DEAD),
     }
 }
 

@@ -1,5 +1,6 @@
 //! The keys of the Access screen.
 
+use super::lists::LISTS;
 use super::update;
 use crate::key_binding::{
     KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, label_if, pause_hint_binding,
@@ -35,7 +36,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .live_only()
         .with_hint(5, "D", |model| label_if(has_row(model), "remove"))
         .in_menu_if(has_row),
-    key_binding("/", "filter", |model| filter_focused(model, &update::LISTS[0])).with_hint(
+    key_binding("/", "filter", |model| filter_focused(model, &LISTS[0])).with_hint(
         6,
         "/",
         |_| "filter",

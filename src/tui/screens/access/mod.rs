@@ -2,6 +2,7 @@
 
 mod help;
 mod keys;
+mod lists;
 mod state;
 mod update;
 mod view;

@@ -3,10 +3,9 @@
 //! Invariants: one request at a time, and none while no broker responds or the login is refused,
 //! because clusters can lock accounts. A change is a line of the command language, or a password.
 
+use super::lists::access_list;
 use super::state::AccessTableRow;
-use super::view::access_list;
 use super::{AccessPane, AccessScreen};
-use crate::list::{ListCursor, ListSpec};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::Dialog;
@@ -14,7 +13,8 @@ use crate::overlays::confirm::ConfirmDialog;
 use crate::overlays::forms::access::{AccessForm, access_form};
 use crate::screen::Screen;
 use crate::selection::{SelectedItem, end_confirmation};
-use crate::update::actions::{self, dismiss_notices};
+use crate::update::actions;
+use crate::update::toasts::dismiss_notices;
 use kafkarium_command::{Command, Reply, parse_line};
 
 /// The interval between requests of the lists, in milliseconds.
@@ -23,24 +23,6 @@ const REFRESH_INTERVAL_MS: u64 = 15_000;
 const AFTER_CHANGE_MS: u64 = 400;
 /// The timeout of a request, in milliseconds.
 const REQUEST_TIMEOUT_MS: u64 = 60_000;
-
-/// The lists, in the order of [`AccessPane::ALL`].
-pub(super) static LISTS: [ListSpec; 3] = [
-    ListSpec { cursor: cursor::<0>, select: select::<0> },
-    ListSpec { cursor: cursor::<1>, select: select::<1> },
-    ListSpec { cursor: cursor::<2>, select: select::<2> },
-];
-
-fn cursor<const PANE: usize>(model: &mut Model) -> Option<&mut ListCursor> {
-    Some(&mut model.access.tables[PANE].list)
-}
-
-fn select<const PANE: usize>(model: &mut Model, index: usize) -> Vec<Cmd> {
-    model.access.pane = AccessPane::ALL[PANE];
-    let keys = access_list(model, model.access.pane).keys(|row| row.cells.clone());
-    model.access.tables[PANE].list.select_among(keys, index);
-    Vec::new()
-}
 
 /// The selected row of the list that gets the keys.
 pub(super) fn selected_row(model: &Model) -> Option<&AccessTableRow> {

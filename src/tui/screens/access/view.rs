@@ -9,70 +9,16 @@
 //! Not here: keys (`update`) and forms (`overlays::forms`).
 
 use super::AccessPane;
-use super::state::AccessTableRow;
-use super::update::LISTS;
+use super::lists::access_list;
 use crate::layout::ScreenLayout;
-use crate::list::{Cell, Column, List, ListFocus};
 use crate::model::Model;
 use crate::pen::Pen;
 use crate::theme::ColorRole;
-use crate::widgets::panel::{Panel, stack};
+use crate::widgets::panel::stack;
 use kafkarium_view::ClusterView;
 
 /// The height of a list while another one has the focus and needs the rows.
 const ROWS_MIN: u16 = 3;
-
-/// The rows of a pane, as the user has filtered and sorted them.
-pub(super) fn access_list<'a>(model: &'a Model, pane: AccessPane) -> List<'a, &'a AccessTableRow> {
-    let cell = |index: usize| {
-        move |row: &&'a AccessTableRow| {
-            Cell::new(
-                &*row.cells[index],
-                if row.denies { ColorRole::Dead } else { ColorRole::Text },
-            )
-        }
-    };
-    let name = |heading: &'static str, index| Column::name(heading, cell(index)).sortable();
-    let word = |heading: &'static str, index| Column::word(heading, cell(index));
-    let number = |heading: &'static str, index| {
-        Column::number(heading, move |row: &&'a AccessTableRow| {
-            cell(index)(row).sorted_as(row.thousandths)
-        })
-        .sortable()
-    };
-
-    let (title, columns) = match pane {
-        AccessPane::Acls => {
-            let permission = word("PERMISSION", 1).sortable();
-            let operation = word("OPERATION", 2).sortable();
-            (
-                "ACLs",
-                vec![
-                    name("PRINCIPAL", 0),
-                    permission,
-                    operation,
-                    name("RESOURCE", 3),
-                    word("HOST", 4),
-                ],
-            )
-        }
-        AccessPane::Users => {
-            ("Users", vec![name("USER", 0), word("MECHANISM", 1), number("ITERATIONS", 2)])
-        }
-        AccessPane::Quotas => {
-            ("Quotas", vec![name("ENTITY", 0), word("QUOTA", 1).sortable(), number("LIMIT", 2)])
-        }
-    };
-
-    let table = model.access.table(pane);
-    List::new(columns, table.response.iter().flatten().flatten())
-        .arranged(&table.list, |row| row.cells.clone())
-        .interactive(
-            &LISTS[pane as usize],
-            ListFocus::focused_or(model.access.pane == pane, ListFocus::Unfocused),
-        )
-        .titled(Panel::new(title))
-}
 
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {

@@ -1,5 +1,6 @@
 //! The keys of a broker's page.
 
+use super::lists::SETTINGS;
 use super::update;
 use crate::key_binding::{
     KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if,
@@ -16,7 +17,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("Tab", "partitions, settings", update::switch_focus)
         .with_hint(3, "Tab", |model| label_if(has_lists(model), "pane")),
     key_binding("⇧Tab", "", update::switch_focus),
-    key_binding("/", "filter", |model| filter_focused(model, &update::SETTINGS)).with_hint(
+    key_binding("/", "filter", |model| filter_focused(model, &SETTINGS)).with_hint(
         4,
         "/",
         |model| label_if(has_lists(model), "filter"),

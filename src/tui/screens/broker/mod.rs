@@ -2,6 +2,7 @@
 //! settings. It replaces the Cluster screen while it is open.
 
 mod keys;
+mod lists;
 mod state;
 mod update;
 mod view;

@@ -3,49 +3,22 @@
 //! Invariant: the page never shows the description of another broker, or of one that no longer
 //! answers.
 
+use super::lists::{lead_list, setting_list};
 use super::state::{BrokerDescription, BrokerPage};
-use super::view::{lead_list, setting_list};
+use crate::list::SelectionMove;
 use crate::list::input::move_in_focused;
-use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screen::Screen;
 use crate::selection::{SelectedItem, broker_item};
-use crate::update::actions::dismiss_notices;
 use crate::update::changes;
+use crate::update::toasts::dismiss_notices;
 use kafkarium_command::{BrokerCommand, Command, Reply};
 use kafkarium_view::{BrokerId, BrokerState};
 
 /// The interval between descriptions, in milliseconds. A change of the leaders shortens it.
 const REFRESH_INTERVAL_MS: u64 = 30_000;
 const AFTER_CHANGE_MS: u64 = 1_000;
-
-pub(super) static LOG_DIRS: ListSpec =
-    ListSpec::without_selection(|model| Some(&mut model.cluster.broker_page.as_mut()?.log_dirs));
-
-pub(super) static LEADS: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.cluster.broker_page.as_mut()?.leads),
-    select: |model, index| {
-        if let Some(page) = &mut model.cluster.broker_page {
-            let topics = lead_list(page).keys(|led| led.topic.clone());
-            page.leads.select_among(topics, index);
-            page.is_settings_focused = false;
-        }
-        Vec::new()
-    },
-};
-
-pub(super) static SETTINGS: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.cluster.broker_page.as_mut()?.settings),
-    select: |model, index| {
-        if let Some(page) = &mut model.cluster.broker_page {
-            let names = setting_list(page).keys(|setting| setting.name.clone());
-            page.settings.select_among(names, index);
-            page.is_settings_focused = true;
-        }
-        Vec::new()
-    },
-};
 
 /// Opens the page of the selected broker.
 pub(crate) fn open(model: &mut Model) -> Vec<Cmd> {

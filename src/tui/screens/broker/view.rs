@@ -9,95 +9,23 @@
 //!  Settings ─────────────────────────────────────────────── 1 of 120
 //! ```
 
-use super::state::{BrokerDescription, BrokerPage, BrokerSetting, LedTopic, LogDir};
-use super::update::{LEADS, LOG_DIRS, SETTINGS};
+use super::lists::{LEADS, LOG_DIRS, SETTINGS, description, lead_list, log_dir_list, setting_list};
+use super::state::BrokerDescription;
 use crate::layout::ScreenLayout;
-use crate::list::{Cell, Column, List, ListFocus};
+use crate::list::ListFocus;
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_size};
+use crate::numbers::{UNKNOWN, format_count};
 use crate::pen::{Pen, styled};
 use crate::theme::ColorRole;
 use crate::widgets::mark;
 use crate::widgets::panel::{Panel, stack};
-use kafkarium_view::{BrokerCard, BrokerState, ClusterView, QuorumRoleView, is_internal};
+use kafkarium_view::{BrokerCard, BrokerState, ClusterView, QuorumRoleView};
 use ratatui::layout::{Margin, Rect};
 
 /// The title and the two rows of facts.
 const FACT_ROWS: u16 = 3;
 /// The height of a list without the focus, and of the log directories.
 const FEW_ROWS: u16 = 4;
-
-fn description(page: &BrokerPage) -> Option<&BrokerDescription> {
-    page.description.as_ref()?.as_ref().ok()
-}
-
-pub(super) fn lead_list(page: &BrokerPage) -> List<'_, &LedTopic> {
-    let columns = vec![
-        Column::name("TOPIC", |led: &&LedTopic| {
-            Cell::new(
-                led.topic.clone(),
-                if is_internal(&led.topic) { ColorRole::Dim } else { ColorRole::Text },
-            )
-        })
-        .sortable(),
-        Column::number("LEADS", |led: &&LedTopic| {
-            Cell::number(Some(led.partitions.len() as u64), format_count, ColorRole::Text)
-        })
-        .sortable(),
-        Column::text("PARTITIONS", 10, |led: &&LedTopic| {
-            Cell::new(
-                Vec::from_iter(led.partitions.iter().map(i32::to_string)).join(", "),
-                ColorRole::Dim,
-            )
-        })
-        .preferring(10),
-    ];
-    let rows = description(page).into_iter().flat_map(|description| &description.leads);
-    List::new(columns, rows).arranged(&page.leads, |led| led.topic.clone())
-}
-
-pub(super) fn setting_list(page: &BrokerPage) -> List<'_, &BrokerSetting> {
-    let role = |setting: &BrokerSetting| {
-        if setting.source == "default" { ColorRole::Dim } else { ColorRole::Text }
-    };
-    let columns = vec![
-        Column::name("SETTING", move |setting: &&BrokerSetting| {
-            Cell::new(setting.name.clone(), role(setting))
-        })
-        .sortable(),
-        Column::text("VALUE", 14, move |setting: &&BrokerSetting| {
-            let absent = if setting.sensitive { "hidden" } else { UNKNOWN };
-            Cell::new(setting.value.clone().unwrap_or_else(|| absent.to_owned()), role(setting))
-        })
-        .preferring(20),
-        Column::word("SET BY", |setting: &&BrokerSetting| {
-            Cell::new(setting.source.clone(), ColorRole::Dim)
-        }),
-    ];
-    let rows = description(page).into_iter().flat_map(|description| &description.settings);
-    List::new(columns, rows).arranged(&page.settings, |setting| setting.name.clone())
-}
-
-fn log_dir_list(description: &BrokerDescription) -> List<'_, &LogDir> {
-    let size = |dir: &LogDir, bytes: Option<u64>| {
-        let known_bytes = if dir.error.is_none() { bytes } else { None };
-        Cell::number(known_bytes, format_size, ColorRole::Text)
-    };
-
-    let columns = vec![
-        Column::name("LOG DIRECTORY", |dir: &&LogDir| Cell::new(dir.path.clone(), ColorRole::Text)),
-        Column::number("REPLICAS", |dir: &&LogDir| match &dir.error {
-            Some(error) => Cell::new(error.clone(), ColorRole::Dead),
-            None => Cell::number(Some(dir.replicas), format_count, ColorRole::Text),
-        }),
-        Column::number("SIZE", move |dir: &&LogDir| size(dir, Some(dir.bytes))),
-        Column::number("FREE", move |dir: &&LogDir| size(dir, dir.usable_bytes)),
-    ];
-    let columns = columns.into_iter().map(Column::sortable).collect();
-
-    let empty_text = format!("Its log directories are unknown. {}", description.log_dirs_error);
-    List::new(columns, &description.log_dirs).if_empty(empty_text, ColorRole::Dim)
-}
 
 /// Draws the facts about the selected broker, and below them its log directories, the partitions
 /// that it leads and its settings, or the reason why these are unknown.

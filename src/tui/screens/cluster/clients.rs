@@ -10,15 +10,15 @@
 //! ```
 
 use super::layout::ClusterLayout;
+use super::lists::{ERRORS, GROUPS, OWN_CLIENTS};
 use super::own_clients;
 use super::state::ClientRow;
-use super::update::{ERRORS, GROUPS, OWN_CLIENTS};
 use crate::list::{Cell, Column, List, ListFocus, ListOrder, ListSpec};
 use crate::model::Model;
 use crate::numbers::{format_count, format_record_age, pluralize};
 use crate::pen::Pen;
-use crate::screens::groups::state_glyph;
 use crate::theme::ColorRole;
+use crate::widgets::mark::group_state_glyph;
 use crate::widgets::sparkline;
 use kafkarium_view::{
     AttachedClusterDataKind, ClientError, ClusterView, DiagnosisCause, GroupLagTrend, GroupState,
@@ -162,7 +162,7 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
         .preferring(44)
         .sortable(),
         Column::word("STATE", |group: &&GroupSummary| {
-            Cell::new(state_glyph(group.row.state).2, ColorRole::Dim)
+            Cell::new(group_state_glyph(group.row.state).2, ColorRole::Dim)
         })
         .at_least(9)
         .priority(4)

@@ -1,5 +1,7 @@
 //! The keys of the Cluster screen.
 
+use super::client_commands::selected_client;
+use super::lists::PARTITIONS;
 use super::{ClusterPane, headline, own_clients, scene, selection, update};
 use crate::key_binding::{
     KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if,
@@ -93,11 +95,8 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("z", "show all, or fewer", update::toggle_dense_layout),
     hint_only_binding("x", 6, |_| "actions").with_requirement(KeyBindingRequirement::Cluster),
     pause_hint_binding(8),
-    key_binding("/", "", |model| start_filter(model, &update::PARTITIONS)).with_hint(
-        9,
-        "/",
-        |model| label_if(has_table(model), "filter"),
-    ),
+    key_binding("/", "", |model| start_filter(model, &PARTITIONS))
+        .with_hint(9, "/", |model| label_if(has_table(model), "filter")),
     key_binding("Tab", "", |model| update::cycle_pane(model, true)),
     key_binding("⇧Tab", "", |model| update::cycle_pane(model, false)),
     key_binding("Esc", "", update::go_back)
@@ -105,11 +104,11 @@ pub(super) const KEYS: &[KeyBinding] = &[
 ];
 
 fn is_on_client(model: &Model) -> bool {
-    own_clients::selected(model).is_some()
+    selected_client(model).is_some()
 }
 
 fn is_on_load(model: &Model) -> bool {
-    own_clients::selected(model).is_some_and(|client| client.group.is_none())
+    selected_client(model).is_some_and(|client| client.group.is_none())
 }
 
 fn has_rows(model: &Model) -> bool {

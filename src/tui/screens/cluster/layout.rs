@@ -402,6 +402,15 @@ fn brokers_by_importance(model: &Model, view: &ClusterView) -> Vec<usize> {
     order
 }
 
+pub(super) fn current_layout(model: &Model) -> Option<ClusterLayout> {
+    Some(ClusterLayout::new(model, &model.view, model.displayed_layout()?))
+}
+
+/// How many rows topics and partitions can have.
+pub(crate) fn table_capacity(model: &Model) -> usize {
+    current_layout(model).map_or(0, |layout| layout.table_capacity.into())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,13 +1,15 @@
 //! The Cluster screen: brokers, topics, replica lag, groups and the errors of clients, and a first
 //! page for an empty cluster.
 
+pub(crate) mod client_commands;
 mod clients;
 pub(crate) mod headline;
 mod help;
 mod keys;
 mod layout;
 mod legend;
-pub(crate) mod own_clients;
+mod lists;
+mod own_clients;
 mod partitions;
 mod scene;
 mod selection;
@@ -16,11 +18,12 @@ mod update;
 mod view;
 mod welcome;
 
+pub(crate) use layout::table_capacity;
 pub use state::ClusterPane;
 pub(crate) use state::{ClusterScreen, WINDOW_MS};
 
 pub(crate) use selection::{selected_partition, topic_of_client_row};
-pub(crate) use update::{select_adjacent_event, select_partition, sort_by, table_capacity};
+pub(crate) use update::{select_adjacent_event, select_partition, sort_by};
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};

@@ -6,6 +6,9 @@
 //!  orders-app-1  reads in orders-app        suspended
 //! ```
 
+use super::client_commands::{
+    ClientAction, client_command_line, is_client_suspended, selected_client,
+};
 use super::state::ClientRow;
 use crate::list::{Cell, Column, List};
 use crate::model::Model;
@@ -13,66 +16,19 @@ use crate::msg::Cmd;
 use crate::numbers::format_count;
 use crate::overlays::forms::load_rate::load_rate_form;
 use crate::overlays::menu::{Actions, MenuItem};
-use crate::screen::Screen;
-use crate::screens::groups::paused_consumers;
 use crate::theme::ColorRole;
-use crate::update::actions::{open_form, show_refusal};
+use crate::update::actions::open_form;
 use crate::update::changes;
-use kafkarium_command::{Command, ConsumeCommand, LoadControlAction, ProduceOrStopCommand};
+use crate::update::toasts::show_refusal;
 use kafkarium_view::{ClusterView, OwnClient};
 
-/// What a key does to a client.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ClientAction {
-    Stop,
-    Kill,
-    Suspend,
-    Resume,
-}
-
-/// The selected client, while its row has the keys.
-pub(crate) fn selected(model: &Model) -> Option<&OwnClient> {
-    if model.screen != Screen::Cluster || model.cluster.broker_page.is_some() {
-        return None;
-    }
-
-    let row = model.cluster.focused_client_row()?;
-    model.view.own_clients.iter().find(|client| ClientRow::of_own_client(client) == *row)
-}
-
-pub(crate) fn is_suspended(view: &ClusterView, client: &OwnClient) -> bool {
-    match &client.group {
-        Some(group) => paused_consumers(view, Some(group)).any(|name| *name == *client.name),
-        None => client.is_paused,
-    }
-}
-
-pub(crate) fn command_line(client: &OwnClient, action: ClientAction) -> String {
-    let name = client.name.to_string();
-    let control = |name, action| Command::Produce(ProduceOrStopCommand::Control { name, action });
-
-    let command = match (client.group.is_some(), action) {
-        (false, ClientAction::Stop) => {
-            Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) })
-        }
-        (false, ClientAction::Kill) => control(name, LoadControlAction::Kill),
-        (false, ClientAction::Suspend) => control(name, LoadControlAction::Pause),
-        (false, ClientAction::Resume) => control(name, LoadControlAction::Resume),
-        (true, ClientAction::Stop) => Command::Consume(ConsumeCommand::Stop { name: Some(name) }),
-        (true, ClientAction::Kill) => Command::Consume(ConsumeCommand::Kill { name }),
-        (true, ClientAction::Suspend) => Command::Consume(ConsumeCommand::Pause { name }),
-        (true, ClientAction::Resume) => Command::Consume(ConsumeCommand::Resume { name }),
-    };
-    command.to_string()
-}
-
 pub(super) fn stop_selected(model: &mut Model) -> Vec<Cmd> {
-    let Some(client) = selected(model) else { return Vec::new() };
-    changes::run_unless_displaced(model, "Q", command_line(client, ClientAction::Stop))
+    let Some(client) = selected_client(model) else { return Vec::new() };
+    changes::run_unless_displaced(model, "Q", client_command_line(client, ClientAction::Stop))
 }
 
 pub(super) fn open_rate_form(model: &mut Model) -> Vec<Cmd> {
-    match selected(model).and_then(load_rate_form) {
+    match selected_client(model).and_then(load_rate_form) {
         Some(form) => open_form(model, form),
         None => show_refusal(model, "Select a load to change its rate."),
     }
@@ -84,8 +40,9 @@ pub(super) fn actions(client: &OwnClient) -> Actions {
         return changes::consumer_actions(&client.name);
     }
 
-    let item =
-        |key, text, note, action| MenuItem::command(key, text, note, command_line(client, action));
+    let item = |key, text, note, action| {
+        MenuItem::command(key, text, note, client_command_line(client, action))
+    };
     let items = vec![
         item('Q', "stop", "it waits for the records in flight", ClientAction::Stop),
         match client.is_paused {
@@ -127,7 +84,7 @@ fn columns<'a>(view: &'a ClusterView) -> Vec<Column<'a, &'a OwnClient>> {
         })
         .preferring(30),
         Column::number("RATE", |client: &&OwnClient| match client.group {
-            _ if is_suspended(view, client) => Cell::new("suspended", ColorRole::Lag),
+            _ if is_client_suspended(view, client) => Cell::new("suspended", ColorRole::Lag),
             Some(_) => Cell::new("", ColorRole::Text),
             None => {
                 Cell::new(format!("{}/s", client.acked_per_s.format(format_count)), ColorRole::Text)

@@ -11,8 +11,8 @@
 
 use super::ClusterPane;
 use super::layout::{BrokerColumn, ClusterLayout, NAME_INDENT, OFFSETS_CELLS};
+use super::lists::PARTITIONS;
 use super::selection::highlighted_index;
-use super::update::PARTITIONS;
 use crate::glyphs;
 use crate::list::{DrawnList, FittedNames};
 use crate::model::Model;

@@ -3,11 +3,11 @@
 //! Invariant: while a row below the table has the focus, no key acts on the table's selection,
 //! which is not highlighted then.
 
+use super::client_commands::selected_client;
 use super::clients::groups as listed_groups;
-use super::layout::ClusterLayout;
+use super::layout::{ClusterLayout, current_layout};
 use super::own_clients;
 use super::state::ClientRow;
-use super::update::current_layout;
 use crate::list::scroll_offset_for;
 use crate::model::Model;
 use crate::msg::Cmd;
@@ -15,8 +15,8 @@ use crate::overlays::menu::Actions;
 use crate::screen::Screen;
 use crate::screens::{groups, partition};
 use crate::selection::{SelectedItem, broker_item};
-use crate::update::actions::show_refusal;
 use crate::update::changes;
+use crate::update::toasts::show_refusal;
 use kafkarium_view::{PartitionName, PartitionRow, TopicRowSummary};
 use std::sync::Arc;
 
@@ -55,9 +55,9 @@ pub(crate) fn selected_partition(model: &Model) -> Option<&PartitionName> {
 pub(crate) fn topic_of_client_row(model: &Model) -> Option<Arc<str>> {
     let group = match model.cluster.focused_client_row()? {
         ClientRow::Load(_) => {
-            return own_clients::selected(model)?.topics.first().map(|topic| topic.as_str().into());
+            return selected_client(model)?.topics.first().map(|topic| topic.as_str().into());
         }
-        ClientRow::Consumer(_) => own_clients::selected(model)?.group.as_ref()?,
+        ClientRow::Consumer(_) => selected_client(model)?.group.as_ref()?,
         ClientRow::Group(name) => name,
         ClientRow::Error(_) => return None,
     };
@@ -66,7 +66,7 @@ pub(crate) fn topic_of_client_row(model: &Model) -> Option<Arc<str>> {
 
 /// The commands on the highlighted client or group, or else on the broker and the partition.
 pub(super) fn actions(model: &Model) -> Actions {
-    match (own_clients::selected(model), model.cluster.focused_client_row()) {
+    match (selected_client(model), model.cluster.focused_client_row()) {
         (Some(client), _) => own_clients::actions(client),
         (None, Some(ClientRow::Group(name))) => groups::group_actions(name),
         (None, _) => changes::broker_and_partition_actions(model),

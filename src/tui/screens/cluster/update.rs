@@ -3,25 +3,27 @@
 //! Invariant: the other screens act on the partition and the broker that are selected here.
 
 use super::ClusterPane;
+use super::client_commands::selected_client;
 use super::clients::{self, selectable_rows};
-use super::layout::{ClusterLayout, topic_name_widths};
+use super::layout::{ClusterLayout, current_layout, table_capacity, topic_name_widths};
+use super::lists::{partition_at_index, row_at_index, select_client_row, select_row};
 use super::partitions::brokers_with_lag;
+use super::scene;
 use super::selection::highlighted_index;
 use super::state::ClientRow;
-use super::{own_clients, scene};
 use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::list::input::sort_by_next_column;
-use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screen::Screen;
 use crate::screens::{MouseClick, groups, partition, topics};
 use crate::selection::SCHEMAS_TOPIC;
-use crate::update::actions::dismiss_notices;
+use crate::update::toasts::dismiss_notices;
 use crate::update::{changes, press_key};
 use crate::widgets::controller_row;
 use kafkarium_command::DEMO_TOPICS;
-use kafkarium_view::{ClusterView, PartitionName, PartitionRow, PartitionRowOrder};
+use kafkarium_view::{PartitionName, PartitionRow, PartitionRowOrder};
 use std::sync::Arc;
 
 /// The topic of the demo workload that the manual uses.
@@ -30,40 +32,6 @@ const DEMO_MAIN_TOPIC: &str = "orders";
 /// How long a broker's column stays wide after its lag has ended, in milliseconds, so that a lag
 /// that comes and goes does not move the columns.
 const LAG_COLUMN_HOLD_MS: u64 = 10_000;
-
-pub(super) static PARTITIONS: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.cluster.list),
-    select: |model, index| {
-        select_row(model, index);
-        Vec::new()
-    },
-};
-
-pub(super) static OWN_CLIENTS: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.cluster.own_clients),
-    select: |model, index| {
-        select_client_row(model, own_clients::rows(model, &model.view).into_iter().nth(index));
-        Vec::new()
-    },
-};
-
-pub(super) static GROUPS: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.cluster.groups),
-    select: |model, index| {
-        let group = model.view.group_summaries.as_ref().and_then(|groups| groups.rows.get(index));
-        select_client_row(model, group.map(|group| ClientRow::Group(Arc::clone(&group.row.name))));
-        Vec::new()
-    },
-};
-
-pub(super) static ERRORS: ListSpec = ListSpec {
-    cursor: |_| None,
-    select: |model, index| {
-        let error = model.view.health.client_errors.get(index);
-        select_client_row(model, error.map(|error| ClientRow::Error(error.key.clone())));
-        Vec::new()
-    },
-};
 
 /// Opens the screen as it was; if it is open already, goes one step back.
 pub(super) fn open_or_go_back(model: &mut Model) -> Vec<Cmd> {
@@ -105,42 +73,6 @@ pub(crate) fn select_partition(model: &mut Model, name: PartitionName, filter: &
     model.cluster.list.select_item(name);
 }
 
-pub(super) fn current_layout(model: &Model) -> Option<ClusterLayout> {
-    Some(ClusterLayout::new(model, &model.view, model.displayed_layout()?))
-}
-
-/// How many rows topics and partitions can have.
-pub(crate) fn table_capacity(model: &Model) -> usize {
-    current_layout(model).map_or(0, |layout| layout.table_capacity.into())
-}
-
-impl Model {
-    /// Moves the window of partitions so that the selection is visible.
-    pub(crate) fn keep_selection_in_view(&mut self) {
-        let Some(layout) = current_layout(self) else { return };
-        self.cluster.list.first =
-            self.cluster.list.window_start(layout.table.height.max(1).into(), self.view.rows.total);
-    }
-}
-
-/// Selects the topic or partition at an index.
-fn select_row(model: &mut Model, index: usize) {
-    model.cluster.focus_partitions();
-    model.cluster.is_chosen = true;
-    model.cluster.list.is_selection_requested = true;
-    model.cluster.list.select_index(index, partition_at_index(&model.view, index));
-    model.keep_selection_in_view();
-}
-
-/// The row at an index, if the view has it.
-fn row_at_index(view: &ClusterView, index: usize) -> Option<&PartitionRow> {
-    view.rows.rows.get(index.checked_sub(view.rows.first)?)
-}
-
-fn partition_at_index(view: &ClusterView, index: usize) -> Option<PartitionName> {
-    row_at_index(view, index).map(|row| row.name.clone())
-}
-
 fn is_expanded_topic(row: &PartitionRow) -> bool {
     row.summary.as_ref().is_some_and(|summary| summary.is_expanded)
 }
@@ -150,18 +82,6 @@ fn client_rows(model: &Model) -> Vec<ClientRow> {
     match current_layout(model) {
         Some(layout) if !model.cluster.shows_scene => selectable_rows(&layout, model),
         _ => Vec::new(),
-    }
-}
-
-/// Selects a group or an error. Without one, the partitions get the keys.
-fn select_client_row(model: &mut Model, row: Option<ClientRow>) {
-    model.cluster.focus_partitions();
-    if row.is_some() {
-        let clients = own_clients::rows(model, &model.view);
-        model.cluster.own_clients.freeze_order(clients);
-        model.cluster.pane = ClusterPane::Clients;
-        model.cluster.client_row = row;
-        model.selection.is_displaced = false;
     }
 }
 
@@ -189,7 +109,7 @@ pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd
             select_adjacent_event(model, to == SelectionMove::Right);
             return Vec::new();
         }
-        if own_clients::selected(model).is_some() {
+        if selected_client(model).is_some() {
             model.cluster.focus_partitions();
         }
         return changes::select_adjacent_broker(model, to == SelectionMove::Right);

@@ -2,8 +2,7 @@
 
 use super::FaultsPane;
 use super::matrix::fault_glyph;
-use super::update::ACTIVE;
-use crate::list::{Cell, Column, List, ListFocus};
+use crate::list::{Cell, Column, List, ListFocus, ListSpec};
 use crate::model::Model;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, styled};
@@ -117,6 +116,16 @@ pub(super) fn draw_broker_actions(
         y += if is_spacious && key == "R" { 2 } else { 1 };
     }
 }
+
+pub(super) static ACTIVE: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.faults.active),
+    select: |model, index| {
+        let ids = fault_list(model, &model.view).keys(|fault| fault.ids.clone());
+        model.faults.active.select_among(ids, index);
+        model.faults.pane = FaultsPane::Active;
+        Vec::new()
+    },
+};
 
 /// The active faults, the newest first.
 pub(super) fn fault_list<'a>(model: &'a Model, view: &'a ClusterView) -> List<'a, &'a ActiveFault> {

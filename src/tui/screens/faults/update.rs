@@ -8,8 +8,8 @@ use super::layout::FaultsLayout;
 use super::matrix::{LinkMatrixLayout, link_endpoints, selected_endpoints};
 use super::side_panel::{broker_fault, fault_list};
 use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::list::input::move_in_focused;
-use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::forms::broker_fault::{BrokerFault, broker_fault_form};
@@ -18,21 +18,12 @@ use crate::overlays::menu::{Actions, MenuItem};
 use crate::screen::Screen;
 use crate::screens::{MouseClick, MouseWheel};
 use crate::selection::{SelectedItem, broker_item};
-use crate::update::actions::{dismiss_notices, open_form};
+use crate::update::actions::open_form;
 use crate::update::changes;
+use crate::update::toasts::dismiss_notices;
 use kafkarium_command::values::format_link_end;
 use kafkarium_faults::CLIENTS;
 use kafkarium_view::{BrokerCard, BrokerId, FaultKind};
-
-pub(super) static ACTIVE: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.faults.active),
-    select: |model, index| {
-        let ids = fault_list(model, &model.view).keys(|fault| fault.ids.clone());
-        model.faults.active.select_among(ids, index);
-        model.faults.pane = FaultsPane::Active;
-        Vec::new()
-    },
-};
 
 /// The next pane, or the one before.
 pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {

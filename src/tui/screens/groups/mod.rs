@@ -1,6 +1,7 @@
 //! The Groups screen: consumer groups, their partitions and lag.
 
 mod assignment;
+mod columns;
 pub(crate) mod headline;
 mod help;
 mod keys;
@@ -19,7 +20,6 @@ pub use state::{GroupsPane, GroupsScreen};
 pub(crate) use update::{
     delete_command, group_actions, selected_group, selected_topic, show_group,
 };
-pub(crate) use view::state_glyph;
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};

@@ -6,26 +6,17 @@
 //! orders-1      11,002  11,002      0  ▁▁▁▁▁▁▁▁▁        0 s  billing-2  ────────
 //! ```
 
+use super::columns::{PartitionColumn, lag_column, lag_role, name_column};
 use super::share_group;
 use crate::glyphs;
 use crate::list::{Cell, Column, List};
 use crate::model::Model;
-use crate::numbers::{format_count, format_offset, format_record_age};
+use crate::numbers::{format_offset, format_record_age};
 use crate::pen::Pen;
 use crate::theme::ColorRole;
 use crate::widgets::{lag_bar, sparkline};
 use kafkarium_view::{GroupDetail, GroupMember, GroupPartitionView, Measured};
 use ratatui::layout::Rect;
-
-/// A group with this lag needs attention.
-const LAG_WARNING: u64 = 1_000;
-
-pub(super) type PartitionColumn<'a> = Column<'a, &'a GroupPartitionView>;
-
-/// The colour of a lag.
-pub(super) fn lag_role(lag: Measured) -> ColorRole {
-    if lag.value() >= Some(LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text }
-}
 
 /// The partitions of a group, as the user has filtered and sorted them.
 pub(super) fn partition_list<'a>(
@@ -41,19 +32,6 @@ pub(super) fn partition_list<'a>(
         return list;
     }
     list.arranged(&model.groups.partitions, |partition| partition.name.clone())
-}
-
-pub(super) fn name_column<'a>() -> PartitionColumn<'a> {
-    Column::name("PARTITION", |partition: &&GroupPartitionView| {
-        Cell::new(partition.name.to_string(), ColorRole::Text)
-    })
-}
-
-pub(super) fn lag_column<'a>() -> PartitionColumn<'a> {
-    Column::number("LAG", |partition: &&GroupPartitionView| {
-        Cell::measured(partition.lag(), format_count, lag_role(partition.lag())).bold_if(true)
-    })
-    .at_least(6)
 }
 
 /// The name, the offsets, and the lag in records and in time.

@@ -11,7 +11,7 @@
 //! ```
 //! Invariant: a cell of the strip stands for several records, and shows the most common state.
 
-use super::partitions::{PartitionColumn, lag_column, name_column};
+use super::columns::{PartitionColumn, lag_column, name_column};
 use crate::glyphs;
 use crate::list::{Cell, Column, List};
 use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset};

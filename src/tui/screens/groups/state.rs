@@ -4,6 +4,9 @@ use crate::list::{ListCursor, ListState};
 use kafkarium_view::{GroupMember, GroupRanks, PartitionName};
 use std::sync::Arc;
 
+/// The heading of the order that the screen starts with: the worst group first.
+pub(super) const STATE_HEADING: &str = "STATE";
+
 /// The pane that has the keyboard focus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum GroupsPane {
@@ -44,7 +47,7 @@ pub struct GroupsScreen {
 impl Default for GroupsScreen {
     fn default() -> GroupsScreen {
         GroupsScreen {
-            list: ListState::sorted_by(super::view::STATE_HEADING, false),
+            list: ListState::sorted_by(STATE_HEADING, false),
             ranks: None,
             pane: GroupsPane::List,
             members: ListState::default(),

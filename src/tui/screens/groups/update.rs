@@ -17,8 +17,9 @@ use crate::pen::width;
 use crate::screen::Screen;
 use crate::screens::{partition, topics};
 use crate::selection::SelectedItem;
-use crate::update::actions::{dismiss_notices, open_form, show_refusal, show_toast};
+use crate::update::actions::open_form;
 use crate::update::changes;
+use crate::update::toasts::{dismiss_notices, show_refusal, show_toast};
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand, quote_word};
 use kafkarium_view::{
     GroupDetail, GroupMember, GroupPartitionView, GroupsScreenData, TailStart, TopicTailRequest,

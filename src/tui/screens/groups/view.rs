@@ -12,7 +12,9 @@
 //! Invariants: the pane that has the focus gets the height. Only visible groups and the selected
 //! one are drawn.
 
-use super::partitions::{lag_role, partition_list};
+use super::columns::lag_role;
+use super::partitions::partition_list;
+use super::state::STATE_HEADING;
 use super::transactions::transaction_list;
 use super::update::{self, GROUPS, MEMBERS, PARTITIONS, TRANSACTIONS};
 use super::{GroupsPane, assignment, member, rebalances, share_group};
@@ -23,15 +25,13 @@ use crate::model::Model;
 use crate::numbers::{format_count, format_duration, format_lag};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::theme::ColorRole;
+use crate::widgets::mark::group_state_glyph;
 use crate::widgets::panel::{Panel, stack};
 use crate::widgets::sparkline;
 use kafkarium_view::{
     ClusterView, GroupDetail, GroupRow, GroupSort, GroupState, GroupsViewParameters,
 };
 use ratatui::layout::Rect;
-
-/// The heading of the order that the screen starts with: the worst group first.
-pub(super) const STATE_HEADING: &str = "STATE";
 
 /// The panes from top to bottom, as indexes of their areas.
 const LIST: usize = 0;
@@ -50,19 +50,6 @@ const FEW_ROWS: u16 = 6;
 
 /// A stable group with a consumer that commits nothing.
 const STUCK: (&str, ColorRole, &str) = (glyphs::HALTED, ColorRole::Lag, "stuck");
-
-/// The symbol, role and word of a state.
-pub(crate) fn state_glyph(state: GroupState) -> (&'static str, ColorRole, &'static str) {
-    match state {
-        GroupState::Empty => (glyphs::OUT_OF_SYNC, ColorRole::Dim, "empty"),
-        GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "joining"),
-        GroupState::Completing => (glyphs::STARTING, ColorRole::Lag, "syncing"),
-        GroupState::Assigning => (glyphs::STARTING, ColorRole::Lag, "assigning"),
-        GroupState::Reconciling => (glyphs::STARTING, ColorRole::Lag, "moving"),
-        GroupState::Stable => (glyphs::ALIVE, ColorRole::Sync, "stable"),
-        GroupState::NoCoordinator => (glyphs::DEAD, ColorRole::Dead, "waits"),
-    }
-}
 
 /// The states of a group, in the order in which it passes them.
 fn state_sequence(group: &GroupDetail) -> &'static [(GroupState, &'static str, &'static str)] {
@@ -139,7 +126,7 @@ pub(super) fn host_order(order: Option<&ListOrder>) -> GroupsViewParameters {
 }
 
 fn row_state(row: &GroupRow) -> (&'static str, ColorRole, &'static str) {
-    let (glyph, role, word) = if row.is_stuck { STUCK } else { state_glyph(row.state) };
+    let (glyph, role, word) = if row.is_stuck { STUCK } else { group_state_glyph(row.state) };
     // Without a recent description of the group, its state is the last known one.
     let is_old = row.members.value().is_none() && row.state != GroupState::NoCoordinator;
     (glyph, if is_old { ColorRole::Dim } else { role }, word)
@@ -406,7 +393,7 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
     if let Some(kind) = &group.other_kind
         && !group.knows_more_than_state()
     {
-        let (_, role, state) = state_glyph(group.state);
+        let (_, role, state) = group_state_glyph(group.state);
         let x = pen.draw_text(
             area.x,
             area.y,
@@ -430,7 +417,7 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         let x = area.x + at * step;
         let is_now = *state == group.state;
         let cells = step.saturating_sub(3);
-        let role = if is_now && is_stuck { STUCK.1 } else { state_glyph(*state).1 };
+        let role = if is_now && is_stuck { STUCK.1 } else { group_state_glyph(*state).1 };
         let note = if is_now && is_stuck { &"a member is stuck" } else { note };
 
         let name =

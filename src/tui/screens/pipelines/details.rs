@@ -1,9 +1,8 @@
 //! The details of an application or topic.
 
 use super::SelectablePipelineNode;
-use super::update::TRAFFIC;
 use crate::glyphs;
-use crate::list::{Cell, Column, List, ListCursor};
+use crate::list::{Cell, Column, List, ListCursor, ListSpec};
 use crate::numbers::{UNKNOWN, format_bytes, format_count, format_duration, format_lag, pluralize};
 use crate::pen::{Pen, wrap};
 use crate::theme::ColorRole;
@@ -247,6 +246,9 @@ fn topic_lines(
         ),
     ]
 }
+
+pub(super) static TRAFFIC: ListSpec =
+    ListSpec::without_selection(|model| Some(&mut model.pipelines.traffic));
 
 /// What an application does with a topic.
 struct TrafficRow<'a> {

@@ -11,10 +11,9 @@
 
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
 use super::records::sampled_application;
-use super::update::NODES;
 use super::{PipelinesScreen, SelectablePipelineNode, details, records};
 use crate::layout::ScreenLayout;
-use crate::list::{Cell, Column, List, ListFocus};
+use crate::list::{Cell, Column, List, ListFocus, ListSpec};
 use crate::model::Model;
 use crate::numbers::{LOADING, format_count, format_lag};
 use crate::pen::Pen;
@@ -27,6 +26,17 @@ use std::collections::BTreeSet;
 const DETAIL_ROWS: u16 = 6;
 /// Deeper items are not indented further.
 const DEPTH_MAX: u16 = 6;
+
+pub(super) static NODES: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.pipelines.list),
+    select: |model, index| {
+        let Some(pipelines) = model.view.pipelines.as_deref() else { return Vec::new() };
+        let nodes = listed_nodes(&model.pipelines, pipelines);
+        model.pipelines.chosen = nodes.get(index).cloned();
+        model.pipelines.list.freeze_order(nodes);
+        Vec::new()
+    },
+};
 
 /// A row of the list.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use super::{PipelineSamplePaneState, PipelineSampleRequest, SelectablePipelineNo
 use crate::headline::sentence::HeadlineSeverity;
 use crate::layout::ScreenLayout;
 use crate::list::input::move_in_focused;
-use crate::list::{ListSpec, ListState, SelectionMove};
+use crate::list::{ListState, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::Dialog;
@@ -16,23 +16,9 @@ use crate::screen::Screen;
 use crate::screens::{MouseClick, dismiss_or_show_cluster, groups, records, topics};
 use crate::search::matches_search;
 use crate::selection::SelectedItem;
-use crate::update::actions::{dismiss_notices, show_toast};
+use crate::update::toasts::{dismiss_notices, show_toast};
 use kafkarium_command::{Command, Reply};
 use std::sync::Arc;
-
-pub(super) static NODES: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.pipelines.list),
-    select: |model, index| {
-        let Some(pipelines) = model.view.pipelines.as_deref() else { return Vec::new() };
-        let nodes = list::listed_nodes(&model.pipelines, pipelines);
-        model.pipelines.chosen = nodes.get(index).cloned();
-        model.pipelines.list.freeze_order(nodes);
-        Vec::new()
-    },
-};
-
-pub(super) static TRAFFIC: ListSpec =
-    ListSpec::without_selection(|model| Some(&mut model.pipelines.traffic));
 
 /// Whether a sorted list is shown in place of the tree.
 pub(super) fn shows_sorted_list(model: &Model) -> bool {

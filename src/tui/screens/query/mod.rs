@@ -3,6 +3,7 @@
 mod completion;
 mod help;
 mod keys;
+mod result;
 mod state;
 mod update;
 mod view;

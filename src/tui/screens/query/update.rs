@@ -4,11 +4,10 @@
 
 use super::completion::{SqlSuggestions, quote_table_name};
 use super::state::SqlScreen;
-use super::view::result_list;
 use crate::glyphs::ENTER;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::layout::ScreenLayout;
-use crate::list::{self, ListSpec, SelectionMove};
+use crate::list::{self, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::menu::{Actions, MenuItem};
@@ -16,23 +15,10 @@ use crate::pen::KeyLabel;
 use crate::screen::Screen;
 use crate::screens::MouseClick;
 use crate::text_input::{apply_key, insert_text};
-use crate::update::actions::{dismiss_notices, show_refusal};
+use crate::update::toasts::{dismiss_notices, show_refusal};
 use crate::update::{changes, time};
 use kafkarium_view::{TailDirection, TopicTailRequest};
 use tui_input::Input;
-
-pub(super) static RESULT: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.query.as_mut()?.rows),
-    select: |model, index| {
-        if let Some(query) = &mut model.query {
-            let rows =
-                query.result().map(|result| result_list(query, result).keys(|(index, _)| *index));
-            query.rows.select_among(rows.unwrap_or_default(), index);
-            query.is_typing = false;
-        }
-        Vec::new()
-    },
-};
 
 /// Opens the editor with a query for a topic.
 pub(crate) fn open_topic_query(model: &mut Model, topic: &str) -> Vec<Cmd> {

@@ -11,11 +11,11 @@
 //!
 //! Not here: suggestions (`completion`) and keys (`update`).
 
+use super::result::{RESULT, result_list};
 use super::state::SqlScreen;
-use super::update::RESULT;
 use crate::glyphs;
 use crate::layout::ScreenLayout;
-use crate::list::{Cell, Column, List, ListFocus, scroll_offset_for};
+use crate::list::{ListFocus, scroll_offset_for};
 use crate::model::Model;
 use crate::numbers::{format_count, pluralize};
 use crate::pen::{KEY_GAP, Pen, StyledText, styled};
@@ -30,9 +30,6 @@ use unicode_width::UnicodeWidthChar;
 
 /// The most rows of a query; of a longer one those around the cursor.
 const LINES_MAX: usize = 8;
-/// The least width of a column with text, and the most before all other columns are shown.
-const TEXT_CELLS_MIN: u16 = 6;
-const TEXT_CELLS_PREFERRED: u16 = 48;
 
 /// The text in the editor, in rows, and the position of the cursor.
 struct WrappedEditorText {
@@ -208,38 +205,6 @@ fn query_status_text(pen: &Pen<'_>, query: &SqlScreen) -> Vec<StyledText<'static
     };
     pieces.push(styled(text, theme.fg(role)));
     pieces
-}
-
-/// The rows of a result with their indexes, from the first visible column on.
-pub(super) fn result_list<'a>(
-    query: &'a SqlScreen,
-    result: &'a SqlResult,
-) -> List<'a, (usize, &'a Vec<SqlCell>)> {
-    let is_null = |cell: &SqlCell| cell.number.is_none() && cell.text == "null";
-    let column = |(priority, index): (u8, usize)| {
-        let cell = move |(_, row): &(usize, &'a Vec<SqlCell>)| {
-            let cell = &row[index];
-            // The list sorts by whole numbers.
-            let millionths = cell.number.map(|number| (number * 1e6) as i128);
-            Cell::new(&*cell.text, if is_null(cell) { ColorRole::Dim } else { ColorRole::Text })
-                .sorted_as(millionths)
-        };
-
-        let heading = result.columns[index].as_str();
-        let is_number =
-            result.rows.iter().all(|row| row[index].number.is_some() || is_null(&row[index]));
-        let column = if is_number {
-            Column::number(heading, cell)
-        } else {
-            Column::text(heading, TEXT_CELLS_MIN, cell)
-        };
-        column.preferring(TEXT_CELLS_PREFERRED).priority(priority).sortable()
-    };
-
-    let first = query.first_column.min(result.columns.len().saturating_sub(1));
-    let priorities = (0..u8::MAX).chain(std::iter::repeat(u8::MAX));
-    let columns = priorities.zip(first..result.columns.len()).map(column).collect();
-    List::new(columns, result.rows.iter().enumerate()).arranged(&query.rows, |(index, _)| *index)
 }
 
 /// The last column as bars, or as a line if the first one grows.

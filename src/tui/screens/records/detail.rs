@@ -3,12 +3,12 @@
 //! Invariants: nothing of a key, header or value is cut off. Its lines are wrapped once, and not
 //! for every frame. Control characters never reach the terminal.
 
+use super::detail_state::{LINES_ABOVE, LINES_BELOW};
 use super::formats::{RecordDisplayFormat, RecordPart};
 use super::state::RecordsScreen;
-use super::window::RecordId;
 use crate::glyphs;
 use crate::list::draw_scrollbar;
-use crate::numbers::{format_age, format_count, format_offset, pluralize};
+use crate::numbers::{format_age, format_count, format_offset, format_timestamp, pluralize};
 use crate::pen::{
     Pen, StyledText, escape_unprintable, split_to_width, styled, styled_width,
     truncate_partition_name, width,
@@ -19,104 +19,12 @@ use crate::widgets::panel::{Panel, inside};
 use kafkarium_command::{DisplayRecord, RecordTransaction};
 use kafkarium_view::{ClusterView, PartitionCommittedOffsetsView, ReplicaSyncStatus};
 use ratatui::layout::Rect;
-use tui_input::Input;
 
 /// The cells of the title's row that neither the title nor the status has.
 const TITLE_MARGIN_CELLS: u16 = 5;
 
 /// The cells of the labels before the time, the key and the headers.
 const LABEL_CELLS: usize = 9;
-/// The lines that are not cached: the time above the others, and the replicas and groups below
-/// them.
-const LINES_ABOVE: usize = 1;
-const LINES_BELOW: usize = 2;
-
-/// The state of the shown record.
-#[derive(Debug, Clone, Default)]
-pub struct RecordDetail {
-    /// It gets the keys, not the list.
-    pub is_focused: bool,
-    /// It has the whole screen.
-    pub is_expanded: bool,
-    pub first_line: usize,
-    /// The text to search for, while it is typed.
-    pub search_input: Option<Input>,
-    pub search: String,
-    /// The lines of key, headers and value.
-    pub lines: Vec<StyledJsonLine>,
-    /// The record, the width and the format of `lines`.
-    wrapped_for: Option<(RecordId, u16, RecordDisplayFormat)>,
-    /// The indexes in `lines` at which a match begins.
-    matches: Vec<usize>,
-    /// The index in `matches` of the one that was shown last.
-    shown_match: Option<usize>,
-}
-
-impl RecordDetail {
-    /// The ids of records begin again.
-    pub(super) fn forget_record(&mut self) {
-        *self = RecordDetail {
-            is_focused: self.is_focused && !self.is_expanded,
-            ..RecordDetail::default()
-        };
-    }
-
-    /// The first line when the last one is visible.
-    pub(super) fn max_first_line(&self, area: Rect) -> usize {
-        (LINES_ABOVE + self.lines.len() + LINES_BELOW).saturating_sub(inside(area).height.into())
-    }
-
-    pub(super) fn set_search(&mut self, text: &str) {
-        text.trim().clone_into(&mut self.search);
-        self.find_matches();
-    }
-
-    /// Blanks are ignored, so that a match may continue on the next line.
-    fn find_matches(&mut self) {
-        let squeeze = |text: &str| text.to_lowercase().split_whitespace().collect::<String>();
-        let wanted = squeeze(&self.search);
-        self.matches.clear();
-        self.shown_match = None;
-        if wanted.is_empty() {
-            return;
-        }
-
-        let mut text = String::new();
-        let mut line_ends = Vec::new();
-        for line in &self.lines {
-            text.extend(line.iter().map(|(_, piece)| squeeze(piece)));
-            line_ends.push(text.len());
-        }
-        self.matches.extend(
-            text.match_indices(&wanted).map(|(at, _)| line_ends.partition_point(|end| *end <= at)),
-        );
-        self.matches.dedup();
-    }
-
-    pub(super) fn has_matches(&self) -> bool {
-        !self.matches.is_empty()
-    }
-
-    /// Scrolls to the next match, and after the last to the first.
-    pub(super) fn show_next_match(&mut self) {
-        if self.has_matches() {
-            let next = self.shown_match.map_or(0, |shown| (shown + 1) % self.matches.len());
-            self.shown_match = Some(next);
-            self.first_line = self.matches[next];
-        }
-    }
-
-    fn search_status(&self) -> String {
-        match (self.shown_match, self.matches.len() as u64) {
-            _ if self.search.is_empty() => String::new(),
-            (_, 0) => format!("/{}: not found", self.search),
-            (Some(shown), count) => {
-                format!("/{}: line {} of {}", self.search, shown + 1, format_count(count))
-            }
-            (None, count) => format!("/{}: {}", self.search, pluralize(count, "line")),
-        }
-    }
-}
 
 /// Wraps the shown record again, if it or its width has changed.
 pub(super) fn rewrap(screen: &mut RecordsScreen, area: Rect) {
@@ -256,7 +164,7 @@ fn time_text(
     view: &ClusterView,
 ) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
-    let mut time = super::format_timestamp(view, record.timestamp_ms);
+    let mut time = format_timestamp(view, record.timestamp_ms);
     let mut notes = String::new();
     if record.timestamp_ms >= 0 {
         if view.host.world.is_none() {

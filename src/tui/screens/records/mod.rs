@@ -1,21 +1,24 @@
 //! The Records screen: the records of one topic. It replaces the Topics screen while it is open.
 
 mod detail;
+mod detail_state;
 mod formats;
 mod help;
 mod keys;
+mod list;
 mod prompt;
+mod query;
 mod state;
 mod update;
 mod view;
 mod window;
 
-pub use state::{RecordsScreen, RecordsStart};
+pub use query::RecordsStart;
+pub use state::RecordsScreen;
 pub use view::form_area;
 pub use window::MAX_RECORDS;
 
 pub(crate) use update::{after_update, on_tail_update, on_view, open_records, open_topic_records};
-pub(super) use view::format_timestamp;
 
 use super::ScreenSpec;
 use crate::key_binding::ScreenKeymap;

@@ -1,7 +1,7 @@
 //! The fields of the query bar: a condition, an offset or a time.
 
-use super::state::{RecordsQuery, RecordsStart};
-use crate::numbers::{format_date_and_time, format_offset};
+use super::query::{RecordsQuery, RecordsStart};
+use crate::numbers::{format_date_and_time, format_offset, format_timestamp};
 use crate::typed_values::{ScreenClock, without_separators};
 use kafkarium_command::record_filter::parse_record_filter;
 use kafkarium_view::{ClusterView, TailStart};
@@ -111,7 +111,7 @@ pub(super) fn format_start(start: RecordsStart, view: &ClusterView) -> String {
         RecordsStart::At(TailStart::End) => "now on".to_owned(),
         RecordsStart::At(TailStart::Offset(offset)) => format!("offset {}", format_offset(offset)),
         RecordsStart::At(TailStart::Time(time_ms)) if view.host.world.is_some() => {
-            super::format_timestamp(view, time_ms)
+            format_timestamp(view, time_ms)
         }
         RecordsStart::At(TailStart::Time(time_ms)) => {
             format!(

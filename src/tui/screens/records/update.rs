@@ -5,14 +5,15 @@
 
 use super::detail;
 use super::prompt::{RecordsQueryBarField, RecordsQueryFieldEdit};
-use super::state::{RecordsScreen, RecordsStart, TopicChange};
+use super::query::RecordsStart;
+use super::state::{RecordsScreen, TopicChange};
 use super::view::list_and_record_areas;
 use crate::glyphs::ENTER;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent};
 use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::list::input::move_in_focused;
-use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::Dialog;
@@ -23,23 +24,14 @@ use crate::screen::Screen;
 use crate::screens::{MouseClick, query};
 use crate::selection::SelectedItem;
 use crate::text_input::{apply_key, insert_text};
-use crate::update::actions::{dismiss_notices, open_form, show_toast};
+use crate::update::actions::open_form;
+use crate::update::toasts::{dismiss_notices, show_toast};
 use crate::update::{changes, time};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
 use kafkarium_command::DisplayRecord;
 use kafkarium_view::{TailUpdate, TopicTailRequest};
 use std::sync::Arc;
 use tui_input::Input;
-
-pub(super) static RECORDS: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.records.as_mut()?.list),
-    select: |model, index| {
-        change(model, |screen| {
-            screen.detail.is_focused = false;
-            screen.select(index);
-        })
-    },
-};
 
 /// Changes the screen, if it is open.
 fn change(model: &mut Model, change: impl FnOnce(&mut RecordsScreen)) -> Vec<Cmd> {

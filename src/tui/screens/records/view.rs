@@ -13,23 +13,18 @@
 //! Not here: the selected record (`detail`), and keys (`update`).
 
 use super::detail;
-use super::formats::RecordPart;
+use super::list::record_list;
 use super::prompt::{RecordsQueryFieldEdit, format_start};
 use super::state::{RecordsScreen, TopicChange};
-use super::update::RECORDS;
 use crate::glyphs;
 use crate::layout::ScreenLayout;
-use crate::list::{Cell, Column, List, ListFocus};
 use crate::model::Model;
-use crate::numbers::{
-    UNKNOWN, format_cluster_time, format_count, format_date_and_time, format_offset,
-};
+use crate::numbers::format_count;
 use crate::pen::{Pen, styled, truncate_end, truncate_middle, width, wrap};
 use crate::text_input::draw_input;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::panel::Panel;
-use kafkarium_command::{DisplayRecord, RecordTransaction};
-use kafkarium_view::{ClusterView, FieldEncoding, TailDirection};
+use kafkarium_view::{ClusterView, TailDirection};
 use ratatui::layout::{Margin, Rect};
 
 /// The rows of the body that stay visible above a form, and the least rows for the form.
@@ -206,95 +201,4 @@ fn format_status(screen: &RecordsScreen) -> (ColorRole, String) {
         format!("up to {} not listed", beyond.join(" and "))
     };
     (ColorRole::Dim, text)
-}
-
-/// The list of the records in the window, with a text that explains why it is empty.
-fn record_list<'a>(
-    screen: &'a RecordsScreen,
-    view: &'a ClusterView,
-) -> List<'a, &'a DisplayRecord> {
-    let format = screen.format;
-    let key_encoding = screen.encodings.as_ref().and_then(|found| found.key.as_deref());
-    let value_encoding = screen.encodings.as_ref().and_then(|found| found.value.as_deref());
-    let shown_ms = screen.selected_record().map_or(view.wall_ms, |record| record.timestamp_ms);
-    let time_heading = match view.host.world {
-        Some(_) => "TIME".to_owned(),
-        None => format!("TIME ({})", view.time_zone.abbreviation(shown_ms)),
-    };
-
-    let columns = vec![
-        Column::number("PARTITION", |record: &&DisplayRecord| {
-            Cell::new(record.partition.to_string(), ColorRole::Dim)
-        }),
-        Column::number("OFFSET", |record: &&DisplayRecord| {
-            Cell::new(format_offset(record.offset), ColorRole::Text)
-        }),
-        Column::word(time_heading, |record: &&DisplayRecord| {
-            Cell::new(format_timestamp(view, record.timestamp_ms), ColorRole::Dim)
-        }),
-        Column::data("KEY", 5, move |record: &&DisplayRecord| {
-            let key = format.format_single_line(RecordPart::key(record));
-            let cell = Cell::new(key.unwrap_or_else(|| UNKNOWN.to_owned()), ColorRole::Client);
-            mark_missing_encoding(cell, key_encoding, record)
-        })
-        .preferring(18),
-        Column::data("VALUE", 9, move |record: &&DisplayRecord| {
-            let cell = match format.format_single_line(RecordPart::value(record)) {
-                Some(value) if record.transaction == RecordTransaction::Aborted => {
-                    Cell::new(value, ColorRole::Dim)
-                }
-                Some(value) => Cell::new(value, ColorRole::Text),
-                None => Cell::new("∅ tombstone", ColorRole::Dim),
-            };
-            match record.transaction {
-                RecordTransaction::Aborted => cell.with_glyph("aborted", ColorRole::Dead),
-                RecordTransaction::Open { .. } => cell.with_glyph("open", ColorRole::Lag),
-                RecordTransaction::None | RecordTransaction::Committed => {
-                    mark_missing_encoding(cell, value_encoding, record)
-                }
-            }
-        })
-        .preferring(80),
-    ];
-
-    let empty_text = if screen.until_ms.is_some() {
-        "The records of this moment were not recorded, because none was read then."
-    } else if screen.is_searching() {
-        "No record meets the condition so far."
-    } else if screen.is_loading() {
-        "Reading…"
-    } else if screen.is_filtered() {
-        "No record meets the condition. / changes it, and o and t go to an offset or a time."
-    } else {
-        "No record from here on yet. p sends one, and f shows the newest."
-    };
-
-    List::new(columns, screen.iter_in_list_order().map(|(_, record)| record))
-        .with_cursor(&screen.list, screen.selected_index())
-        .interactive(&RECORDS, ListFocus::focused_or(!screen.detail.is_focused, ListFocus::Parent))
-        .if_empty(empty_text, ColorRole::Dim)
-}
-
-/// Marks a key or value that the consumers of its topic cannot decode.
-fn mark_missing_encoding<'a>(
-    cell: Cell<'a>,
-    encoding: Option<&dyn FieldEncoding>,
-    record: &DisplayRecord,
-) -> Cell<'a> {
-    match encoding {
-        Some(encoding) if encoding.is_missing_in(record) => cell
-            .with_glyph(format!("{} not {}", glyphs::ATTENTION, encoding.name()), ColorRole::Lag),
-        _ => cell,
-    }
-}
-
-/// A record's time in the format of the header: in a simulated cluster the time since its start.
-pub(in crate::screens) fn format_timestamp(view: &ClusterView, timestamp_ms: i64) -> String {
-    let since = timestamp_ms.saturating_sub(view.wall_ms).checked_add_unsigned(view.at_ms);
-    match since.and_then(|ms| u64::try_from(ms).ok()) {
-        // Kafka's −1 is no timestamp.
-        _ if timestamp_ms < 0 => UNKNOWN.to_owned(),
-        Some(at_ms) if view.host.world.is_some() => format_cluster_time(view, at_ms, 3),
-        _ => format_date_and_time(view, timestamp_ms, 3),
-    }
 }

@@ -3,6 +3,7 @@
 
 mod help;
 mod keys;
+mod settings;
 mod state;
 mod update;
 mod view;

@@ -3,6 +3,9 @@
 use crate::list::ListState;
 use std::sync::Arc;
 
+/// The heading of the order that the screen starts with.
+pub(super) const HEALTH: &str = "HEALTH";
+
 /// The state of the Topics screen: the selected topic and setting, the order, and the focused pane.
 #[derive(Debug, Clone)]
 pub struct TopicsScreen {
@@ -24,7 +27,7 @@ pub struct TopicsScreen {
 impl Default for TopicsScreen {
     fn default() -> TopicsScreen {
         TopicsScreen {
-            list: ListState::sorted_by(super::view::HEALTH, false),
+            list: ListState::sorted_by(HEALTH, false),
             internal: false,
             is_settings_focused: false,
             is_edit_pending: false,

@@ -3,7 +3,7 @@
 //! Invariants: the selected topic and setting are names. A change is a line of the command
 //! language, shown before it runs.
 
-use super::view::setting_list;
+use super::settings::setting_list;
 use crate::list::ListSpec;
 use crate::model::Model;
 use crate::msg::Cmd;
@@ -14,10 +14,9 @@ use crate::screen::Screen;
 use crate::screens::pipelines::SelectablePipelineNode;
 use crate::screens::{cluster, query, records};
 use crate::selection::{SCHEMAS_TOPIC, SelectedItem};
-use crate::update::actions::{
-    dismiss_notices, open_form, open_new_topic_form, reject_if_read_only,
-};
+use crate::update::actions::{open_form, open_new_topic_form};
 use crate::update::changes;
+use crate::update::toasts::{dismiss_notices, reject_if_read_only};
 use kafkarium_view::{
     PartitionName, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow,
     is_internal,

@@ -6,8 +6,7 @@
 
 use super::messages::format_route;
 use super::state::selected_message;
-use super::update::FIELDS;
-use crate::list::{Cell, Column, List, ListFocus};
+use crate::list::{Cell, Column, List, ListFocus, ListSpec};
 use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, truncate_middle, width, wrap};
@@ -21,6 +20,19 @@ use std::ops::Range;
 
 /// Bytes in a row of the dump.
 const BYTES_PER_ROW: usize = 8;
+
+pub(super) static FIELDS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.wire.fields),
+    select: |model, index| {
+        select_field(model, index);
+        Vec::new()
+    },
+};
+
+pub(super) fn select_field(model: &mut Model, index: usize) {
+    model.wire.is_detail_focused = true;
+    model.wire.fields.index = index;
+}
 
 /// The title of the panel, and its details.
 pub(crate) fn panel_titles(wire: &NetworkMessagesView) -> (String, String) {

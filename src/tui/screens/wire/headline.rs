@@ -3,8 +3,7 @@
 //!
 //! Not here: problems of the cluster, which come first unless the user steps through messages.
 
-use super::messages::format_endpoint;
-use super::view::in_flight_messages;
+use super::messages::{format_endpoint, in_flight_messages};
 use crate::headline::sentence::{
     StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
 };

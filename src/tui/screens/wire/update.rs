@@ -3,6 +3,7 @@
 //! Invariants: the selection is the id of a message; without one the newest message is shown. A
 //! change is a line of the command language, shown before it runs.
 
+use super::detail::select_field;
 use super::state::selected_message;
 use super::view::{WireScreenClickTarget, hit_test, visible_row_count};
 use crate::layout::ScreenLayout;
@@ -15,8 +16,8 @@ use crate::overlays::menu::{Actions, MenuItem};
 use crate::screen::Screen;
 use crate::screens::MouseClick;
 use crate::selection::SelectedItem;
-use crate::update::actions::dismiss_notices;
 use crate::update::time;
+use crate::update::toasts::dismiss_notices;
 use kafkarium_command::Command;
 use kafkarium_view::{CapturedMessageEndpoint, NetworkMessageRow, NetworkMessagesView};
 use std::sync::Arc;
@@ -27,19 +28,6 @@ const DELAY: &str = "120ms";
 /// The diagram selects its messages itself.
 pub(super) static MESSAGES: ListSpec =
     ListSpec { cursor: |model| Some(&mut model.wire.list), select: |_, _| Vec::new() };
-
-pub(super) static FIELDS: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.wire.fields),
-    select: |model, index| {
-        select_field(model, index);
-        Vec::new()
-    },
-};
-
-fn select_field(model: &mut Model, index: usize) {
-    model.wire.is_detail_focused = true;
-    model.wire.fields.index = index;
-}
 
 /// A key of movement, in the messages or the fields of one.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {

@@ -12,7 +12,7 @@
 //! Not here: the diagram (`sequence_diagram`), the details (`detail`), and the list of messages
 //! (the host).
 
-use super::messages::format_route;
+use super::messages::{format_route, in_flight_messages};
 use super::{detail, sequence_diagram};
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
@@ -181,18 +181,6 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         Panel::new(title).with_note(size).focused(on_detail).draw(pen, outside);
         detail::draw_message_detail(pen, model, wire, inside);
     }
-}
-
-/// The messages in flight, in the order of arrival; those that a link holds come last.
-pub(super) fn in_flight_messages(wire: &NetworkMessagesView) -> Vec<&NetworkMessageRow> {
-    let mut messages: Vec<&NetworkMessageRow> =
-        wire.messages.iter().filter(|message| message.state.is_in_flight()).collect();
-    let arrives = |message: &NetworkMessageRow| match message.state {
-        NetworkMessageState::InFlight(Some(at_us)) => at_us,
-        _ => u64::MAX,
-    };
-    messages.sort_by_key(|message| (arrives(message), message.id));
-    messages
 }
 
 /// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the

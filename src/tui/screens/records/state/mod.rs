@@ -7,9 +7,10 @@
 //!
 //! Not here: keys (`update`), drawing (`view`, `detail`), and reading, which the cluster does.
 
-use super::detail::RecordDetail;
+use super::detail_state::RecordDetail;
 use super::formats::RecordDisplayFormat;
 use super::prompt::RecordsQueryFieldEdit;
+use super::query::{RecordsQuery, RecordsStart};
 use super::window::{EdgeReader, RecordId, RecordWindow};
 use crate::list::ListState;
 use crate::msg::Cmd;
@@ -29,27 +30,6 @@ const SEARCH_LOOKAHEAD: usize = 900;
 const MAX_BATCH: usize = 500;
 /// A list that follows the topic and is this many offsets behind continues at the end.
 const FOLLOW_LAG_MAX: u64 = 20_000;
-
-/// Where the list begins.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RecordsStart {
-    /// At the newest record, with the older ones below it.
-    Newest,
-    /// At the oldest record, because there is a condition.
-    Search,
-    /// At a position that the user has chosen. Records before it are read only on request.
-    At(TailStart),
-}
-
-/// What the user has asked for.
-#[derive(Debug, Clone)]
-pub struct RecordsQuery {
-    /// The topic, its partitions and the filter. Each tail has its own start and direction.
-    pub request: TopicTailRequest,
-    /// The condition, as the user typed it.
-    pub condition: String,
-    pub start: RecordsStart,
-}
 
 /// What became of the topic since the screen was opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
