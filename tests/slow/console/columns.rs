@@ -2,11 +2,15 @@
 
 use crate::support::console::simulated::SimulatedConsole;
 use crate::support::console::{assert_shows, dark};
+use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
+use kafkarium_base::time::Instant;
+use kafkarium_command::Reply;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::Msg;
 use kafkarium_view::ClusterView;
+use serde_json::json;
 
 const LONG_NAME: &str = "scoring-KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog";
 
@@ -121,6 +125,12 @@ fn the_worst_come_first_by_lag_and_numeric_columns_sort() {
 
 /// Clicks the last place on the screen that has a text.
 fn click_on(console: &mut SimulatedConsole, text: &str) {
+    click_without_refresh(console, text);
+    console.refresh();
+}
+
+/// The same, but the console keeps a view that the test has changed.
+fn click_without_refresh(console: &mut SimulatedConsole, text: &str) {
     let screen = console.text();
     let places = (0..)
         .zip(screen.lines())
@@ -129,7 +139,6 @@ fn click_on(console: &mut SimulatedConsole, text: &str) {
 
     let kind = MouseEventKind::Down(MouseButton::Left);
     console.send(Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE }));
-    console.refresh();
 }
 
 /// The rows below the one with a heading.
@@ -223,4 +232,82 @@ fn the_list_of_pipelines_sums_the_rates_of_a_producer_of_several_topics() {
     let rows = rows_below(&console, "RECORDS/S ↓");
     let rate = rows[0].split_whitespace().find_map(|word| word.parse::<u32>().ok());
     assert!(rows[0].contains("demo") && matches!(rate, Some(160..=240)), "{}", console.text());
+}
+
+#[test]
+fn log_directories_sort_by_each_column_in_both_directions() {
+    let mut console = console_of(3);
+    console.send(Msg::Resize(120, 35));
+    console.execute("topic create jobs --partitions 1");
+    console.advance(2_000);
+    console.keys("b");
+    console.advance(500);
+    assert_shows(&console.text(), &["LOG DIRECTORY"]);
+
+    // Each column has its own order, and as texts the sizes would have another.
+    let log_dirs = json!([
+        { "path": "/disk-b", "replicas": 100, "bytes": 900, "usable_bytes": 3 << 20 },
+        { "path": "/disk-a", "replicas": 9, "bytes": 2 << 20, "usable_bytes": 800 << 10 },
+        { "path": "/disk-c", "replicas": 30, "bytes": 50 << 10, "usable_bytes": 1 << 30 },
+    ]);
+    let reply = Reply::success_with_data("", json!({ "log_dirs": log_dirs }));
+    console.send(Msg::QueryReply("broker describe 1".to_owned(), reply));
+    assert_eq!(order_of(&console, "/disk-"), "bac", "{}", console.text());
+
+    for (heading, orders) in [
+        ("REPLICAS", ["bca", "acb"]),
+        ("FREE", ["cba", "abc"]),
+        ("SIZE", ["acb", "bca"]),
+        ("LOG DIRECTORY", ["abc", "cba"]),
+    ] {
+        for order in orders {
+            click_without_refresh(&mut console, heading);
+            assert_eq!(order_of(&console, "/disk-"), order, "{heading}\n{}", console.text());
+        }
+    }
+}
+
+#[test]
+fn the_delivered_records_of_a_share_group_sort_by_each_column_in_both_directions() {
+    let mut console = console_of(3);
+    console.send(Msg::Resize(160, 50));
+    console.execute("topic create jobs --partitions 1");
+    console.execute("consume jobs --group crew --protocol share --name reader");
+    console.execute("produce jobs --rate 5/s");
+    console.advance(8_000);
+    console.keys("4");
+
+    // As texts, these offsets and times would have another order.
+    let mut view = ClusterView::clone(&console.model.view);
+    let now_ms = view.at_ms;
+    let range = |member: &str, first, state, deliveries, lock_ms: u64| ShareRecordRange {
+        first,
+        last: first,
+        state,
+        deliveries,
+        member: Some(member.into()),
+        until: Some(Instant::from_millis(now_ms + lock_ms)),
+    };
+    let group = view.groups.as_mut().and_then(|groups| groups.detail.as_mut()).expect("a group");
+    group.shared[0].ranges = vec![
+        range("worker-b", 9, ShareRecordState::Archived, 5, 900),
+        range("worker-a", 80, ShareRecordState::Available, 1, 3_000),
+        range("worker-c", 1_200, ShareRecordState::Acquired, 2, 20_000),
+    ];
+    console.send(Msg::View(view.into()));
+    assert_eq!(order_of(&console, "worker-"), "bac", "{}", console.text());
+
+    for (heading, orders) in [
+        ("TRIES", ["bca", "acb"]),
+        ("OFFSETS", ["bac", "cab"]),
+        ("STATE", ["cba", "abc"]),
+        ("LOCK", ["cab", "bac"]),
+        // The space tells it from the heading of the rebalances below.
+        ("MEMBER ", ["abc", "cba"]),
+    ] {
+        for order in orders {
+            click_without_refresh(&mut console, heading);
+            assert_eq!(order_of(&console, "worker-"), order, "{heading}\n{}", console.text());
+        }
+    }
 }
