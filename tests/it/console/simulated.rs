@@ -46,7 +46,8 @@ fn a_console_is_recorded() {
     let mut command = kafkarium_command(home.path());
     command.args(["up", "--sim", "--seed", "7", "--record", &first.to_string_lossy()]);
     let mut terminal = PtyTerminal::start(command, 100, 30);
-    terminal.wait_for_text("HEALTHY");
+    // The cluster is healthy before the demo has created its topics.
+    terminal.wait_for_text("▍   orders-0");
     terminal.keys(" ");
     terminal.wait_for_text("PAUSED");
     // Another recording begins in the middle, with a complete frame, and the first one ends.

@@ -489,7 +489,8 @@ fn a_key_on_the_quorum_screen_acts_only_on_a_highlighted_voter() {
     assert_eq!(commands_of(&mut console, "KKSSRROO"), [""; 0]);
 
     assert_eq!(commands_of(&mut console, "lK"), ["kill 1"]);
-    assert_eq!(commands_of(&mut console, "\n\n"), [""; 0], "a menu shows the effect first");
+    console.press(KeyCode::Enter);
+    assert_shows(&console.text(), &["Voter 1"]);
 }
 
 #[test]
@@ -621,5 +622,29 @@ fn only_the_user_selects_the_topic_of_the_schema_registry() {
         assert_eq!(commands_of(&mut console, "DD"), ["topic delete work"]);
         console.keys("g");
         assert_eq!(commands_of(&mut console, "DD"), ["topic delete _schemas"]);
+    }
+}
+
+#[test]
+fn the_selection_leaves_the_internal_topics_unless_the_user_has_chosen_them() {
+    for (keys, expected) in [("", "orders-0"), ("g", "internal")] {
+        let mut console = empty_console();
+        for line in [
+            "topic create work --partitions 1",
+            "group reset crew work --to earliest --execute",
+            "topic delete work",
+        ] {
+            console.execute(line);
+        }
+        console.advance(500);
+        assert_shows(&highlights(Screen::Cluster, &console.text()), &["internal"]);
+        console.keys(keys);
+
+        // The demo's topics appear one by one, and `orders` is its main one.
+        for topic in ["clicks", "orders"] {
+            console.execute(&format!("topic create {topic} --partitions 2"));
+            console.advance(500);
+        }
+        assert_shows(&highlights(Screen::Cluster, &console.text()), &[expected]);
     }
 }

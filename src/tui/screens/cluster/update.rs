@@ -320,6 +320,7 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     lagging.retain(|_, at_ms| (*at_ms..*at_ms + LAG_COLUMN_HOLD_MS).contains(&view.at_ms));
     lagging.extend(brokers_with_lag(&view).into_iter().map(|broker| (broker, view.at_ms)));
 
+    deselect_internal_default(model);
     let mut candidates =
         (rows.first..).zip(&rows.rows).filter(|(_, row)| &*row.name.topic != SCHEMAS_TOPIC);
     let is_first_selection = model.cluster.list.selected.is_none() && model.cluster.list.index == 0;
@@ -369,6 +370,24 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
             model.cluster.list.first.min(rows.total.saturating_sub(layout.table.height.into()));
     }
     Vec::new()
+}
+
+/// Lets the screen choose again if it has selected the row of the internal topics by itself, and a
+/// user's topic has appeared since. A selected row is never hidden, so it would stay for good.
+fn deselect_internal_default(model: &mut Model) {
+    let cluster = &mut model.cluster;
+    let Some(selected) = cluster.list.current() else { return };
+    let is_collapsed_internal = selected.is_internal()
+        && selected.is_all_of_topic()
+        && !cluster.expanded_topics.contains(&selected.topic);
+    if !is_collapsed_internal || model.screen != Screen::Cluster || !model.overlays.is_empty() {
+        return;
+    }
+
+    let mut names = model.view.rows.rows.iter().map(|row| &row.name);
+    if names.any(|name| !name.is_internal() && &*name.topic != SCHEMAS_TOPIC) {
+        cluster.list.replace_default(None);
+    }
 }
 
 /// Moves the selection among the groups to the top of a new order, because a view has only the
