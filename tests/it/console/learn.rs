@@ -38,7 +38,12 @@ fn a_whole_lesson_by_keys_in_a_terminal() {
         }
         let before = terminal.text();
         terminal.keys("\r");
-        terminal.wait_until("the lesson goes on", |terminal| terminal.text() != before);
+        // While a step runs, the picture changes without a key. The keys would get ahead of the
+        // screen, and one too many opens the next lesson.
+        terminal.wait_until("the next stop of the lesson", |terminal| {
+            let text = terminal.text();
+            text != before && !text.contains("↵ hurry")
+        });
     }
     terminal.wait_for_text("The end");
     terminal.keys("q");

@@ -3,12 +3,12 @@
 //!
 //! Every step waits for text on the screen; nothing sleeps.
 
-use crate::support::child_process::ChildProcess;
+use crate::support::child_process::{ChildProcess, OutputInTime};
 use crate::support::console::demo::{
     isr_of, leader_of, up_command, wait_for_leader, wait_until_healthy,
 };
-use crate::support::kafkarium_command;
 use crate::support::terminal::PtyTerminal;
+use crate::support::{eventually, kafkarium_command};
 use std::process::Stdio;
 
 /// The console is busy with the first pair when the second one arrives: its event library then
@@ -31,10 +31,18 @@ fn a_key_and_a_new_size_that_arrive_together_both_count() {
 #[test]
 fn a_topic_is_queried_with_sql() {
     let home = tempfile::tempdir().expect("a folder");
-    let mut command = up_command(home.path(), &["--ephemeral"]);
+    let mut command = up_command(home.path(), &["--ephemeral", "--socket=control"]);
     command.env("XDG_CONFIG_HOME", home.path());
     let mut terminal = PtyTerminal::start(command, 160, 45);
     wait_until_healthy(&mut terminal);
+
+    // The editor suggests the fields of the records that exist when it opens.
+    eventually("a payment", || {
+        let mut consume = kafkarium_command(home.path());
+        consume.args(["ctl", "--socket=control", "consume", "payments", "--max=1"]);
+        let output = consume.output_in_time().expect("it starts");
+        output.stdout.starts_with(b"payments-").then_some(())
+    });
     terminal.keys("5/payments");
     terminal.keys("\r");
     terminal.wait_for_text("/payments   1 of 1");
