@@ -3,8 +3,8 @@
 //! more while it reads.
 
 use super::groups::{
-    GROUP, GroupProgress, PARTITIONS, TOPIC, classic_member, committed_offsets, coordinator,
-    group_command, has_assignment_sizes, produce,
+    GROUP, GroupProgress, PARTITIONS, TOPIC, classic_member, committed_offsets, complete_commits,
+    coordinator, group_command, has_assignment_sizes, produce,
 };
 use crate::support::kafka_clients::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
@@ -111,9 +111,7 @@ fn members_share_partitions_and_survive_a_dead_member_and_a_dead_coordinator() {
     for round in 1..=2 {
         eventually(&format!("round {round}: everything is read and committed"), || {
             progress.poll(&members);
-            let is_committed =
-                committed_offsets(&members[0]).values().all(|offset| *offset == records);
-            (progress.has_read(records) && is_committed).then_some(())
+            (progress.has_read(records) && complete_commits(&members, records)).then_some(())
         });
         let before = committed_offsets(&members[0]);
         let victim = coordinator(&members[0]);

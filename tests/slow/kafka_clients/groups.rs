@@ -67,7 +67,7 @@ impl GroupProgress {
             let Some(Ok(record)) = member.poll(Duration::from_millis(20)) else { continue };
             let next = self.next.entry(record.partition()).or_default();
             *next = (*next).max(record.offset() + 1);
-            // A rebalance may have come in between: the next owner reads it again.
+            // A rebalance can refuse it. If the partition moves, its next owner reads it again.
             let _ = member.commit_message(&record, CommitMode::Async);
         }
     }
@@ -102,6 +102,27 @@ pub(super) fn committed_offsets(member: &BaseConsumer) -> BTreeMap<i32, i64> {
         _ => 0,
     };
     found.elements().iter().map(|element| (element.partition(), offset(element.offset()))).collect()
+}
+
+/// Whether the group has committed `end` for every partition. If not, a member that has read up to
+/// there commits again: an incremental rebalance can refuse the last commit of a partition that the
+/// member keeps, and librdkafka does not repeat it.
+pub(super) fn complete_commits(members: &[BaseConsumer], end: i64) -> bool {
+    let committed = committed_offsets(&members[0]);
+    for member in members {
+        let mut missing = TopicPartitionList::new();
+        for position in member.position().expect("its positions").elements() {
+            let partition = position.partition();
+            if position.offset() == Offset::Offset(end) && committed[&partition] < end {
+                missing.add_partition_offset(TOPIC, partition, position.offset()).expect("valid");
+            }
+        }
+        if missing.count() > 0 {
+            // The next call sees whether it has succeeded.
+            let _ = member.commit(&missing, CommitMode::Async);
+        }
+    }
+    committed.values().all(|offset| *offset == end)
 }
 
 /// The broker that leads the group's partition.
@@ -141,7 +162,7 @@ fn a_group_shares_a_topic_and_resumes_at_its_committed_offsets() {
         });
         eventually(&format!("{strategy}: every offset is committed"), || {
             progress.poll(&members);
-            committed_offsets(&members[0]).values().all(|offset| *offset == 50).then_some(())
+            complete_commits(&members, 50).then_some(())
         });
         drop(members);
         produce(&server, 10);
