@@ -3,7 +3,7 @@
 
 use crate::crash_points::{is_exhaustive, record_crash_points, sample_crash_points};
 use crate::support::contents::{ClusterContents, client_config, read_contents};
-use crate::support::{ServerProcess, TIMEOUT, env_number, on_all_cores, sweep_size};
+use crate::support::{ServerProcess, TIMEOUT, env_number, eventually, on_all_cores, sweep_size};
 use bytes::Bytes;
 use kafkarium_base::prng::Prng;
 use kafkarium_engine::data_loss::{LostLogRange, StoreDataLoss};
@@ -165,16 +165,14 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
             store.persist(seq, false);
         }
         if n == 300 {
-            crate::support::eventually("a flush", || {
-                (store.fault_control().flush_count() > 0).then_some(())
-            });
+            eventually("a flush", || (store.fault_control().flush_count() > 0).then_some(()));
         }
     }
     store.persist(seq + 1, true);
     if is_closed {
         store.close().expect("closed");
     } else {
-        crate::support::eventually("everything is journaled", || {
+        eventually("everything is journaled", || {
             let ends = all.logs.iter().map(|(log, (_, batches))| {
                 (*log, batches.last().map(|last| last.header.next_offset()))
             });
@@ -438,17 +436,19 @@ fn assert_survives_damage(folder: &ClusterImage, seed: u64) {
     for (partition, expected) in &folder.contents["orders"].partitions {
         let left = now.get("orders").and_then(|topic| topic.partitions.get(partition));
         let left = left.map_or(&[][..], |partition| &partition.records);
-        let reported = if folder.brokers == 1 {
-            reported_losses(&server.events(), &format!("orders-{partition}"))
-        } else {
-            Vec::new()
-        };
-        for record in &expected.records {
-            let is_reported = reported.iter().any(|offsets| offsets.contains(&record.offset));
-            let is_there = left
-                .binary_search_by_key(&record.offset, |record| record.offset)
-                .is_ok_and(|at| left[at] == *record);
-            assert!(is_there || is_reported, "{what}: orders-{partition} lacks {record:?}");
-        }
+        let missing = Vec::from_iter(expected.records.iter().filter(|record| {
+            let found = left.binary_search_by_key(&record.offset, |record| record.offset);
+            !found.is_ok_and(|at| left[at] == **record)
+        }));
+        let Some(first) = missing.first() else { continue };
+        let loss = format!("{what}: orders-{partition} lacks {} from {first:?}", missing.len());
+        assert_eq!(folder.brokers, 1, "{loss}");
+
+        // A read can be the first to find the damage, and another thread prints its event later.
+        eventually(&format!("a report of the loss; {loss}"), || {
+            let reported = reported_losses(&server.events(), &format!("orders-{partition}"));
+            let is_reported = |offset| reported.iter().any(|offsets| offsets.contains(&offset));
+            missing.iter().all(|record| is_reported(record.offset)).then_some(())
+        });
     }
 }

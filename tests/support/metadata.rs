@@ -47,6 +47,14 @@ pub fn wait_for_leaders(servers: &str, topic: &str, are_expected: impl Fn(&[Opti
     });
 }
 
+/// Waits until none of these brokers has a topic.
+#[track_caller]
+pub fn wait_for_topic_deletion(servers: &str, topic: &str) {
+    wait_on_each_broker(servers, &format!("the deletion of {topic}"), |transport| {
+        describe_cluster(transport).is_ok_and(|cluster| !cluster.topics.contains_key(topic))
+    });
+}
+
 /// Waits until a setting of a topic has this value on each of these brokers.
 #[track_caller]
 pub fn wait_for_topic_setting(servers: &str, topic: &str, name: &str, value: &str) {

@@ -7,6 +7,7 @@ use super::compaction::compact_without_checksums;
 use super::run;
 use crate::support::child_process::{ChildProcess, run_with_input};
 use crate::support::contents::{client_config, read_contents};
+use crate::support::metadata::wait_for_topic_deletion;
 use crate::support::projects::{run_project, write_project};
 use crate::support::{
     ServerProcess, SimulatedDisk, TIMEOUT, env_number, eventually, free_ports, kafkarium_command,
@@ -161,6 +162,10 @@ impl FolderRun {
             Step::DeleteTopic => {
                 self.server.ctl(&format!("topic delete {topic}"));
                 self.model.remove(topic);
+                // The client may list the topics at any broker, including an added one.
+                for port in (1..=self.brokers).map(|broker| self.server.port(broker)) {
+                    wait_for_topic_deletion(&format!("127.0.0.1:{port}"), topic);
+                }
             }
             Step::DeleteRecords => {
                 let partition = &mut self.model.get_mut(topic).expect("written to")[0];
