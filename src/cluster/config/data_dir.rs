@@ -327,9 +327,13 @@ impl Drop for DataDir {
             // No program needs the error; the next ephemeral start removes the rest.
             let _ = files::remove_all(&self.folder);
         } else {
-            // The lock ends with the file; the name of its holder should not outlive it.
+            // The name of the holder should not outlive the lock.
             let _ = self.lock.set_len(0);
         }
+
+        // Closing the file is not enough: a child process that another thread is starting shares
+        // the lock until its `exec`.
+        let _ = self.lock.as_file().unlock();
     }
 }
 
@@ -493,7 +497,10 @@ fn lock_owner(folder: &Path) -> Option<DataDirLockOwner> {
 /// block each other.
 fn is_locked(folder: &Path) -> bool {
     let Ok(lock) = File::open(folder.join(LOCK_FILE)) else { return false };
-    matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock))
+    let result = lock.try_lock_shared();
+    // A starting child process could otherwise keep the shared lock.
+    let _ = lock.unlock();
+    matches!(result, Err(TryLockError::WouldBlock))
 }
 
 /// Removes the ephemeral folders of processes that died, and the links of others.
@@ -520,6 +527,17 @@ mod tests {
 
     fn in_folder(folder: &Path) -> Result<DataDir, DataDirError> {
         DataDir::open(&DataDirLocation::Folder(folder.to_owned()))
+    }
+
+    #[test]
+    fn the_lock_ends_although_a_copy_of_its_descriptor_is_open() {
+        let temporary = tempfile::tempdir().expect("a folder");
+        let held = DataDir::lock_folder(temporary.path(), false).expect("locked");
+        let _inherited = held.lock.as_file().try_clone().expect("a copy");
+        assert!(is_locked(temporary.path()));
+
+        drop(held);
+        assert!(!is_locked(temporary.path()));
     }
 
     #[test]
